@@ -14,6 +14,9 @@ import {
   type TagChanges,
 } from '@tserf/core';
 import { errorText, goQuote, printable, statsOf } from '@tserf/core/internal';
+import { Access } from './access/access.js';
+import { requestAction } from './access/actions.js';
+import type { Action } from './access/rights.js';
 import { type AgentConfig, type ReloadableConfig, reloadableOf } from './config/agent-config.js';
 import type { EventLoop } from './events/event-loop.js';
 import { eventText } from './events/event-pattern.js';
@@ -51,6 +54,8 @@ export class Agent {
   /** Writes a log record. `text` begins with its component: `agent: …`. */
   readonly log: Log;
   readonly telemetry: Telemetry;
+  /** The rights of clients. The methods of the agent do not check them: the service that takes a request does. */
+  readonly access: Access;
   /** The RPC port. The RPC service takes its clients from here. */
   readonly rpcListener: RpcListener;
   /** Resolves when the agent has ended, for whatever reason. */
@@ -65,6 +70,7 @@ export class Agent {
 
   constructor({ config, logs, log, events, tags, cluster, rpcListener }: AgentParts) {
     this.#config = config;
+    this.access = new Access(config);
     this.logs = logs;
     this.log = log;
     this.rpcListener = rpcListener;
@@ -206,6 +212,7 @@ export class Agent {
   async reload(config: ReloadableConfig): Promise<void> {
     const before = this.#config;
     this.#config = { ...before, ...reloadableOf(config) };
+    this.access.configure(this.#config);
     await Promise.all(this.#services.map((service) => service.reload?.(config)));
     try {
       await this.#tags.reload(before.tags, config.tags, (changes) =>
@@ -247,6 +254,12 @@ export class Agent {
   async request(handler: string, payload: Uint8Array | undefined): Promise<Uint8Array | undefined> {
     const service = this.#services.find(({ request }) => request !== undefined);
     return service?.request?.(handler, payload);
+  }
+
+  /** The right that a client needs for this `request`. */
+  requestAction(handler: string, payload: Uint8Array | undefined): Action {
+    const reads = this.#services.flatMap((service) => service.reads?.(handler) ?? []);
+    return requestAction(handler, payload, reads);
   }
 
   /** All event handlers with their state. */

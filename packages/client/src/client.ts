@@ -1,5 +1,5 @@
 import { type CallOptions, Connection, foreignBody, type Link } from './connection.js';
-import { fields, map, number, text } from './protocol.js';
+import { fields, list, map, number, text } from './protocol.js';
 import { ReconnectingLink } from './reconnecting.js';
 import { RecordStream } from './record-stream.js';
 import {
@@ -249,6 +249,20 @@ export class Client implements AsyncDisposable {
     return this.#call('handlers', undefined, options, (reply) =>
       readHandlers(fields(reply)['Handlers']),
     );
+  }
+
+  /**
+   * Makes a token for RPC and HTTP with the rights `may`, by default those of this client, and never more. It ends after `ttlMs`
+   * (default: one hour, at most a day), or with the agent. Only agents of tserf have this.
+   */
+  temporaryToken(
+    options: CallOptions & { readonly may?: readonly string[]; readonly ttlMs?: number } = {},
+  ): Promise<{ readonly token: string; readonly may: readonly string[] }> {
+    const request = { May: options.may, TTL: Math.round((options.ttlMs ?? 3_600_000) * 1e6) };
+    return this.#call('token', request, options, (reply) => {
+      const { Token, May } = fields(reply);
+      return { token: text(Token), may: list(May, text) };
+    });
   }
 
   /** Closes the connection. Pending requests fail, and streams end. Closing twice is harmless. */

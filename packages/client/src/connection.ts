@@ -95,7 +95,7 @@ interface Expected {
 
 /** The commands whose reply has a body (protocol/rpc §7). */
 const commandsWithReply: ReadonlySet<string> = new Set([
-  ...['join', 'members', 'members-filtered', 'get-coordinate', 'stats'],
+  ...['join', 'members', 'members-filtered', 'get-coordinate', 'stats', 'token'],
   ...['install-key', 'use-key', 'remove-key', 'list-keys', 'handler-request', 'handlers'],
 ]);
 

@@ -22,6 +22,8 @@ export const refusals = {
   reservedQueryName: "Queries cannot contain the '_serf_' prefix",
   authRequired: 'Authentication required',
   invalidToken: 'Invalid authentication token',
+  /** The beginning of a message that Serf does not have. */
+  permissionDenied: 'Permission denied',
   unknownLogLevel: (level: string) => `Unknown log level: ${level}`,
 } as const;
 

@@ -71,7 +71,7 @@ export { canonicalIp } from './net/ip.js';
 export { parseJoinAddress } from './net/join-address.js';
 export { Resolver } from './net/resolver.js';
 export { tagsProblem } from './serf/options-problem.js';
-export { onlyTserf, targetedEvent } from './serf/queries/targeted-event.js';
+export { carriedEvent, onlyTserf, targetedEvent } from './serf/queries/targeted-event.js';
 export {
   type Measured,
   type Metric,

@@ -1,5 +1,6 @@
 import type { Tags } from '@tserf/core';
 import { type BindAddress, parseGoDuration, splitHostPort } from '@tserf/core/internal';
+import type { TokenSettings } from '../access/token-schema.js';
 import type { HandlerConfig } from '../handlers/handler-config.js';
 import type { HandlerSettings } from '../handlers/handler-schema.js';
 import type { Setting } from './setting.js';
@@ -18,6 +19,7 @@ interface FileValues {
   readonly boolean: boolean;
   readonly texts: readonly string[];
   readonly tags: Tags;
+  readonly tokens: readonly TokenSettings[];
   readonly handlers: readonly HandlerSettings[];
 }
 
@@ -35,7 +37,7 @@ interface ConfigValues extends Omit<FileValues, 'address' | 'handlers'> {
 }
 
 /** These are never absent: without a default they are `false` or empty. */
-type AlwaysPresent = 'boolean' | 'texts' | 'tags' | 'handlers';
+type AlwaysPresent = 'boolean' | 'texts' | 'tags' | 'tokens' | 'handlers';
 
 type ConfigValue<S extends Setting> = S extends {
   readonly choices: readonly (infer Choice)[];
@@ -96,6 +98,7 @@ function defaultOf({ type, default: value }: Setting): unknown {
     case 'boolean':
       return value ?? false;
     case 'texts':
+    case 'tokens':
     case 'handlers':
       return [];
     case 'tags':

@@ -1,4 +1,5 @@
 import type { z } from 'zod';
+import { tokenSchema } from '../access/token-schema.js';
 import { handlerSchema } from '../handlers/handler-schema.js';
 import { type SettingPath, type Settings, settingRows } from './agent-config.js';
 import { describeIssue, nameOf, type Problem } from './describe-issue.js';
@@ -106,6 +107,7 @@ function isAbsentWhenNull([key, ...rest]: readonly string[]): boolean {
 function keysAt(path: readonly (string | number)[]): readonly string[] {
   const [key, , inner] = path;
   if (key === undefined) return [...fileKeys.keys()];
+  if (key === 'tokens') return Object.keys(tokenSchema.shape);
   if (key !== 'handlers') return fileKeys.get(String(key)) ?? [];
   return inner === 'retry' ? ['attempts', 'delay', 'max_delay'] : Object.keys(handlerSchema.shape);
 }

@@ -13,6 +13,7 @@ export interface Setting {
     | 'boolean'
     | 'texts'
     | 'tags'
+    | 'tokens'
     | 'handlers';
   /** Name of its field in `AgentConfig`. Absent: the setting only changes other fields, or has no effect. */
   readonly field?: string;

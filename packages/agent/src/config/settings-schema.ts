@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { tokenSchema } from '../access/token-schema.js';
 import { handlerSchema } from '../handlers/handler-schema.js';
 import { settingRows, settingsByKey } from './agent-config.js';
 import { anyDuration } from './duration-schema.js';
@@ -23,6 +24,7 @@ const schemas: Readonly<Record<Setting['type'], z.ZodType>> = {
   boolean: z.boolean(),
   texts: z.array(z.string(), { error: 'a list of strings' }),
   tags: z.record(z.string(), z.string()),
+  tokens: z.array(tokenSchema),
   handlers: z.array(handlerSchema),
 };
 
@@ -72,6 +74,7 @@ function metaOf({ type, ...setting }: Setting) {
 
 /** Whether a YAML number or boolean at this path is accepted as it is written. */
 export function isVerbatim([key = '', , inner]: readonly string[]): boolean {
+  if (key === 'tokens') return inner === 'name' || inner === 'sha256';
   if (key === 'handlers') return ['where', 'from', 'name'].includes(inner ?? '');
   return settingsByKey.get(key)?.isVerbatim === true;
 }

@@ -115,6 +115,24 @@ const addresses = {
     about: 'Token that RPC clients must show.',
     more: 'Prefer a file: other users of the machine can read flags. (Serf has no such flag.)',
   },
+  rpc_anonymous: {
+    field: 'rpcAnonymous',
+    type: 'text',
+    flag: 'rpc-anonymous=RIGHTS',
+    default: 'auto',
+    choices: ['auto', 'all', 'read', 'none'],
+    isReloadable: true,
+    isOwn: true,
+    about: 'What clients may do over TCP without a token: all, read, none or auto.',
+    more: '`auto` is `read` with `tokens` or a plugin such as `deploy`, and otherwise `all`. With `rpc_auth` it is always `none`.',
+  },
+  tokens: {
+    field: 'tokens',
+    type: 'tokens',
+    isReloadable: true,
+    isOwn: true,
+    about: 'Tokens of clients, each with a name, its SHA-256, and the rights that it gives.',
+  },
 } as const satisfies SettingTable;
 
 const joining = {

@@ -17,6 +17,7 @@ export async function startHandlers(agent: Agent): Promise<Service> {
     query: async (name, payload, options) => agent.query(name, bytesOf(payload), options),
     setTag: (plugin, name, value) => agent.setPluginTag(plugin, name, value),
     log: agent.log,
+    setPrivileged: (isPrivileged) => agent.access.setPrivileged(isPrivileged),
     folder: (handler) => dataFolder(agent.config.dataDir, agent.config.node, handler),
     ran: (handler, ms) => agent.telemetry.metrics.add('agent.invoke', ms, handler),
   });
@@ -38,6 +39,7 @@ export async function startHandlers(agent: Agent): Promise<Service> {
     stop: () => handlers.stop(),
     reload: configure,
     request: async (handler, payload) => bytesOf(await handlers.request(handler, payload)),
+    reads: (handler) => handlers.reads(handler),
     handlers: () => handlers.states(),
     gauges: () => handlers.gauges(),
     stats: () => ({ event_handlers: handlers.eventHandlers() }),

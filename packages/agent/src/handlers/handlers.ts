@@ -60,6 +60,8 @@ const stopLimits = { reloadMs: 10_000, endMs: 2_000 };
 interface HandlersHost extends HandlerHost, PluginHost {
   /** Reports how long a run of a handler took. */
   ran?(handler: string, ms: number): void;
+  /** Reports whether a privileged plugin is configured, before that takes requests. */
+  setPrivileged?(isPrivileged: boolean): void;
 }
 
 /** All handlers of an agent: scripts in Serf's form, and scripts and plugins of `handlers:`. Each has a queue. */
@@ -154,6 +156,7 @@ export class Handlers {
       };
     });
     this.#runners = runners;
+    this.#host.setPrivileged?.(loaded.some((plugin) => plugin?.shape.privileged));
     const kept = new Set([...runners.values()].flatMap(({ queue, plugin }) => [queue, plugin]));
     const removed = old.filter(({ queue }) => !kept.has(queue));
     // A plugin with new options may need the port of the one that it replaces.
@@ -199,15 +202,17 @@ export class Handlers {
 
   /** Hands a request to the plugin that runs under this name, or has it by itself, and resolves to its answer. */
   request(name: string, payload: Uint8Array | undefined): Promise<Payload> {
-    const runners = [...this.#runners.values()];
-    const plugins = runners.flatMap(({ plugin }) => plugin ?? []);
-    const plugin =
-      plugins.find((each) => each.name === name) ??
-      runners.find(({ pluginName }) => pluginName === name)?.plugin;
+    const plugin = this.#pluginCalled(name);
     if (plugin !== undefined) return plugin.request(payload);
+    const plugins = [...this.#runners.values()].flatMap(({ plugin }) => plugin ?? []);
     const configured = plugins.map((each) => `'${each.name}'`).join(', ') || 'none';
     const message = `no handler '${printable(name)}' on node '${printable(this.#host.localNode().name)}' (plugins there: ${configured})`;
     return Promise.reject(new Error(message));
+  }
+
+  /** The types of requests that this plugin declares as reading. */
+  reads(name: string): readonly string[] | undefined {
+    return this.#pluginCalled(name)?.shape.reads;
   }
 
   /** As `serf info` lists them: `user:deploy` and its script. Of several for one event, the last. */
@@ -258,6 +263,14 @@ export class Handlers {
     const plugins = [...this.#runners.values()].map(({ plugin }) => plugin?.stop(stopLimits.endMs));
     const removed = within(stopLimits.endMs, this.#removed, undefined);
     await Promise.allSettled([...this.#runs, removed, ...plugins]);
+  }
+
+  #pluginCalled(name: string): PluginRunner | undefined {
+    const runners = [...this.#runners.values()];
+    const runner =
+      runners.find(({ plugin }) => plugin?.name === name) ??
+      runners.find(({ pluginName }) => pluginName === name);
+    return runner?.plugin;
   }
 
   #journal(name: string): EventJournal {

@@ -121,6 +121,13 @@ export interface HandlerDefinition<Schema extends StandardSchemaV1 = StandardSch
   readonly options?: Schema;
   /** Such as `['member-join', 'user:deploy']`. */
   readonly on?: readonly EventForm[];
+  /** The plugin lets clients run code or change files. Where it is configured, TCP clients without a token may only read. */
+  readonly privileged?: boolean | undefined;
+  /**
+   * The requests that change nothing and return no secret: JSON objects of up to 4 KiB whose `type` is in this list. They need the
+   * right `read`; all others need `plugin:NAME`.
+   */
+  readonly reads?: readonly string[] | undefined;
   /**
    * Runs once for each entry of the configuration, before its first event. The functions that it returns share its variables: this is
    * where a handler keeps its state.

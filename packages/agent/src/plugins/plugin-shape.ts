@@ -11,10 +11,10 @@ import type { HandlerDefinition, HandlerFunctions } from './define-handler.js';
 
 const eventFunctions = ['onMembers', 'onUser', 'onQuery', 'onRequest'] as const;
 const functionNames = [...eventFunctions, 'reconfigure', 'stop'] as const;
-const definitionKeys = ['name', 'options', 'on', 'setup', ...functionNames];
+const definitionKeys = ['name', 'options', 'on', 'privileged', 'reads', 'setup', ...functionNames];
 
 /** What the agent knows about a plugin: data only, because the plugin may be in another thread. */
-export interface PluginShape extends Pick<HandlerDefinition, 'name'> {
+export interface PluginShape extends Pick<HandlerDefinition, 'name' | 'privileged' | 'reads'> {
   readonly on?: readonly string[] | undefined;
   /** Undefined until `setup` has run, because that may return functions. */
   readonly functions: readonly (keyof HandlerFunctions)[] | undefined;
@@ -25,8 +25,14 @@ export function shapeOf(
   definition: HandlerDefinition,
   functions: HandlerFunctions | undefined = definition.setup ? undefined : definition,
 ): PluginShape {
-  const { name, on } = definition;
-  return { name, on, functions: functions && functionNames.filter((key) => functions[key]) };
+  const { name, on, privileged, reads } = definition;
+  return {
+    name,
+    on,
+    privileged,
+    reads,
+    functions: functions && functionNames.filter((key) => functions[key]),
+  };
 }
 
 /** The functions beside the `name` of a plugin, and those that its `setup` returned. These may be the methods of an object. */
@@ -39,7 +45,7 @@ export function allFunctions(...sources: readonly HandlerFunctions[]): HandlerFu
 
 /** Checks what the compiler checks for plugins in TypeScript. Returns the first mistake. */
 export function definitionProblem(definition: HandlerDefinition): string | undefined {
-  const { name, options, on } = definition;
+  const { name, options, on, reads = [] } = definition;
   const misspelt = misspeltKey(definition, definitionKeys);
   if (misspelt !== undefined) return misspelt;
   const starts = ['setup', ...eventFunctions] as const;
@@ -48,6 +54,7 @@ export function definitionProblem(definition: HandlerDefinition): string | undef
   if (typeof name !== 'string' || name === '') return "'name' is missing";
   if (options !== undefined && typeof options?.['~standard']?.validate !== 'function')
     return "'options' must be a schema, such as z.strictObject({ … })";
+  if (!Array.isArray(reads)) return "'reads' must be a list of types of requests";
   if (on === undefined) return undefined;
   if (!Array.isArray(on)) return "'on' must be a list of events";
   const unknown = on.find((event) => parseEventPattern(String(event)) === undefined);

@@ -173,9 +173,11 @@ async function openPool(threads: number, folder: string): Promise<Piscina> {
   return pool.on('error', () => {});
 }
 
-function definitionOf({ name, on }: PluginShape): HandlerDefinition {
+function definitionOf({ name, on, privileged, reads }: PluginShape): HandlerDefinition {
   return {
     name,
+    privileged,
+    reads,
     ...(on && { on: on as NonNullable<HandlerDefinition['on']> }),
     async setup(context) {
       const threads = await PluginThreads.start(context as HandlerContext<ThreadedOptions>);

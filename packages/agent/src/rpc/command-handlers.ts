@@ -206,6 +206,12 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
         (answer) => ({ Payload: answer }),
       ),
 
+    token: ({ May, TTL }, { host }) =>
+      attempt(
+        async () => host.access.issue(host.access.owner, list(May, text), number(TTL) / 1e6),
+        (made) => ({ May: made?.rights.list, Token: made?.token }),
+      ),
+
     handlers: (_request, { host }) => ({ reply: { Handlers: host.handlers() } }),
   }),
 );

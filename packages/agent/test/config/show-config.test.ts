@@ -93,7 +93,7 @@ describe('secrets', () => {
     const shown = await show(flags);
 
     expect(shown).not.toContain('HvY8');
-    expect(shown).not.toContain('token');
+    expect(shown).not.toMatch(/token\b/);
     expect(shown).toContain('rpc_auth: (hidden, see -show-secrets) # -rpc-auth');
   });
 

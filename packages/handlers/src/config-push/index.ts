@@ -25,6 +25,8 @@ const queryName = '_serf_tserf_config-push';
 /** Writes files that `tserf push` sends, and keeps them current when members change. */
 const handler: HandlerDefinition<typeof options> = defineHandler({
   name: 'config-push',
+  privileged: true,
+  reads: ['status', 'progress', 'history'],
   options,
   on: [
     'member-join',

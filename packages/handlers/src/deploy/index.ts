@@ -25,6 +25,8 @@ type OrderCommand = Extract<z.output<typeof commandSchema>, { type: 'order' }>;
  */
 const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
   name: 'deploy',
+  privileged: true,
+  reads: ['status', 'progress', 'history'],
   options: optionsSchema,
   on: ['member-join', `query:${queryName}`, `query:${queryName}-file`],
   async setup(context) {

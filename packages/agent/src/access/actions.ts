@@ -1,0 +1,56 @@
+import { eventResultsQuery, handlersQuery } from '@tserf/client/protocol';
+import type { QueryOptions } from '@tserf/core';
+import { carriedEvent, onlyTserf } from '@tserf/core/internal';
+import type { Action, Rights } from './rights.js';
+
+/** Without a payload, these queries change nothing, start no script and return no secret. */
+const readingQueries: ReadonlySet<string> = new Set([
+  '_serf_ping',
+  handlersQuery,
+  '_serf_tserf_machine',
+  '_serf_tserf_uptime',
+]);
+
+/** A longer request for a plugin never counts as reading. */
+const readingLimitBytes = 4_096;
+
+/** The right that sending a query needs. */
+export function queryAction(
+  name: string,
+  payload: Uint8Array | undefined,
+  { filterTags = {}, relayFactor = 0 }: Pick<QueryOptions, 'filterTags' | 'relayFactor'> = {},
+): Action {
+  const event = carriedEvent(name);
+  if (event !== undefined) {
+    // Without this filter, members that run Serf would start their scripts for queries.
+    const isEvent = Object.entries(onlyTserf).every(([tag, value]) => filterTags[tag] === value);
+    return isEvent ? `event:${event}` : 'all';
+  }
+  if (name === eventResultsQuery) return `event:${new TextDecoder().decode(payload)}`;
+  if (!name.startsWith('_serf_')) return `query:${name}`;
+  return readingQueries.has(name) && payload === undefined && relayFactor === 0 ? 'read' : 'all';
+}
+
+/** The right that a request for a plugin needs. `reads` is from the plugin's definition. */
+export function requestAction(
+  handler: string,
+  payload: Uint8Array = new Uint8Array(),
+  reads: readonly string[] = [],
+): Action {
+  try {
+    const isShort = payload.length <= readingLimitBytes;
+    if (isShort && reads.includes(JSON.parse(Buffer.from(payload).toString()).type)) return 'read';
+  } catch {
+    // It is not a JSON object.
+  }
+  return `plugin:${handler}`;
+}
+
+/** Whether a client may receive an event. Payloads can be secrets, so `read` only shows the changes of members. */
+export function maySee(
+  rights: Rights,
+  { type, name = '' }: { readonly type: string; readonly name?: string },
+): boolean {
+  if (rights.may('monitor')) return true;
+  return type === 'query' ? rights.may(`respond:${name}`) : type !== 'user' && rights.may('read');
+}

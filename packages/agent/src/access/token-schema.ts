@@ -1,0 +1,27 @@
+import * as z from 'zod';
+import { type Action, isRight, unknownRight } from './rights.js';
+
+/** The `may:` of a token or of a script. */
+export const rightsSchema = z.array(
+  z
+    .string()
+    .refine(isRight, { error: ({ input }) => unknownRight(String(input)) }) as z.ZodType<Action>,
+  { error: 'a list of rights' },
+);
+
+/** One entry of `tokens:`. */
+export const tokenSchema = z.strictObject({
+  name: z.string().min(1, 'must not be empty').describe('Names the token in logs and errors.'),
+  sha256: z
+    .string()
+    .refine(
+      (text) => /^[0-9a-f]{64}$/.test(text),
+      'must be the SHA-256 of the token, as "tserf token new" prints it',
+    )
+    .describe('SHA-256 of the token: 64 hexadecimal digits in lower case.'),
+  may: rightsSchema
+    .min(1, 'must name a right')
+    .describe('What the token allows, such as read, event:NAME, plugin:deploy or all.'),
+});
+
+export type TokenSettings = z.output<typeof tokenSchema>;
