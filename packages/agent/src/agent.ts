@@ -18,6 +18,7 @@ import { Access } from './access/access.js';
 import { requestAction } from './access/actions.js';
 import type { Action } from './access/rights.js';
 import { type AgentConfig, type ReloadableConfig, reloadableOf } from './config/agent-config.js';
+import { unwrapPayload } from './orders/signed-payload.js';
 import type { EventLoop } from './events/event-loop.js';
 import { eventText } from './events/event-pattern.js';
 import type { Log } from './log-record.js';
@@ -176,7 +177,14 @@ export class Agent {
   query(name: string, payload: Uint8Array | undefined, options: QueryOptions): Promise<Query> {
     const text = `${printable(name)}. Payload: ${shown(payload)}`;
     this.log('DEBUG', `agent: Requesting query send: ${text}`);
-    const sending = this.#cluster.query(name, payload, options);
+    const sending = this.#cluster.query(name, payload, options).catch((error) => {
+      const isTooLarge = errorText(error).includes('query exceeds limit');
+      if (!isTooLarge || unwrapPayload(payload) === undefined) throw error;
+      // With the signature of an RSA key, no query is small enough for gossip.
+      const alive = this.members().flatMap((each) => (each.status === 'alive' ? each.name : []));
+      const filterNodes = options.filterNodes?.length ? options.filterNodes : alive;
+      return this.#cluster.query(name, payload, { ...options, filterNodes, isDirect: true });
+    });
     return this.#logFailure('failed to start user query', sending);
   }
 

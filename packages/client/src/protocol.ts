@@ -33,6 +33,9 @@ export const refusals = {
  */
 export const handlersQuery = '_serf_tserf_handlers';
 
+/** Asks agents with the setting `operators` who may give them orders. They answer with an `OperatorsReport` as JSON. */
+export const operatorsQuery = '_serf_tserf_operators';
+
 /**
  * The query that asks a tserf agent how its handlers do with the next event of a name, which is the payload. The answer is a
  * JSON list, sent when all of them have finished.

@@ -8,6 +8,7 @@ import {
 import { discoveryProblems } from '../discovery/check-settings.js';
 import { handlerProblems, repeatedPlugin } from '../handlers/check-settings.js';
 import { httpProblems } from '../http/check-settings.js';
+import { orderProblems } from '../orders/check-settings.js';
 import { secretKeysIn } from '../providers/provider-address.js';
 import { syslogProblems } from '../syslog/check-settings.js';
 import { tagProblems } from '../tags/check-settings.js';
@@ -41,6 +42,7 @@ export async function* settingsProblems(
   yield* valueProblems(settings);
   yield* syslogProblems(settings);
   yield* httpProblems(settings);
+  yield* orderProblems(settings, isElsewhere);
   yield* keyProblems(settings);
   yield* tagProblems(settings, settings.protocol || defaultConfig.protocol);
   yield* limitProblems(settings);

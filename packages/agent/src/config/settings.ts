@@ -304,6 +304,49 @@ const encryption = {
   },
 } as const satisfies SettingTable;
 
+const orders = {
+  operators: {
+    field: 'operators',
+    type: 'text',
+    isOwn: true,
+    isReloadable: true,
+    about: 'File with the SSH keys and the roles of the people who may give orders.',
+    more: 'A change of the file needs no reload. See [signed orders](orders.md).',
+  },
+  orders_for: {
+    field: 'ordersFor',
+    type: 'text',
+    defaultText: 'the value of `cluster`',
+    isOwn: true,
+    isReloadable: true,
+    isVerbatim: true,
+    about: 'Name of this cluster in signed orders. Orders for other names are refused.',
+  },
+  signatures: {
+    field: 'signatures',
+    type: 'text',
+    default: 'require',
+    choices: ['require', 'log'],
+    isOwn: true,
+    isReloadable: true,
+    about: 'With "log", orders without a valid signature are logged, but carried out.',
+  },
+  revoked_keys: {
+    field: 'revokedKeys',
+    type: 'text',
+    isOwn: true,
+    isReloadable: true,
+    about: 'File with public SSH keys, one in each line, whose orders are refused.',
+  },
+  audit_log: {
+    field: 'auditLog',
+    type: 'file',
+    defaultText: '`NODE/audit.jsonl` in `data_dir`',
+    isOwn: true,
+    about: 'File to which each order and its result are appended, as a line of JSON.',
+  },
+} as const satisfies SettingTable;
+
 const ec2 = {
   'ec2.node_name': {
     type: 'text',
@@ -438,6 +481,7 @@ export const settingGroups = {
   'Joining and leaving': joining,
   'Events and queries': events,
   Encryption: encryption,
+  'Signed orders': orders,
   'Amazon EC2': ec2,
   'Times and behaviour': behaviour,
   'Logs and metrics': logging,
@@ -450,6 +494,7 @@ export const settings = {
   ...joining,
   ...events,
   ...encryption,
+  ...orders,
   ...ec2,
   ...behaviour,
   ...logging,

@@ -65,12 +65,12 @@ export function isPluginQuery({ event, name }: EventPattern): boolean {
 
 /** Changes of members have no sender, and no identity that outlives a restart. So these keys do nothing when a handler is only for them. */
 export function keysWithoutEffect(
-  handler: { readonly from?: unknown; readonly once?: unknown },
+  handler: { readonly from?: unknown; readonly once?: unknown; readonly signed?: unknown },
   events: readonly string[],
-): readonly ('from' | 'once')[] {
+): readonly ('from' | 'once' | 'signed')[] {
   const isForMessages = events.some((event) => !event.startsWith('member-'));
   if (isForMessages || events.length === 0) return [];
-  return (['from', 'once'] as const).filter((key) => handler[key]);
+  return (['from', 'once', 'signed'] as const).filter((key) => handler[key]);
 }
 
 /** Names an event in the log (protocol/agent §12.6). */

@@ -37,8 +37,9 @@ export class EventResults {
   }
 }
 
-function resultOf({ queue, isFinished }: Handled): EventResult {
+export function resultOf({ queue, isFinished, refusal }: Handled): EventResult {
   const { name, lastResult, lastError } = queue.state;
+  if (refusal !== undefined) return { handler: name, outcome: 'failed', error: refusal };
   if (!isFinished) return { handler: name, outcome: 'unhandled' };
   if (lastResult === 'succeeded') return { handler: name, outcome: 'succeeded' };
   return { handler: name, outcome: 'failed', error: lastError?.slice(0, longestError) };

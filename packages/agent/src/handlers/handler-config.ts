@@ -14,6 +14,8 @@ export interface HandlerConfig {
   readonly where: Tags;
   /** Selects the senders whose user events and queries it handles. Undefined: all. */
   readonly from: Tags | undefined;
+  /** User events and queries need the signature of an operator. */
+  readonly signed: boolean;
   /** Each user event and query is handled once, also when it arrives again after a restart. */
   readonly once: boolean;
   /** Of the living members that match `where`, the one with the lowest name handles each event. */
@@ -59,6 +61,7 @@ export function handlerConfig(settings: HandlerSettings, folder = process.cwd())
     on: typeof on === 'string' ? [on] : on,
     where: where ?? {},
     from: settings.from,
+    signed: settings.signed ?? false,
     once: settings.once ?? false,
     single: settings.single ?? false,
     timeoutMs: timeout || undefined,

@@ -61,6 +61,10 @@ const entry = z.strictObject({
     .record(z.string(), z.string())
     .optional()
     .describe('Patterns for tags or `name`: the senders whose events it handles.'),
+  signed: z
+    .boolean()
+    .optional()
+    .describe('Handles user events and queries only if an operator has signed them; false.'),
   once: z
     .boolean()
     .optional()

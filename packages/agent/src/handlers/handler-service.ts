@@ -1,13 +1,16 @@
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { eventResultsQuery, handlersQuery } from '@tserf/client/protocol';
+import { eventResultsQuery, handlersQuery, operatorsQuery } from '@tserf/client/protocol';
 import type { Payload } from '@tserf/core';
 import type { Agent } from '../agent.js';
+import type { Operators } from '../orders/operators.js';
 import type { Service } from '../service.js';
 import { Handlers, type HandlersConfig } from './handlers.js';
 
 /** Runs the handlers of an agent. */
 export async function startHandlers(agent: Agent): Promise<Service> {
+  const folder = nodeFolder(agent.config.dataDir, agent.config.node);
+  let operators: Operators | undefined;
   const handlers = new Handlers({
     localNode: () => agent.local,
     rpc: () => ({ ...agent.rpcAddress, authKey: agent.config.rpcAuth }),
@@ -18,14 +21,19 @@ export async function startHandlers(agent: Agent): Promise<Service> {
     setTag: (plugin, name, value) => agent.setPluginTag(plugin, name, value),
     log: agent.log,
     setPrivileged: (isPrivileged) => agent.access.setPrivileged(isPrivileged),
-    folder: (handler) => dataFolder(agent.config.dataDir, agent.config.node, handler),
+    folder: (handler) => join(folder, folderName(handler)),
+    operators: () => (agent.config.operators ? operators : undefined),
     ran: (handler, ms) => agent.telemetry.metrics.add('agent.invoke', ms, handler),
   });
   agent.onQuery(eventResultsQuery, (query) => handlers.results.answer(query));
   agent.subscribe((event) => handlers.take(event));
   // The agent's own queries are not for plugins.
-  const answered = new Set([handlersQuery, eventResultsQuery]);
+  const answered = new Set([handlersQuery, eventResultsQuery, operatorsQuery]);
   const configure = async (config: HandlersConfig) => {
+    if (agent.config.operators) {
+      const { openOperators } = await import('../orders/open-operators.js');
+      operators ??= await openOperators(agent, folder);
+    }
     await handlers.configure(config);
     for (const name of handlers.pluginQueries) {
       if (answered.has(name)) continue;
@@ -50,14 +58,9 @@ function bytesOf(payload: Payload): Uint8Array | undefined {
   return typeof payload === 'string' ? Buffer.from(payload) : payload;
 }
 
-/** Where a handler keeps what must survive a restart. It may not exist yet. */
-function dataFolder(
-  dataDir: string | undefined,
-  node: string,
-  handler: string,
-  environment: NodeJS.ProcessEnv = process.env,
-): string {
-  return join(dataDir ?? defaultDataDir(environment), folderName(node), folderName(handler));
+/** Where the node and its handlers keep what must survive a restart. It may not exist yet. */
+function nodeFolder(dataDir: string | undefined, node: string): string {
+  return join(dataDir ?? defaultDataDir(process.env), folderName(node));
 }
 
 /** systemd names the folder of a service in STATE_DIRECTORY; there may be several, separated by colons. */

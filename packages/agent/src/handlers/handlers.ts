@@ -20,6 +20,7 @@ import { type HandlerConfig, handlerConfig, isPlugin } from './handler-config.js
 import { HandlerQueue, type QueueOptions, type RunHandler } from './handler-queue.js';
 import { OrderedHandlers, waitingLimit } from './ordered-handlers.js';
 import { type HandlerHost, type Script, ScriptRunner } from './script-runner.js';
+import { SignedEvents, unwrapEvent } from './signed-events.js';
 
 /** The part of the configuration that is about handlers. */
 export type HandlersConfig = Pick<
@@ -41,6 +42,7 @@ interface Runner {
 /** An entry of `handlers:`. */
 interface Handler extends Runner {
   readonly gate: EventGate;
+  readonly isSigned: boolean;
   /** The names of the queries between the members with this plugin. */
   readonly pluginQueries: readonly string[];
   isFor(event: ClusterEvent): boolean;
@@ -69,6 +71,7 @@ export class Handlers {
   readonly #host: HandlersHost;
   readonly #scripts: ScriptRunner;
   readonly #ordered = new OrderedHandlers();
+  readonly #signed = new SignedEvents(() => this.#host.operators?.());
   readonly results = new EventResults();
   readonly #ending = new AbortController();
   readonly #runs = new Set<Promise<void>>();
@@ -147,6 +150,7 @@ export class Handlers {
       return {
         ...runner,
         gate: old.find(({ queue }) => queue === runner.queue)?.gate ?? gate(),
+        isSigned: handler.signed,
         pluginQueries: patterns.filter(isPluginQuery).map(({ name }) => name),
         mismatch,
         isFor: (event) =>
@@ -178,13 +182,19 @@ export class Handlers {
   }
 
   /** Never waits. */
-  take(event: ClusterEvent): void {
+  take(arrived: ClusterEvent): void {
+    const { event, order } = unwrapEvent(arrived);
     const handled = [this.#ordered.take(event)];
-    for (const { queue, gate, isFor } of this.#handlers) {
+    const signed: Handler[] = [];
+    for (const handler of this.#handlers) {
+      const { queue, gate, isFor, isSigned } = handler;
       if (event.type === 'member-failed') gate.takeOver(event.members);
-      if (isFor(event))
-        handled.push(gate.take(event).then((isFinished) => [{ queue, isFinished }]));
+      if (!isFor(event)) continue;
+      if (isSigned && !('members' in event)) signed.push(handler);
+      else handled.push(gate.take(event).then((isFinished) => [{ queue, isFinished }]));
     }
+    if (signed.length > 0 && !('members' in event))
+      handled.push(this.#signed.take(event, order, signed));
     this.results.add(event, handled);
   }
 

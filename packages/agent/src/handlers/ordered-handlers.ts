@@ -15,6 +15,8 @@ export interface Handled {
   readonly queue: HandlerQueue;
   /** False when the event was dropped or interrupted. */
   readonly isFinished: boolean;
+  /** Why a handler with `signed: true` did not get it. */
+  readonly refusal?: string;
 }
 
 interface WaitingEvent {

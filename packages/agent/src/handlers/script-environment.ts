@@ -27,6 +27,7 @@ export function scriptEnvironment(
     SERF_SELF_ROLE: tags['role'] ?? '',
   };
   for (const tag of sortedNames(tags)) environment[tagVariable(tag)] = tags[tag] ?? '';
+  environment['TSERF_SIGNER'] = 'members' in event ? undefined : event.signer;
   if (event.type === 'user') {
     environment['SERF_USER_EVENT'] = event.name;
     environment['SERF_USER_LTIME'] = String(event.ltime);

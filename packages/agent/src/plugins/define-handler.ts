@@ -9,6 +9,7 @@ import type {
   UserEvent,
 } from '@tserf/core';
 import type { EventForm } from '../events/event-pattern.js';
+import type { Operators } from '../orders/operators.js';
 
 /** What a handler can write to the agent's log. Each line begins with the handler's name. */
 export interface HandlerLog {
@@ -46,6 +47,11 @@ export interface HandlerContext<Options = unknown> {
    * A folder of this handler's own that survives restarts, created on first use: `data_dir`, the node's name, the handler's name.
    */
   readonly folder: string;
+  /**
+   * Checks signed orders, for a plugin with messages of its own; for events and queries, `signed: true` does it. Undefined without the
+   * setting `operators`, and with `thread: true`.
+   */
+  readonly operators?: Operators | undefined;
   /** Adds to a counter of this handler, which `tserf handlers` shows. */
   count(counter: string, by?: number): void;
   /**

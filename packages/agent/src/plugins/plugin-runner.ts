@@ -2,6 +2,7 @@ import { setMaxListeners } from 'node:events';
 import type { ClusterEvent, LogLevel, Payload, Query, QueryOptions, SerfMember } from '@tserf/core';
 import { after, formatGoDuration, printable, within, withSignal } from '@tserf/core/internal';
 import { createFolder } from '../create-folder.js';
+import type { Operators } from '../orders/operators.js';
 import {
   type EventContext,
   type HandlerContext,
@@ -20,6 +21,7 @@ export interface PluginHost {
   event(name: string, payload: Payload): Promise<void>;
   query(name: string, payload: Payload, options: QueryOptions): Promise<Query>;
   setTag(plugin: object, name: string, value: string | undefined): Promise<void>;
+  operators?(): Operators | undefined;
   log(level: LogLevel, text: string): void;
   /** The path of the folder for what this handler keeps. It may not exist yet. */
   folder(handler: string): string;
@@ -88,6 +90,9 @@ export class PluginRunner {
       },
       get self() {
         return host.self();
+      },
+      get operators() {
+        return host.operators?.();
       },
       log: { debug: write('DEBUG'), info: write('INFO'), warn: write('WARN'), error: write('ERR') },
       members: () => host.members(),

@@ -62,6 +62,8 @@ export class UserEvent extends Message {
   readonly from: string | undefined;
   /** The number that this sender chose. */
   readonly id: number | undefined;
+  /** The operator who has signed it. Only handlers of an agent with `signed: true` get one. */
+  readonly signer: string | undefined;
 
   constructor(fields: {
     readonly name: string;
@@ -70,6 +72,7 @@ export class UserEvent extends Message {
     readonly coalesce?: boolean;
     readonly from?: string | undefined;
     readonly id?: number | undefined;
+    readonly signer?: string | undefined;
   }) {
     super(fields.payload);
     this.ltime = fields.ltime ?? 0;
@@ -77,6 +80,7 @@ export class UserEvent extends Message {
     this.coalesce = fields.coalesce ?? false;
     this.from = fields.from;
     this.id = fields.id;
+    this.signer = fields.signer;
   }
 
   override toString(): string {
@@ -102,6 +106,8 @@ export class QueryEvent extends Message {
   readonly from: string;
   /** When the query ends, in milliseconds since the epoch. */
   readonly deadline: number;
+  /** The operator who has signed it. Only handlers of an agent with `signed: true` get one. */
+  readonly signer: string | undefined;
   /** Private, so that the event can be cloned into another thread. */
   readonly #respond: (payload: Payload) => Promise<void>;
 
@@ -112,6 +118,7 @@ export class QueryEvent extends Message {
     readonly query?: number;
     readonly id?: number;
     readonly ltime?: number;
+    readonly signer?: string | undefined;
     /** Default: in one minute. */
     readonly deadline?: number;
     /** Default: accepts every answer. */
@@ -123,6 +130,7 @@ export class QueryEvent extends Message {
     this.ltime = fields.ltime ?? 0;
     this.name = fields.name;
     this.from = fields.from ?? '';
+    this.signer = fields.signer;
     this.deadline = fields.deadline ?? Date.now() + 60_000;
     this.#respond = fields.respond ?? (() => Promise.resolve());
   }

@@ -1,0 +1,84 @@
+import { type ClusterEvent, QueryEvent, UserEvent } from '@tserf/core';
+import type { Operators } from '../orders/operators.js';
+import { payloadHash, unwrapPayload } from '../orders/signed-payload.js';
+import type { Verdict } from '../orders/verify-order.js';
+import { resultOf } from './event-results.js';
+import type { HandlerQueue } from './handler-queue.js';
+import type { Handled } from './ordered-handlers.js';
+
+type Message = UserEvent | QueryEvent;
+
+/** A handler with `signed: true`. */
+interface SignedHandler {
+  readonly queue: HandlerQueue;
+  readonly gate: { take(event: ClusterEvent): Promise<boolean> };
+}
+
+/** How many events may wait for their check. Further ones are dropped and counted. */
+const waitingLimit = 1_024;
+
+/** Separates an event from the signed order in its payload. `order` is empty if there is none. */
+export function unwrapEvent(event: ClusterEvent): { event: ClusterEvent; order: string } {
+  const signed = 'members' in event ? undefined : unwrapPayload(event.payload);
+  if ('members' in event || signed === undefined) return { event, order: '' };
+  return { event: copyOf(event, { payload: signed.payload }), order: signed.text };
+}
+
+function copyOf(event: Message, fields: Partial<Pick<Message, 'payload' | 'signer'>>): Message {
+  return event.type === 'user'
+    ? new UserEvent({ ...event, ...fields })
+    : new QueryEvent({ ...event, ...fields, respond: (answer) => event.respond(answer) });
+}
+
+/** Passes user events and queries to the handlers with `signed: true` if an operator has signed them, in the order of their arrival. */
+export class SignedEvents {
+  readonly #operators: () => Operators | undefined;
+  #checking: Promise<unknown> = Promise.resolve();
+  #waiting = 0;
+
+  constructor(operators: () => Operators | undefined) {
+    this.#operators = operators;
+  }
+
+  /** Resolves when the handlers have finished with the event, or when it was refused. */
+  async take(event: Message, text: string, handlers: readonly SignedHandler[]): Promise<Handled[]> {
+    if (this.#waiting >= waitingLimit) {
+      for (const { queue } of handlers) queue.drop();
+      return [];
+    }
+    this.#waiting += 1;
+    const checked = this.#checking.then(() => this.#accept(event, text));
+    this.#checking = checked;
+    const { refusal, signer, key } = await checked;
+    this.#waiting -= 1;
+    if (refusal !== undefined) {
+      if (event.type === 'query') await event.respond(`refused: ${refusal}`).catch(() => undefined);
+      return handlers.map(({ queue }) => ({ queue, isFinished: false, refusal }));
+    }
+    const signed = copyOf(event, { signer });
+    const run = async ({ queue, gate }: SignedHandler) => {
+      const handled = { queue, isFinished: await gate.take(signed) };
+      const { outcome: result, error: reason } = resultOf(handled);
+      if (result !== 'unhandled')
+        void this.#operators()?.record({ ...subjectOf(event), text, signer, key, result, reason });
+      return handled;
+    };
+    return Promise.all(handlers.map(run));
+  }
+
+  async #accept(event: Message, text: string): Promise<Verdict> {
+    const verdict = await this.#operators()?.accept(text, {
+      ...subjectOf(event),
+      check: ({ sha256 }) =>
+        sha256 === payloadHash(event.payload) ? undefined : 'the payload is not the signed one',
+    });
+    if (verdict === undefined) return { refusal: "this node has no setting 'operators'" };
+    return verdict.refusal && text === ''
+      ? { refusal: `${verdict.refusal} (send it with -sign)` }
+      : verdict;
+  }
+}
+
+function subjectOf({ type, name }: Message) {
+  return { action: type === 'user' ? 'event' : type, item: name };
+}

@@ -1,0 +1,104 @@
+import { appendFile } from 'node:fs/promises';
+import { printable, systemErrorText } from '@tserf/core/internal';
+import { type Log, logRecord } from '../log-record.js';
+import { RareLog } from '../rare-log.js';
+import type { Syslog } from '../syslog/syslog.js';
+import { type Subject, splitOrder } from './signed-order.js';
+import type { Verdict } from './verify-order.js';
+
+/** A line of the audit log. */
+export interface AuditRecord extends Subject, Pick<Verdict, 'signer' | 'key'> {
+  /** By the clock of the node, in the form of RFC 3339. */
+  readonly time: string;
+  readonly node: string;
+  /**
+   * Before anything is done: `accepted`, `refused`, or `tolerated` where `signatures: require` would refuse. Afterwards: `succeeded` or
+   * `failed`.
+   */
+  readonly result: 'accepted' | 'refused' | 'tolerated' | 'succeeded' | 'failed';
+  readonly reason?: string | undefined;
+  /** The exact text that was signed, and its signature in base64. They are shortened if no operator has signed them. */
+  readonly order: string;
+  readonly signature: string;
+  /** How many refusals were left out before this record, because there were too many. */
+  readonly skipped?: number | undefined;
+}
+
+/** What happened to the signed order `text`. */
+export type AuditEntry = Omit<AuditRecord, 'time' | 'node' | 'order' | 'signature' | 'skipped'> & {
+  readonly text: string;
+};
+
+/** Any member can cause refusals, and must not fill the disk with them. */
+const refusals = { limit: 20, perMs: 60_000, characters: 500 };
+
+interface Options {
+  readonly path: string;
+  readonly node: string;
+  readonly log: Log;
+  readonly syslog?: Pick<Syslog, 'write'> | undefined;
+}
+
+/** Writes what happens to orders: as lines of JSON into a file and to syslog, and as sentences into the log of the agent. */
+export class AuditLog {
+  readonly #options: Options;
+  readonly #rareLog: RareLog;
+  /** The refusals since `sinceMs`. Coordinators repeat their messages, so equal ones are written once. */
+  #recent = { sinceMs: Number.NEGATIVE_INFINITY, refusals: new Set<string>() };
+  #skipped = 0;
+  #writing: Promise<void> = Promise.resolve();
+  /** Ends a line that a full disk has left incomplete. */
+  #separator = '';
+
+  constructor(options: Options) {
+    this.#options = options;
+    this.#rareLog = new RareLog(options.log);
+  }
+
+  /** Resolves when the record is in the file. If that fails, the log says so, and the order goes on. */
+  async write({ text, action, item, signer, key, result, reason }: AuditEntry): Promise<void> {
+    const { node, log, syslog } = this.#options;
+    const { json, signature } = splitOrder(text);
+    const cut = (part: string) => (signer ? part : part.slice(0, refusals.characters));
+    const facts = {
+      ...{ action, item: item.slice(0, refusals.characters), signer, key, result, reason },
+      ...{ order: cut(json), signature: cut(signature.toString('base64')) },
+    };
+    if (result === 'refused' && !this.#admitsRefusal(JSON.stringify(facts))) return;
+    const now = new Date();
+    const skipped = this.#skipped || undefined;
+    this.#skipped = 0;
+    const record: AuditRecord = { time: now.toISOString(), node, ...facts, skipped };
+    const level = result === 'accepted' || result === 'succeeded' ? 'INFO' : 'WARN';
+    // More people may read the log than the audit log, and a command may contain a password.
+    const what = action === 'exec' ? action : `${action} ${facts.item}`;
+    const sentence = `${what}${signer ? ` by ${signer}` : ''}${reason ? `: ${reason}` : ''}`;
+    log(level, `agent: Order ${result}: ${printable(sentence)}`);
+    const line = JSON.stringify(record);
+    syslog?.write(logRecord(level, `audit: ${line}`, now));
+    this.#writing = this.#writing.then(() => this.#append(line));
+    await this.#writing;
+  }
+
+  /** Opens the file each time, so that it can be rotated at any moment. */
+  async #append(line: string): Promise<void> {
+    const { path } = this.#options;
+    try {
+      await appendFile(path, `${this.#separator}${line}\n`, { mode: 0o640 });
+      this.#separator = '';
+    } catch (error) {
+      this.#separator = '\n';
+      this.#rareLog.write('ERR', `agent: Cannot write to ${path}: ${systemErrorText(error)}`);
+    }
+  }
+
+  #admitsRefusal(facts: string): boolean {
+    if (performance.now() - this.#recent.sinceMs > refusals.perMs)
+      this.#recent = { sinceMs: performance.now(), refusals: new Set() };
+    const known = this.#recent.refusals;
+    if (known.has(facts)) return false;
+    if (known.size >= refusals.limit) this.#skipped += 1;
+    else known.add(facts);
+    return known.has(facts);
+  }
+}

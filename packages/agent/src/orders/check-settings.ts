@@ -1,0 +1,33 @@
+import { errorText } from '@tserf/core/internal';
+import type { Settings } from '../config/agent-config.js';
+import { badValue, type ConfigError } from '../config/config-error.js';
+
+export const needsOperators =
+  "needs the setting 'operators', a file with the SSH keys of the people who may give orders ('tserf init' writes one)";
+
+/** With `isElsewhere`, the files are on another machine and are not read. */
+export async function* orderProblems(
+  settings: Settings,
+  isElsewhere: boolean,
+): AsyncGenerator<ConfigError> {
+  const { operators, revoked_keys: revokedKeys, handlers = [] } = settings;
+  if (!operators) {
+    for (const key of ['signatures', 'revoked_keys', 'orders_for', 'audit_log'] as const)
+      if (settings[key]) yield badValue([key], `'${key}' ${needsOperators}`);
+    for (const [index, { signed }] of handlers.entries())
+      if (signed) yield badValue(['handlers', `${index}`, 'signed'], `'signed' ${needsOperators}`);
+    return;
+  }
+  if (!settings.orders_for && !settings.cluster) {
+    const reason = 'so that orders for other clusters are refused (example: orders_for: production)';
+    yield badValue(['operators'], `'operators' needs a name for this cluster, ${reason}`);
+  }
+  if (isElsewhere) return;
+  const { parseTrust, readTrustFiles } = await import('./trust-files.js');
+  const files = { operators, revokedKeys };
+  try {
+    parseTrust(await readTrustFiles(files), files);
+  } catch (error) {
+    yield badValue(['operators'], errorText(error));
+  }
+}

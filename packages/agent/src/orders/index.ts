@@ -1,0 +1,19 @@
+/** The entry point `@tserf/agent/orders`: the format of signed orders, for programs that give or check them. */
+
+export type { AuditEntry, AuditRecord } from './audit-log.js';
+export type { OperatorsReport } from './open-operators.js';
+export { type Expected, Operators, type OrderPolicy } from './operators.js';
+export {
+  joinOrder,
+  type OrderFields,
+  orderLifeMs,
+  readOrderFields,
+  roleFor,
+  type Subject,
+  signedOrderLimit,
+  splitOrder,
+} from './signed-order.js';
+export { payloadHash, wrapPayload } from './signed-payload.js';
+export { fingerprintOf, readKeyLine, type SshKey } from './ssh/key.js';
+export { parseTrust, readTrustFiles, type TrustFiles } from './trust-files.js';
+export { checkKey, type Trust, type Verdict, verifyOrder } from './verify-order.js';

@@ -1,0 +1,68 @@
+import { join, resolve } from 'node:path';
+import { operatorsQuery } from '@tserf/client/protocol';
+import { errorText } from '@tserf/core/internal';
+import type { Agent } from '../agent.js';
+import type { AgentConfig } from '../config/agent-config.js';
+import { createFolder } from '../create-folder.js';
+import { AgentStartError } from '../start-error.js';
+import { Syslog } from '../syslog/syslog.js';
+import { AuditLog } from './audit-log.js';
+import { Operators, type OrderPolicy } from './operators.js';
+import { readTrustFiles, type TrustFiles } from './trust-files.js';
+import { UsedOrders } from './used-orders.js';
+
+/** The answer of a node to `operatorsQuery`. */
+export interface OperatorsReport extends OrderPolicy {
+  /** The contents of the files, or why they cannot be read. */
+  readonly texts?: TrustFiles;
+  readonly problem?: string;
+}
+
+/**
+ * Lets an agent check signed orders. It keeps what it must remember in `folder`.
+ *
+ * @throws {AgentStartError} when the folder cannot be used
+ */
+export async function openOperators(agent: Agent, folder: string): Promise<Operators> {
+  const { log, config } = agent;
+  const used = await openUsedOrders(folder);
+  // Containers often have no syslog daemon. The file has the same records.
+  const syslog = await Syslog.open({ facility: 'AUTHPRIV', log }).catch(() => undefined);
+  const path = config.auditLog ?? join(folder, 'audit.jsonl');
+  const audit = new AuditLog({ path, node: config.node, log, syslog });
+  const policy = () => policyOf(agent.config);
+  agent.addService({
+    stop: () => syslog?.close(),
+    stats() {
+      const { cluster, signatures } = policy();
+      return agent.config.operators ? { orders: { cluster, signatures, audit_log: path } } : {};
+    },
+  });
+  agent.onQuery(operatorsQuery, async () =>
+    agent.config.operators ? JSON.stringify(await reportOf(policy())) : undefined,
+  );
+  return new Operators({ policy, self: () => agent.local, used, audit });
+}
+
+async function openUsedOrders(folder: string): Promise<UsedOrders> {
+  try {
+    createFolder(folder, 0o700);
+    return await UsedOrders.open(join(folder, '.used-orders'));
+  } catch (cause) {
+    const message = `Cannot remember signed orders in data_dir: ${errorText(cause)}`;
+    throw new AgentStartError('SETUP_FAILED', message, { cause });
+  }
+}
+
+function policyOf(config: AgentConfig): OrderPolicy {
+  const { operators = '', revokedKeys, ordersFor, cluster, signatures } = config;
+  const files = { operators: resolve(operators), revokedKeys: revokedKeys && resolve(revokedKeys) };
+  return { cluster: ordersFor || cluster || '', signatures, files };
+}
+
+function reportOf(policy: OrderPolicy): Promise<OperatorsReport> {
+  return readTrustFiles(policy.files).then(
+    (texts) => ({ ...policy, texts }),
+    (error) => ({ ...policy, problem: errorText(error) }),
+  );
+}

@@ -1,0 +1,167 @@
+import { createHash, createPublicKey, type JsonWebKey, verify } from 'node:crypto';
+import { SshFormatError, SshReader, sshStrings } from './reader.js';
+
+/** A public key of OpenSSH. */
+export interface SshKey {
+  /** Such as `ssh-ed25519`. */
+  readonly type: string;
+  /** The key without its certificate, in the binary form of OpenSSH. Equal keys have equal bytes. */
+  readonly bytes: Buffer;
+  readonly jwk: JsonWebKey;
+  /** Only keys on a FIDO device, such as a YubiKey, have one. */
+  readonly application: Buffer | undefined;
+  readonly certificate?: Certificate;
+}
+
+/** What an authority says about a key (PROTOCOL.certkeys of OpenSSH). Trust it only after `isSignedBy(authority, signed, signature)`. */
+interface Certificate {
+  readonly principals: readonly string[];
+  /** Milliseconds since the epoch. */
+  readonly validAfterMs: number;
+  readonly validBeforeMs: number;
+  readonly authority: SshKey;
+  readonly signed: Buffer;
+  readonly signature: Buffer;
+}
+
+interface KeyType {
+  /** Reads the fields behind the name of the type. */
+  read(reader: SshReader): JsonWebKey;
+  /** The hash function for a kind of signature: null if the algorithm has its own, undefined if this kind is not accepted. */
+  hash(signatureType: string, keyType: string): string | null | undefined;
+  /** Turns a signature into the form that Node.js takes. */
+  convert?(signature: Buffer): Buffer;
+}
+
+const base64 = (bytes: Buffer) => bytes.toString('base64url');
+
+/** RFC 8709. */
+const ed25519: KeyType = {
+  read: (reader) => ({ kty: 'OKP', crv: 'Ed25519', x: base64(reader.string()) }),
+  hash: (signatureType, keyType) => (signatureType === keyType ? null : undefined),
+};
+
+/** RFC 8332. Signatures with SHA-1 are not accepted. */
+const rsa: KeyType = {
+  read(reader) {
+    const [e, n] = [reader.mpint(), reader.mpint()];
+    if (n.length < 256) throw new SshFormatError('RSA keys need at least 2048 bits');
+    return { kty: 'RSA', e: base64(e), n: base64(n) };
+  },
+  hash: (type) => (/^rsa-sha2-(256|512)$/.test(type) ? `sha${type.slice(-3)}` : undefined),
+};
+
+/** RFC 5656 §3.1. */
+function ecdsa(bits: number, hash: string): KeyType {
+  const size = Math.ceil(bits / 8);
+  return {
+    read(reader) {
+      const [curve, point] = [reader.text(), reader.string()];
+      if (curve !== `nistp${bits}` || point[0] !== 4 || point.length !== 1 + 2 * size)
+        throw new SshFormatError('it contains an invalid ECDSA key');
+      const [x, y] = [point.subarray(1, 1 + size), point.subarray(1 + size)];
+      return { kty: 'EC', crv: `P-${bits}`, x: base64(x), y: base64(y) };
+    },
+    hash: (signatureType, keyType) => (signatureType === keyType ? hash : undefined),
+    convert(signature) {
+      const reader = new SshReader(signature);
+      const numbers = [reader.mpint(), reader.mpint()];
+      reader.end();
+      return Buffer.concat(numbers.flatMap((each) => [Buffer.alloc(size - each.length), each]));
+    },
+  };
+}
+
+const keyTypes: ReadonlyMap<string, KeyType> = new Map([
+  ['ssh-ed25519', ed25519],
+  ['ssh-rsa', rsa],
+  ['ecdsa-sha2-nistp256', ecdsa(256, 'sha256')],
+  ['ecdsa-sha2-nistp384', ecdsa(384, 'sha384')],
+  ['ecdsa-sha2-nistp521', ecdsa(521, 'sha512')],
+  ['sk-ssh-ed25519@openssh.com', ed25519],
+  ['sk-ecdsa-sha2-nistp256@openssh.com', ecdsa(256, 'sha256')],
+]);
+
+const certificateEnding = '-cert-v01@openssh.com';
+
+/**
+ * Reads a key or a certificate in its binary form.
+ *
+ * @throws {SshFormatError}
+ */
+export function readKey(bytes: Buffer, { isAuthority = false } = {}): SshKey {
+  const reader = new SshReader(bytes);
+  const name = reader.text();
+  const isCertificate = !isAuthority && name.endsWith(certificateEnding);
+  const isOnDevice = name.startsWith('sk-');
+  const ending = isOnDevice ? '@openssh.com' : '';
+  const type = isCertificate ? name.replace(certificateEnding, ending) : name;
+  const keyType = keyTypes.get(type);
+  if (keyType === undefined) throw new SshFormatError('its key is not Ed25519, ECDSA or RSA');
+  if (isCertificate) reader.string(); // nonce
+  const start = reader.offset;
+  const jwk = keyType.read(reader);
+  const application = isOnDevice ? reader.string() : undefined;
+  const plain = Buffer.concat([sshStrings(type), bytes.subarray(start, reader.offset)]);
+  const certified = isCertificate && { certificate: readCertificate(reader, bytes) };
+  reader.end();
+  return { type, bytes: plain, jwk, application, ...certified };
+}
+
+/**
+ * Reads a line of a `.pub` file: `ssh-ed25519 AAAA… comment`.
+ *
+ * @throws {SshFormatError}
+ */
+export function readKeyLine(line: string): SshKey {
+  const [, encoded] = /^\s*\S+\s+(AAAA[A-Za-z\d+/]+=*)(?:\s|$)/.exec(line) ?? [];
+  if (encoded === undefined) throw new SshFormatError('expected a public key: ssh-ed25519 AAAA…');
+  return readKey(Buffer.from(encoded, 'base64'));
+}
+
+function readCertificate(reader: SshReader, bytes: Buffer): Certificate {
+  reader.uint64(); // serial number
+  if (reader.uint32() !== 1) throw new SshFormatError('its certificate is not for a user');
+  reader.string(); // id
+  const principals: string[] = [];
+  for (const list = new SshReader(reader.string()); !list.isAtEnd; ) principals.push(list.text());
+  const [validAfterMs, validBeforeMs] = [reader.uint64() * 1_000, reader.uint64() * 1_000];
+  // They limit what the certificate allows, in ways that cannot be checked for an order.
+  if (reader.string().length > 0)
+    throw new SshFormatError('its certificate has critical options, such as force-command');
+  reader.string(); // extensions
+  reader.string(); // reserved
+  const authority = readKey(reader.string(), { isAuthority: true });
+  const signed = bytes.subarray(0, reader.offset);
+  return { principals, validAfterMs, validBeforeMs, authority, signed, signature: reader.string() };
+}
+
+/** As `ssh-add -l` shows it: `SHA256:…`. */
+export function fingerprintOf({ bytes }: SshKey): string {
+  return `SHA256:${sha256(bytes).toString('base64').replace(/=$/, '')}`;
+}
+
+/** Checks a signature in the form of RFC 4253 §6.6. A damaged key or signature gives false. */
+export function isSignedBy(key: SshKey, data: Buffer, signature: Buffer): boolean {
+  const { type, jwk, application } = key;
+  const keyType = keyTypes.get(type);
+  try {
+    const reader = new SshReader(signature);
+    const [hash, raw] = [keyType?.hash(reader.text(), type), reader.string()];
+    // A FIDO device also signs its flags and its counter (PROTOCOL.u2f of OpenSSH).
+    const signed = application
+      ? Buffer.concat([sha256(application), reader.bytes(5), sha256(data)])
+      : data;
+    reader.end();
+    if (hash === undefined) return false;
+    const publicKey = createPublicKey({ key: jwk, format: 'jwk' });
+    const converted = keyType?.convert?.(raw) ?? raw;
+    return verify(hash, signed, { key: publicKey, dsaEncoding: 'ieee-p1363' }, converted);
+  } catch {
+    return false;
+  }
+}
+
+function sha256(bytes: Buffer): Buffer {
+  return createHash('sha256').update(bytes).digest();
+}

@@ -1,0 +1,34 @@
+import { createHash } from 'node:crypto';
+import { isSignedBy, readKey, type SshKey } from './key.js';
+import { SshFormatError, SshReader, sshStrings } from './reader.js';
+
+const magic = Buffer.from('SSHSIG');
+
+/** What `ssh-keygen -Y sign` makes (PROTOCOL.sshsig of OpenSSH). */
+export interface SshSignature {
+  /** The key that the signature claims to be from. */
+  readonly key: SshKey;
+  /** Whether this key has signed exactly this message for this namespace. */
+  isFor(message: string, namespace: string): boolean;
+}
+
+/** @throws {SshFormatError} */
+export function readSignature(bytes: Buffer): SshSignature {
+  const reader = new SshReader(bytes);
+  if (!reader.bytes(magic.length).equals(magic) || reader.uint32() !== 1)
+    throw new SshFormatError('it is not from ssh-keygen -Y sign');
+  const key = readKey(reader.string());
+  const [signedFor, reserved, hash] = [reader.text(), reader.string(), reader.text()];
+  const signature = reader.string();
+  reader.end();
+  if (hash !== 'sha256' && hash !== 'sha512')
+    throw new SshFormatError('its hash function is unknown');
+  return {
+    key,
+    isFor(message, namespace) {
+      const digest = createHash(hash).update(message).digest();
+      const signed = Buffer.concat([magic, sshStrings(namespace, reserved, hash, digest)]);
+      return signedFor === namespace && isSignedBy(key, signed, signature);
+    },
+  };
+}
