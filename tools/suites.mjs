@@ -46,7 +46,14 @@ export const suites = [
   {
     name: 'interop',
     set: 'all',
-    files: interop('mixed-cluster', 'events-queries', 'handlers', 'snapshots', 'rpc-records'),
+    files: interop(
+      'mixed-cluster',
+      'events-queries',
+      'handlers',
+      'snapshots',
+      'rpc-records',
+      'signed',
+    ),
     waits: true,
     ...withSerf(olderSerf),
   },

@@ -1,4 +1,4 @@
-import { eventResultsQuery, handlersQuery } from '@tserf/client/protocol';
+import { eventResultsQuery, handlersQuery, operatorsQuery } from '@tserf/client/protocol';
 import type { QueryOptions } from '@tserf/core';
 import { carriedEvent, onlyTserf } from '@tserf/core/internal';
 import type { Action, Rights } from './rights.js';
@@ -7,6 +7,7 @@ import type { Action, Rights } from './rights.js';
 const readingQueries: ReadonlySet<string> = new Set([
   '_serf_ping',
   handlersQuery,
+  operatorsQuery,
   '_serf_tserf_machine',
   '_serf_tserf_uptime',
 ]);

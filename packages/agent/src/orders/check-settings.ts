@@ -19,7 +19,8 @@ export async function* orderProblems(
     return;
   }
   if (!settings.orders_for && !settings.cluster) {
-    const reason = 'so that orders for other clusters are refused (example: orders_for: production)';
+    const reason =
+      'so that orders for other clusters are refused (example: orders_for: production)';
     yield badValue(['operators'], `'operators' needs a name for this cluster, ${reason}`);
   }
   if (isElsewhere) return;

@@ -11,13 +11,18 @@ export interface TrustFiles {
 
 /** @throws {Error} when a file cannot be read, or when all users may change it */
 export async function readTrustFiles({ operators, revokedKeys }: TrustFiles): Promise<TrustFiles> {
-  return { operators: await read(operators), revokedKeys: revokedKeys && (await read(revokedKeys)) };
+  return {
+    operators: await read(operators),
+    revokedKeys: revokedKeys && (await read(revokedKeys)),
+  };
 }
 
 async function read(path: string): Promise<string> {
-  const [text, { mode }] = await Promise.all([readFile(path, 'utf8'), stat(path)]).catch((cause) => {
-    throw new Error(`cannot read ${path}: ${systemErrorText(cause)}`, { cause });
-  });
+  const [text, { mode }] = await Promise.all([readFile(path, 'utf8'), stat(path)]).catch(
+    (cause) => {
+      throw new Error(`cannot read ${path}: ${systemErrorText(cause)}`, { cause });
+    },
+  );
   if (mode & 0o002 && process.platform !== 'win32')
     throw new Error(`all users may change ${path} (chmod o-w ${path})`);
   return text;

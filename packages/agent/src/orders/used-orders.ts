@@ -41,7 +41,7 @@ export class UsedOrders {
   /** Resolves to false if the order was used before; otherwise to true, when a power cut could no longer make the node forget it. */
   async add(atMs: number, json: string): Promise<boolean> {
     const line = lineOf(atMs, json);
-    const oldest = this.#lines.reduce((one, other) => (other < one ? other : one));
+    const [oldest = ''] = this.#lines.toSorted();
     if (line < oldest || this.#lines.includes(line)) return false;
     const index = this.#lines.indexOf(oldest);
     this.#lines[index] = line;

@@ -17,6 +17,7 @@ import { eachUpdate } from '../query-updates.js';
 import { findReceivers, toFlag } from '../receivers.js';
 import { rpcFlags, withAgent } from '../rpc.js';
 import type { RpcClient } from '../rpc-client.js';
+import { isSigned, signFlags } from '../signing/sign-flags.js';
 
 const flags = {
   ...toFlag,
@@ -25,9 +26,10 @@ const flags = {
     false,
   ),
   coalesce: bool(
-    'Let handlers see only the newest of several events with this name that follow another one within a second. Default: true; false with -to and -wait.',
+    'Let handlers see only the newest of several events with this name that follow another one within a second. Default: true; false with -to, -wait and -sign.',
     true,
   ),
+  ...signFlags,
   ...payloadFlag,
   ...formatFlag,
   ...rpcFlags,
@@ -57,8 +59,13 @@ export const command = defineCommand({
   async run(context) {
     const { flags, io } = context;
     const [name = '', argument] = context.args;
-    const payload = await readPayload(argument, flags['payload-file'], io);
+    let payload = await readPayload(argument, flags['payload-file'], io);
     return withAgent(context, 'Error sending event', async (client) => {
+      if (isSigned(flags)) {
+        const { signPayload } = await import('../signing/signer.js');
+        const order = { action: 'event', item: name, to: flags.to };
+        payload = await signPayload(context, client, order, payload);
+      }
       if (flags.wait) return sendAndWait({ name, payload }, client, context);
       if (isForSome(context)) return sendToSome({ name, payload }, client, context);
       const { coalesce } = flags;
@@ -69,8 +76,9 @@ export const command = defineCommand({
   },
 });
 
+/** A signed event is too large for a user event of Serf, whose handlers could not read it either. */
 function isForSome({ flags }: EventContext): boolean {
-  return Object.keys(flags.to).length > 0;
+  return Object.keys(flags.to).length > 0 || isSigned(flags);
 }
 
 /** The members that `-to` selects, and the filters of a query to them that members with Serf skip. */

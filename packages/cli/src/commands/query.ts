@@ -1,3 +1,4 @@
+import { onlyTserf } from '@tserf/core/internal';
 import { defineCommand, printUsageError } from '../command.js';
 import type { CommandContext } from '../command-types.js';
 import { bool, choice, duration, type FlagTable, integer, list, pairs } from '../flags.js';
@@ -8,6 +9,7 @@ import { payloadFlag, readPayload } from '../payload.js';
 import { eachUpdate, type UpdateTaker } from '../query-updates.js';
 import { findReceivers, toFlag } from '../receivers.js';
 import { rpcFlags, withAgent } from '../rpc.js';
+import { isSigned, signFlags } from '../signing/sign-flags.js';
 
 const LARGEST_RELAY_FACTOR = 255;
 const NEWLINE = 0x0a;
@@ -38,6 +40,7 @@ const flags = {
     'text',
     'base64',
   ]),
+  ...signFlags,
   ...payloadFlag,
   ...formatFlag,
   ...rpcFlags,
@@ -67,14 +70,22 @@ export const command = defineCommand({
       printLine(io.stdout, `Relay factor must be between 0 and ${LARGEST_RELAY_FACTOR}`);
       return 1;
     }
-    const payload = await readPayload(argument, flags['payload-file'], io);
+    let payload = await readPayload(argument, flags['payload-file'], io);
     const serfFilters = { filterNodes: flags.node, filterTags: Object.fromEntries(flags.tag) };
     const isForSome = Object.keys(flags.to).length > 0;
     if (isForSome && flags.node.length + flags.tag.length > 0)
       return printUsageError(context, 'Use either -to, or -node and -tag.');
+    if (isSigned(flags) && flags.node.length + flags.tag.length > 0)
+      return printUsageError(context, 'Select the members for a signed query with -to.');
 
     return withAgent(context, 'Error sending query', async (client) => {
       const filters = isForSome ? (await findReceivers(client, flags.to)).filters : serfFilters;
+      if (isSigned(flags)) {
+        const { signPayload } = await import('../signing/signer.js');
+        const order = { action: 'query', item: name, to: flags.to };
+        payload = await signPayload(context, client, order, payload);
+        filters.filterTags = { ...filters.filterTags, ...onlyTserf };
+      }
       const ask = () =>
         client.query(name, payload, {
           ...filters,

@@ -1,0 +1,45 @@
+import { execFileSync } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+/** An SSH key or a certificate, which OpenSSH itself makes and uses. */
+export class TestKey {
+  /** For `-identity`. */
+  readonly path: string;
+  /** The public key, for the operators file. */
+  readonly line: string;
+
+  /** `type` has arguments of ssh-keygen. */
+  static make(folder: string, name: string, type = '-t ed25519'): TestKey {
+    const path = join(folder, name);
+    execFileSync('ssh-keygen', ['-q', ...type.split(' '), '-N', '', '-C', name, '-f', path]);
+    return new TestKey(path, `${path}.pub`);
+  }
+
+  private constructor(path: string, publicPath: string) {
+    this.path = path;
+    this.line = readFileSync(publicPath, 'utf8').trim();
+  }
+
+  /** A certificate for another key. `options` has arguments of ssh-keygen, such as `-n ada -V +8h`. */
+  certify({ path }: TestKey, options: string): TestKey {
+    const args = ['-q', '-s', this.path, '-I', 'test', ...options.split(' '), `${path}.pub`];
+    execFileSync('ssh-keygen', args);
+    return new TestKey(`${path}-cert.pub`, `${path}-cert.pub`);
+  }
+
+  /** A signed order: by default a new one, for the app `shop` on all nodes of the cluster `test`. */
+  order(fields: Readonly<Record<string, unknown>> = {}, role?: string): string {
+    const atMs = Number(fields['atMs'] ?? Date.now());
+    const order = {
+      ...{ cluster: 'test', id: randomUUID(), atMs, expiresMs: atMs + 300_000 },
+      ...{ action: 'deploy', item: 'shop', to: {}, ...fields },
+    };
+    const input = JSON.stringify(order);
+    const namespace = role ?? `${order.action}.${order.item}@tserf`;
+    const args = ['-q', '-Y', 'sign', '-f', this.path, '-n', namespace];
+    const armored = execFileSync('ssh-keygen', args, { input, encoding: 'utf8', stdio: 'pipe' });
+    return `${input}\n${armored.replace(/^-----.*$|\n/gm, '')}`;
+  }
+}

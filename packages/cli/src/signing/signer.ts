@@ -1,0 +1,104 @@
+import { randomBytes } from 'node:crypto';
+import {
+  checkKey,
+  joinOrder,
+  type OperatorsReport,
+  type OrderFields,
+  orderLifeMs,
+  parseTrust,
+  payloadHash,
+  readKeyLine,
+  roleFor,
+  type Subject,
+  type Trust,
+  type Verdict,
+  wrapPayload,
+} from '@tserf/agent/orders';
+import { operatorsQuery } from '@tserf/client/protocol';
+import { errorText } from '@tserf/core/internal';
+import { CommandError, printLine, showText } from '../output.js';
+import { readAnswer } from '../plugin-answer.js';
+import type { RpcClient } from '../rpc-client.js';
+import { findIdentities, type Identity, signWith } from './identities.js';
+import type { SignerContext } from './sign-flags.js';
+
+/** An order without the fields that all have. `atMs` is the present time by default. */
+export type Unsigned = Subject &
+  Pick<OrderFields, 'to'> & { readonly atMs?: number; readonly [field: string]: unknown };
+
+/** None of the keys of the user has the role. */
+export class NoKeyError extends CommandError {}
+
+/**
+ * Signs an order with an SSH key of the user, and resolves to its text. The agent only helps to find the key and the name of the cluster.
+ *
+ * @throws {CommandError}
+ */
+export async function signOrder(
+  { flags, io }: SignerContext,
+  client: RpcClient,
+  fields: Unsigned,
+): Promise<string> {
+  const report = await askOperators(client);
+  const cluster = flags['orders-for'] || io.env['TSERF_ORDERS_FOR'] || report?.cluster;
+  if (cluster === undefined)
+    throw new CommandError(
+      "the agent has no setting 'operators': use another, or give -orders-for",
+    );
+  const role = roleFor(fields);
+  const path = flags.identity || io.env['TSERF_IDENTITY'];
+  const identity = path ? { path } : choose(await findIdentities(io), role, trustOf(report));
+  printLine(io.stderr, showText(`Signing ${role} for the cluster '${cluster}'`));
+  const { atMs = Date.now() } = fields;
+  const id = randomBytes(9).toString('base64url');
+  const message = JSON.stringify({ cluster, id, atMs, expiresMs: atMs + orderLifeMs, ...fields });
+  return joinOrder(message, await signWith(identity, { message, role }, io));
+}
+
+/** The payload of an event or a query, with the signed order for it. */
+export async function signPayload(
+  context: SignerContext,
+  client: RpcClient,
+  fields: Unsigned,
+  payload: Uint8Array | undefined,
+): Promise<Uint8Array> {
+  const order = await signOrder(context, client, { ...fields, sha256: payloadHash(payload) });
+  return wrapPayload(order, payload);
+}
+
+/** Undefined if the agent has no setting `operators`. */
+async function askOperators(client: RpcClient): Promise<OperatorsReport | undefined> {
+  const { agent, orders } = await client.stats();
+  if (orders === undefined) return undefined;
+  const options = { filterNodes: [agent?.['name'] ?? ''], early: true, timeoutMs: 10_000 };
+  for await (const update of await client.query(operatorsQuery, undefined, options))
+    if (update.type === 'response') return readAnswer(update, { cluster: '' });
+  throw new CommandError('the agent did not say who its operators are');
+}
+
+function trustOf(report: OperatorsReport | undefined): Trust | undefined {
+  if (report?.problem !== undefined) throw new CommandError(report.problem);
+  try {
+    return report?.texts && parseTrust(report.texts, report.files);
+  } catch (error) {
+    throw new CommandError(errorText(error));
+  }
+}
+
+function choose(identities: readonly Identity[], role: string, trust: Trust | undefined): Identity {
+  const verdicts = identities.map(({ line }): Verdict => {
+    try {
+      return trust === undefined ? {} : checkKey(readKeyLine(line), role, Date.now(), trust);
+    } catch (error) {
+      return { refusal: `one of your keys cannot sign orders: ${errorText(error)}` };
+    }
+  });
+  const chosen = identities[verdicts.findIndex(({ refusal }) => refusal === undefined)];
+  if (chosen !== undefined) return chosen;
+  const { refusal } = verdicts.find(({ signer }) => signer !== undefined) ?? verdicts[0] ?? {};
+  throw new NoKeyError(
+    refusal === undefined
+      ? 'the order needs a signature, and neither ssh-agent nor ~/.ssh has a key (name one with -identity)'
+      : `${refusal} (see "tserf operators", or name another key with -identity)`,
+  );
+}

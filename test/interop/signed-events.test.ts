@@ -1,0 +1,98 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { payloadHash, wrapPayload } from '@tserf/agent/orders';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { TestKey } from '../../packages/agent/test/orders/keys.ts';
+import { Agent, call, serfUnderTest, tserf } from '../harness/agents.ts';
+import { endAll } from '../harness/processes.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'tserf-signed-'));
+const ada = TestKey.make(folder, 'ada');
+const rsa = TestKey.make(folder, 'rsa', '-t rsa -b 3072');
+const authority = TestKey.make(folder, 'authority');
+const bob = authority.certify(TestKey.make(folder, 'bob'), '-n bob@example.com -V +8h');
+const config = join(folder, 'agent.json');
+const startWeb = () => Agent.start(tserf, { node: 'web', flags: [`-config-file=${config}`] });
+let web: Agent;
+let old: Agent;
+
+beforeAll(async () => {
+  const operators = join(folder, 'operators');
+  const lines = [
+    `ada namespaces="query.hello@tserf,event.hello@tserf" ${ada.line}`,
+    `rsa ${rsa.line}`,
+    `*@example.com cert-authority ${authority.line}`,
+  ];
+  writeFileSync(operators, lines.join('\n'));
+  const script = 'echo "$TSERF_SIGNER says $(cat)"';
+  const handlers = [{ name: 'greet', script, on: ['user', 'query'], signed: true }];
+  const settings = { operators, orders_for: 'test', data_dir: folder, handlers };
+  writeFileSync(config, JSON.stringify(settings));
+  [web, old] = await Promise.all([startWeb(), Agent.start(serfUnderTest(), { node: 'old' })]);
+  await old.join(web);
+});
+
+afterAll(async () => {
+  await endAll();
+  rmSync(folder, { recursive: true });
+});
+
+async function ask(through: Agent, ...args: readonly string[]): Promise<string> {
+  const wait = through.line === tserf ? ['-early', '-timeout=30s'] : ['-timeout=5s'];
+  const to = '-to=name=web';
+  return (await call(tserf, 'query', `-rpc-addr=${through.rpc}`, to, ...wait, ...args)).stdout;
+}
+
+test('Serf passes on a query that is signed with a certificate', async () => {
+  const answers = await ask(old, `-identity=${bob.path}`, '-orders-for=test', 'hello', 'hi');
+
+  expect(answers).toContain("Response from 'web': bob@example.com says hi");
+});
+
+test('the signature of an RSA key, which is too large for gossip, reaches the nodes', async () => {
+  const laptop = await Agent.start(tserf, { node: 'laptop' });
+  await laptop.join(web);
+
+  const answers = await ask(laptop, `-identity=${rsa.path}`, '-orders-for=test', 'hello', 'hi');
+
+  expect(answers).toContain('rsa says hi');
+});
+
+test('an event needs the signature of somebody with the role, and each one is recorded', async () => {
+  const send = (...args: readonly string[]) =>
+    call(tserf, 'event', `-rpc-addr=${web.rpc}`, '-wait', '-to=name=web', ...args);
+
+  expect(await send(`-identity=${ada.path}`, 'hello')).toMatchObject({ code: 0 });
+  expect((await send('hello')).stdout).toContain('the order is not signed (send it with -sign)');
+  expect(await send(`-identity=${ada.path}`, 'reboot')).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining('ada does not have the role event.reboot@tserf'),
+  });
+
+  const lines = readFileSync(join(folder, 'web', 'audit.jsonl'), 'utf8')
+    .trim()
+    .split('\n');
+  const events = lines.map((line) => JSON.parse(line)).filter(({ action }) => action === 'event');
+  expect(events.map(({ signer, item, result }) => `${signer} ${item} ${result}`)).toEqual([
+    'ada hello accepted',
+    'ada hello succeeded',
+    'undefined hello refused',
+    'ada reboot refused',
+  ]);
+});
+
+test('a recorded query is refused with another payload, and when it comes again after a crash', async () => {
+  const sha256 = payloadHash(Buffer.from('hi'));
+  const order = ada.order({ action: 'query', item: 'hello', sha256 });
+  const replay = (payload: string) => {
+    writeFileSync(join(folder, 'recorded'), wrapPayload(order, Buffer.from(payload)));
+    return ask(web, `-payload-file=${join(folder, 'recorded')}`, 'hello');
+  };
+
+  expect(await replay('ho')).toContain('refused: the payload is not the signed one');
+  expect(await replay('hi')).toContain('ada says hi');
+  await web.kill();
+  web = await startWeb();
+  expect(await replay('hi')).toContain('refused: the order was used before');
+});
