@@ -3,7 +3,7 @@
  * the types, of the agent's checks and of its OpenAPI document. With `import type`, a program loads nothing.
  */
 
-import { z } from 'zod';
+import * as z from 'zod';
 
 const time = z.number().describe('Milliseconds since the epoch.');
 const name = z.string().max(4_096);

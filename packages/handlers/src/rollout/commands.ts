@@ -12,6 +12,8 @@ export type OrderCommand = Readonly<z.output<z.ZodObject<typeof orderCommandShap
 /** What the command line asks a plugin of its agent, as JSON, besides orders. */
 export const commandSchemas = [
   z.object({ type: z.literal('rollback'), item, by, plan }),
+  /** Gives the order of a rollout that has failed once more. */
+  z.object({ type: z.literal('restart'), item, by, rollout: z.string(), coordinator: z.string() }),
   /** The last rollout of an item that this agent coordinated. */
   z.object({ type: z.literal('progress'), item }),
   z.object({ type: z.literal('status'), item: item.optional() }),

@@ -78,6 +78,8 @@ export const messageSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('orders'), offset: z.int().nonnegative() }),
   /** Asks for the content of a version that the operator has not sent. */
   z.object({ type: z.literal('find'), item: itemSchema, version: versionSchema.shape.version }),
+  /** Asks for the order of a rollout that this member has coordinated. */
+  z.object({ type: z.literal('tried'), item: itemSchema, rollout: idSchema }),
   z.object({ type: z.literal('status'), item: itemSchema.optional() }),
   z.object({ type: z.literal('history'), sinceMs: z.number() }),
 ]);

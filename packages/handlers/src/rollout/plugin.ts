@@ -18,10 +18,11 @@ import {
   type Message,
   messageSchema,
 } from './messages.js';
-import type { Order, Version } from './order.js';
+import { type Order, readOrder, type Version } from './order.js';
 import type { Progress } from './rollout.js';
 import { Rollouts } from './rollouts.js';
 import { Store } from './store.js';
+import { viewOf } from './view.js';
 
 /** How often the list of services to be watched is updated. */
 const servicesMs = 1_000;
@@ -138,6 +139,7 @@ export class RolloutPlugin {
   /** Answers a query of another member, which may be anything. */
   async answer(query: QueryEvent): Promise<Payload> {
     if (query.name.endsWith('-file')) return this.files.answer(query);
+    if (query.text === 'view') return JSON.stringify(await viewOf(this.rollouts));
     const message = readJson(messageSchema, query.text);
     if (message === undefined) return undefined;
     const answer = await this.rollouts.answer(message);
@@ -175,6 +177,8 @@ export class RolloutPlugin {
         const { type: _, ...about } = command;
         return this.rollouts.rollback(about).progress;
       }
+      case 'restart':
+        return this.#restart(command);
       case 'progress':
         return this.rollouts.last(command.item)?.progress;
       case 'status':
@@ -193,6 +197,17 @@ export class RolloutPlugin {
         return [...byId.values()].sort((one, other) => one.endedMs - other.endedMs);
       }
     }
+  }
+
+  async #restart(command: Extract<RolloutCommand, { type: 'restart' }>): Promise<Progress> {
+    const { item, by, rollout, coordinator } = command;
+    const answers = await this.#ask({ type: 'tried', item, rollout }, coordinator);
+    const tried = readOrder(answers.get(coordinator)?.orders?.[0]);
+    if (tried === undefined)
+      throw new Error(`${coordinator} does not have this order: give it again in a terminal`);
+    const { to, plan, version, content, isRollback } = tried;
+    const fetchContent = async () => content;
+    return this.rollouts.begin({ item, to, by, plan, version, isRollback, fetchContent }).progress;
   }
 
   /**

@@ -127,6 +127,7 @@ export class Rollout {
         ...{ name, state, phase, reason, output },
       })),
       away: this.#away,
+      ...(this.#entry && { endedMs: this.#entry.endedMs }),
       /** Undefined while it runs. */
       end: this.#entry && { result: this.#entry.result, reason: this.#entry.reason },
     };

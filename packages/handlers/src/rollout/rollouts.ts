@@ -59,6 +59,15 @@ export class Rollouts {
     return [...this.#book.all, ...tried, ...given];
   }
 
+  /** For each item: the newest order that has succeeded, and the last rollout that began here. */
+  get overview() {
+    return [...new Set([...this.#items(), ...this.#rollouts.keys()])].map((item) => ({
+      item,
+      newest: this.#book.newest(item),
+      progress: this.last(item)?.progress,
+    }));
+  }
+
   /** Answers another member, or this one. */
   async answer(message: Message): Promise<Answer> {
     switch (message.type) {
@@ -79,6 +88,10 @@ export class Rollouts {
         return {};
       case 'orders':
         return { orders: this.#book.page(message.offset) };
+      case 'tried': {
+        const { id, order } = this.last(message.item)?.progress ?? {};
+        return { orders: order !== undefined && id === message.rollout ? [order.text] : [] };
+      }
       case 'history':
         return { history: [...this.#history.since(message.sinceMs)] };
       case 'find': {

@@ -7,7 +7,7 @@ import { readJson } from '../shared/json.js';
 
 const time = z.number().nonnegative();
 
-/** The observed time, and how much of it the service was fine, in milliseconds: by the number of an hour or day. */
+/** The observed time, and how much of it the service was fine, in milliseconds: by the number of a minute, hour or day. */
 const sharesSchema = z.record(z.string(), z.tuple([time, time]));
 type Shares = z.output<typeof sharesSchema>;
 
@@ -17,6 +17,7 @@ const recordSchema = z.object({
   reason: z.string().optional(),
   /** When it went down or up. */
   sinceMs: time,
+  minutes: sharesSchema.default(() => ({})),
   hours: sharesSchema,
   days: sharesSchema,
 });
@@ -31,9 +32,10 @@ const fileSchema = z.object({
   services: z.record(z.string(), recordSchema),
 });
 
-const hourMs = 3_600_000;
+const minuteMs = 60_000;
+const hourMs = 60 * minuteMs;
 const dayMs = 24 * hourMs;
-const kept = { hours: 24, days: 30 };
+const kept = { minutes: 60, hours: 24, days: 30 };
 const saveMs = 60_000;
 
 /**
@@ -77,10 +79,17 @@ export class History {
     everyMs: number,
   ): void {
     const nowMs = this.#nowMs();
-    const old = this.services.get(name) ?? { sinceMs: nowMs, isDown, hours: {}, days: {} };
+    const old = this.services.get(name) ?? {
+      sinceMs: nowMs,
+      isDown,
+      minutes: {},
+      hours: {},
+      days: {},
+    };
     const sinceMs = old.isDown === isDown ? old.sinceMs : nowMs;
-    const { hours, days } = old;
-    this.services.set(name, { isDown, reason, sinceMs, hours, days });
+    const { minutes, hours, days } = old;
+    this.services.set(name, { isDown, reason, sinceMs, minutes, hours, days });
+    addShare(minutes, Math.floor(nowMs / minuteMs), kept.minutes, isFine, everyMs);
     addShare(hours, Math.floor(nowMs / hourMs), kept.hours, isFine, everyMs);
     addShare(days, Math.floor(nowMs / dayMs), kept.days, isFine, everyMs);
     if (old.isDown !== isDown || nowMs - this.#savedMs > saveMs) void this.save();
@@ -98,6 +107,15 @@ export class History {
       week: shareOf(record.days, today - 7),
       month: shareOf(record.days, today - kept.days),
     };
+  }
+
+  /** A character for each minute of the last hour, oldest first. `1`: fine, `0`: a check has failed, `-`: there was none. */
+  lastHour(name: string): string {
+    const first = Math.floor(this.#nowMs() / minuteMs) - kept.minutes + 1;
+    return Array.from({ length: kept.minutes }, (_, index) => {
+      const share = this.services.get(name)?.minutes[first + index];
+      return share === undefined ? '-' : Number(share[0] === share[1]);
+    }).join('');
   }
 
   /** Writes the file. A failure is reported, and the next save tries again. On a disk that hangs, there is only one attempt. */

@@ -80,7 +80,7 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
         const { isDown, isFlapping, reason } = watcher.states.get(name) ?? newService;
         const summary = history.summary(name);
         const state = summary === undefined ? 'unknown' : isDown ? 'down' : 'up';
-        return { name, state, isFlapping, reason, ...summary };
+        return { name, state, isFlapping, reason, ...summary, lastHour: history.lastHour(name) };
       });
 
     return {

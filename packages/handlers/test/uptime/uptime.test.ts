@@ -85,7 +85,13 @@ test('names services that are down in the tag, and answers with the state of eac
 });
 
 const everything = (share: number) => ({
-  ...{ forMs: expect.any(Number), day: share, week: share, month: share },
+  ...{
+    forMs: expect.any(Number),
+    lastHour: expect.stringMatching(`^-{57}[-${share}]{3}$`),
+    day: share,
+    week: share,
+    month: share,
+  },
 });
 
 test('keeps the availability over a restart, also without a clock that is right', async () => {

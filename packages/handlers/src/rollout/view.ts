@@ -1,0 +1,53 @@
+import type { RolloutReport } from '@tserf/agent';
+import type { ItemState } from './messages.js';
+import type { Order } from './order.js';
+import { nodeCount } from './plan.js';
+import type { Progress } from './rollout.js';
+import type { Rollouts } from './rollouts.js';
+
+type Item = RolloutReport['items'][number];
+
+/** An answer has limited room, and nodes mostly fail for the same reason. */
+const limits = { outputs: 3, reasonCharacters: 500 };
+
+/** What this node contributes to the dashboard of any agent. */
+export async function viewOf(rollouts: Rollouts): Promise<RolloutReport> {
+  const { items: states = [] } = await rollouts.answer({ type: 'status' });
+  const { history } = await rollouts.answer({ type: 'history', sinceMs: 0 });
+  const items = rollouts.overview.flatMap(({ item, newest, progress }): Item[] => {
+    const isForgotten = newest !== undefined && newest.content === undefined;
+    if (isForgotten && (progress?.beganMs ?? 0) < newest.atMs) return [];
+    const state = states.find((each) => each.item === item);
+    const order = newest && !isForgotten ? orderOf(newest) : undefined;
+    const rollout = progress && rolloutOf(progress);
+    return [{ name: item, here: state && hereOf(state), order, rollout }];
+  });
+  return { items, lastEnded: history?.at(-1)?.id };
+}
+
+function hereOf({ version, wanted, isCurrent, phase, ...rest }: ItemState): Item['here'] {
+  if ((version ?? wanted ?? phase) === undefined) return undefined;
+  // During a rollout, the new version is not yet the wanted one.
+  const isFine = isCurrent || rest.coordinator !== undefined;
+  const state = phase !== undefined ? 'changing' : isFine ? 'current' : 'behind';
+  return { version, wanted, state, problem: rest.problem };
+}
+
+function orderOf({ id, number, version, before, to, by, atMs }: Order): Item['order'] {
+  return { id, number, version, previous: before?.version, to, by, at: atMs };
+}
+
+function rolloutOf({ order, nodes, end, ...progress }: Progress): Item['rollout'] {
+  const { id, action, version, by, beganMs: at, coordinator, away } = progress;
+  const withOutput = nodes.filter(({ output }) => output).slice(0, limits.outputs);
+  return {
+    ...{ id, action, version, by, at, coordinator, to: order?.to, away: [...away] },
+    plan: order && { ...order.plan, batch: nodeCount(order.plan.batch, nodes.length) },
+    nodes: nodes.map((node) => ({
+      ...node,
+      reason: node.reason?.slice(0, limits.reasonCharacters),
+      output: withOutput.includes(node) ? node.output : undefined,
+    })),
+    end: end && { ...end, at: progress.endedMs ?? at },
+  };
+}
