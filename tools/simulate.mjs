@@ -25,10 +25,20 @@ async function playAll() {
   console.log(`Playing ${count} seeds from ${first} on …`);
 
   let next = first;
+  let played = 0;
   const failed = [];
+  const beganMs = performance.now();
+  const progress = setInterval(() => {
+    if (played === 0) return;
+    const minutes = Math.ceil(
+      (((performance.now() - beganMs) / played) * (count - played)) / 60_000,
+    );
+    console.log(`${played} of ${count} played, ${failed.length} failed, about ${minutes} min left`);
+  }, 15_000);
   const workers = Array.from({ length: availableParallelism() }, async () => {
     const worker = new Worker(new URL(import.meta.url), { workerData: values });
     worker.on('message', ({ seed, failure }) => {
+      if (seed !== undefined) played += 1;
       if (failure !== undefined) {
         failed.push(seed);
         console.log(`${failure}\n`);
@@ -39,6 +49,7 @@ async function playAll() {
     await new Promise((resolve, reject) => worker.on('error', reject).on('exit', resolve));
   });
   await Promise.all(workers);
+  clearInterval(progress);
   console.log(`${count - failed.length} passed, ${failed.length} failed ${failed.join(' ')}`);
   process.exitCode = failed.length > 0 ? 1 : 0;
 }
