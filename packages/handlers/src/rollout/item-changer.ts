@@ -9,12 +9,26 @@ import { stepError } from './service.js';
 /** Between two health checks. A service that was healthy has failed after two failed checks in a row. */
 const checkMs = 1_000;
 
+/** The step of a rollout that a change belongs to. */
+const attemptSchema = z.object({
+  key: z.string(),
+  /** The ID of its order. */
+  id: z.string(),
+  /** How often this order has failed here before. */
+  failures: z.int(),
+});
+
+export type Attempt = Readonly<z.output<typeof attemptSchema>>;
+
 /** A change that has begun, so that it can go on after a crash. */
 const tryingSchema = z.object({
   phase: z.enum(['place', 'start', 'check']),
   /** How often this phase has begun. */
   times: z.int(),
   isGoingBack: z.boolean(),
+  attempt: attemptSchema.optional(),
+  /** Why the node goes back by itself. */
+  failure: z.object({ message: z.string(), output: z.string().optional() }).optional(),
 });
 
 interface Trying extends Readonly<z.output<typeof tryingSchema>> {
@@ -36,6 +50,7 @@ const recordSchema = z.object({
 /** The item that changes, and what its functions get. */
 export interface Job extends StepContext {
   readonly item: Item;
+  readonly attempt?: Attempt | undefined;
 }
 
 const savedPrefix = 'item ';
@@ -78,9 +93,9 @@ export class ItemChanger {
     return this.#has;
   }
 
-  /** Whether a change was interrupted by the end of the agent. */
-  get isInterrupted(): boolean {
-    return this.#trying !== undefined;
+  /** The change that has begun, and not ended. */
+  get unfinished(): Pick<Trying, 'attempt'> | undefined {
+    return this.#trying;
   }
 
   /** The orders whose content must stay. */
@@ -110,7 +125,7 @@ export class ItemChanger {
     try {
       await this.#awaitHealth(job, {});
     } catch (error) {
-      throw await this.#goBack(this.#before, error, job);
+      throw await this.#goBack(firstTry(this.#before), error, job);
     }
   }
 
@@ -122,16 +137,21 @@ export class ItemChanger {
     const trying = this.#trying;
     if (trying === undefined) return;
     const isTriedOut = trying.times > 1;
+    const next =
+      isTriedOut && trying.phase !== 'place' ? { ...trying, phase: 'check' as const } : trying;
+    const { failure } = trying;
+    if (failure !== undefined)
+      throw await this.#goBack(next, new StepError(failure.message, failure.output), job);
     if (isTriedOut && trying.phase === 'place')
-      throw await this.#goBack(this.#has, 'the agent ended twice while it changed', job);
-    await this.#change(isTriedOut ? { ...trying, phase: 'check' } : trying, job);
+      throw await this.#goBack(firstTry(this.#has), 'the agent ended twice while it changed', job);
+    await this.#change(next, job);
   }
 
   async #change(begun: Trying, job: Job): Promise<void> {
     try {
       await this.#switchTo(begun, job);
     } catch (error) {
-      throw await this.#goBack(this.#has, error, job);
+      throw await this.#goBack(firstTry(this.#has), error, job);
     }
     await this.#confirm(begun.order);
   }
@@ -142,7 +162,7 @@ export class ItemChanger {
     const version = order?.content === undefined ? undefined : order;
     const step = { ...job, isGoingBack };
     const enter = (next: Trying['phase'], count: number) =>
-      this.#try({ ...begun, phase: next, times: count });
+      this.#try({ ...begun, phase: next, times: count, attempt: job.attempt });
     this.isOut = true;
     if (item.drainMs !== undefined) await this.#host.drain(this.#name, true);
     if (phase === 'place') {
@@ -198,8 +218,10 @@ export class ItemChanger {
   }
 
   /** Returns the error to report, which says what runs now. */
-  async #goBack(order: Order | undefined, cause: unknown, job: Job): Promise<StepError> {
+  async #goBack(back: Trying, cause: unknown, job: Job): Promise<StepError> {
+    const { order } = back;
     const failure = stepError(cause);
+    const { message, output } = failure;
     const { signal } = this.#host;
     // A plugin that stops has no time for it. The next start does it.
     if (signal.aborted) return failure;
@@ -207,14 +229,17 @@ export class ItemChanger {
     let outcome =
       order === undefined ? 'there is no version before' : `${order.version} runs again`;
     try {
-      await this.#switchTo(firstTry(order, true), { ...job, enter });
+      await this.#switchTo(
+        { ...back, isGoingBack: true, failure: { message, output } },
+        { ...job, enter },
+      );
     } catch (error) {
       if (signal.aborted) return failure;
       outcome = `the version before fails, too: ${stepError(error).message}`;
     }
     this.isOut = false;
     await this.#confirm(order);
-    return new StepError(`${failure.message} (${outcome})`, failure.output);
+    return new StepError(`${message} (${outcome})`, output);
   }
 
   async #confirm(order: Order | undefined): Promise<void> {

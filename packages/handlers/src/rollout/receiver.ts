@@ -1,7 +1,7 @@
 import { reasonOf } from '@tserf/agent';
 import type { RolloutHost } from './host.js';
 import { type Health, type Item, StepError } from './item.js';
-import { ItemChanger, isSame, type Job } from './item-changer.js';
+import { type Attempt, ItemChanger, isSame, type Job } from './item-changer.js';
 import { type Lock, lockAfter, lockNow } from './lock.js';
 import type { ItemState, LockMessage, Report, StepName, StepReport } from './messages.js';
 import { compare, type Order, readOrder } from './order.js';
@@ -45,7 +45,7 @@ export class Receiver {
     this.#wanted = wanted;
     this.changer = new ItemChanger(name, host);
     this.#lock = { token: host.newId() };
-    if (this.changer.isInterrupted)
+    if (this.changer.unfinished !== undefined)
       this.#begin('restart of the agent', (job) => this.changer.resume(job));
   }
 
@@ -209,6 +209,7 @@ export class Receiver {
     const step: CurrentStep = { key, phase: '', result: 'running' };
     this.#step = step;
     this.#order = order;
+    const attempt = order ? this.#attempt(key, order) : this.changer.unfinished?.attempt;
     const { log, signal } = this.#host;
     const enter = (phase: string) => {
       step.phase = phase;
@@ -218,7 +219,7 @@ export class Receiver {
         const item = this.#host.item(this.#name);
         if (typeof item === 'string') throw new StepError(item);
         const before = this.changer.has;
-        await work({ item, signal, enter, sources });
+        await work({ item, signal, enter, sources, attempt });
         step.result = 'done';
         const { has } = this.changer;
         if (!isSame(before, has))
@@ -227,9 +228,10 @@ export class Receiver {
       } catch (error) {
         if (signal.aborted) return;
         const { message: reason, output } = stepError(error);
-        Object.assign(step, { result: 'failed', reason, output });
+        // After a restart, too, the coordinator must hear that its step has failed. Otherwise it asks for the step again.
+        Object.assign(step, { key: attempt?.key ?? key, result: 'failed', reason, output });
         log.error(`${this.#name}: ${reason}`);
-        if (order !== undefined) this.#fail(order, reason);
+        if (attempt !== undefined) this.#fail(attempt, reason);
       }
     };
     this.#last = this.#last.then(run);
@@ -248,9 +250,12 @@ export class Receiver {
     }
   }
 
-  #fail({ id }: Order, reason: string): void {
-    const times = this.#failure?.id === id ? this.#failure.times + 1 : 1;
-    const pauseMs = Math.min(againMs.longest, againMs.first * 2 ** (times - 1));
-    this.#failure = { id, times, reason, againMs: this.#host.nowMs() + pauseMs };
+  #attempt(key: string, { id }: Order): Attempt {
+    return { key, id, failures: this.#failure?.id === id ? this.#failure.times : 0 };
+  }
+
+  #fail({ id, failures }: Attempt, reason: string): void {
+    const pauseMs = Math.min(againMs.longest, againMs.first * 2 ** failures);
+    this.#failure = { id, times: failures + 1, reason, againMs: this.#host.nowMs() + pauseMs };
   }
 }

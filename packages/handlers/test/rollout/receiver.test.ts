@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import type { RolloutHost } from '../../src/rollout/host.js';
-import type { Item } from '../../src/rollout/item.js';
+import type { Health, Item } from '../../src/rollout/item.js';
 import { writeOrder } from '../../src/rollout/order.js';
 import { Receiver } from '../../src/rollout/receiver.js';
 
@@ -9,40 +9,39 @@ const order = writeOrder({
   plan: { canary: 1, batch: '1', maxFailures: 0 },
 });
 
+const message = {
+  ...({ type: 'work', item: 'shop', rollout: 'r', coordinator: 'ops', isCatchUp: false } as const),
+  ...({ seq: 1, token: 'token', order: order.text, step: 'apply' } as const),
+};
+
+const log = { debug() {}, info() {}, warn() {}, error() {} };
+
 /** A node after a start of its agent. */
-function start(saved: Map<string, string>, start: Item['start']): Receiver {
+function start(saved: Map<string, string>, parts: Partial<Item>, agent: Partial<RolloutHost> = {}) {
   const item: Partial<Item> = {
     refuses: () => undefined,
     prepare: async () => undefined,
     place: async () => undefined,
-    start,
     tidy: async () => undefined,
+    ...parts,
   };
   const host: Partial<RolloutHost> = {
-    ...{ saved, signal: new AbortController().signal, log: { ...console, info: () => {} } },
+    ...{ saved, signal: new AbortController().signal, log },
     ...{ nowMs: () => 0, newId: () => 'token', item: () => item as Item },
+    failure: () => undefined,
     drain: async () => undefined,
     write: async (name, text = '') => void saved.set(name, text),
+    ...agent,
   };
-  return new Receiver('shop', host as RolloutHost, () => undefined);
+  return new Receiver('shop', host as RolloutHost, () => order);
 }
 
 test('a step that was completed by a restart of the agent is not repeated when the coordinator asks again', async () => {
   const saved = new Map<string, string>();
   const command = vi.fn(async () => undefined);
-  const message = {
-    ...({
-      type: 'work',
-      item: 'shop',
-      rollout: 'r',
-      coordinator: 'ops',
-      isCatchUp: false,
-    } as const),
-    ...({ seq: 1, token: 'token', order: order.text, step: 'apply' } as const),
-  };
 
   for (const _ of ['first start', 'second start']) {
-    const receiver = start(saved, command);
+    const receiver = start(saved, { start: command });
     expect(receiver.take(message)).toBe(true);
     await receiver.idle();
     expect((await receiver.report(order)).step).toMatchObject({ result: 'done' });
@@ -50,3 +49,50 @@ test('a step that was completed by a restart of the agent is not repeated when t
 
   expect(command).toHaveBeenCalledTimes(1);
 });
+
+test.each([
+  ['is healthy', true],
+  ['fails, too', false],
+])(
+  'a bad version that restarts the agent is tried once by each rollout, if the state before %s',
+  async (_, wasHealthy) => {
+    const saved = new Map<string, string>();
+    const started: (string | undefined)[] = [];
+    const health: Partial<Health> = {
+      output: async () => 'no such table',
+      async check() {
+        if (started.at(-1) === '1' || !wasHealthy) throw new Error('it is sick');
+      },
+    };
+    let nowMs = 0;
+    let agent = new AbortController();
+    const command: Item['start'] = async (order) => {
+      started.push(order?.version);
+      agent.abort();
+      agent.signal.throwIfAborted();
+    };
+    const startAgent = () => {
+      agent = new AbortController();
+      const host = { signal: agent.signal, nowMs: () => nowMs };
+      return start(saved, { start: command, health: health as Health }, host);
+    };
+    let receiver = startAgent();
+
+    for (const minutes of [1, 2, 4]) {
+      const rollout = `rollout-${minutes}`;
+      for (let seq = 1; seq < 10; seq += 1) {
+        receiver.take({ ...message, rollout, seq });
+        await receiver.idle();
+        if (agent.signal.aborted) receiver = startAgent();
+      }
+
+      expect(started.splice(0)).toEqual(['1', undefined]);
+      expect((await receiver.report()).step).toMatchObject({
+        ...{ key: `${rollout} apply`, result: 'failed', output: 'no such table' },
+        reason: expect.stringContaining('it is sick ('),
+      });
+      nowMs += minutes * 60_000 - 1;
+      expect(receiver.isLater).toBe(true);
+    }
+  },
+);
