@@ -1,0 +1,130 @@
+import { type Signal, signal } from '@preact/signals';
+import { useSending } from '../agent/sending.js';
+import { refusals } from '../agent/state.js';
+import { commandLine, toFlags } from '../model/commands.js';
+import { capital, count, listed } from '../model/words.js';
+import { Button, verbatim } from '../parts/controls.js';
+import { Failure, openDialog, Refusal } from '../parts/dialog.js';
+import { Command, Headline } from '../parts/text.js';
+import { Answers } from './answers.js';
+import { patternsOf, receiversOf } from './receivers.js';
+import { Suggestions } from './suggestions.js';
+
+// The form survives a look at another view. It is not in the address, so that no link can prepare an action.
+const emptyForm = () => ({ name: signal(''), to: signal(''), payload: signal('') });
+const forms = { query: emptyForm(), event: emptyForm() };
+const chosenKind = signal<keyof typeof forms>('query');
+
+/** Sends a query or an event, and shows each answer as it arrives. */
+export function Ask() {
+  const { run, failure, send, forget } = useSending();
+  const kind = chosenKind.value;
+  const form = forms[kind];
+  const message = {
+    name: form.name.value.trim(),
+    to: patternsOf(form.to.value),
+    payload: form.payload.value,
+  };
+  const { name, to, payload } = message;
+  // Only an event with -to is confirmed by its receivers.
+  const flags = toFlags(kind === 'event' && Object.keys(to).length === 0 ? { name: '.*' } : to);
+  const command = commandLine(kind, flags, name || 'NAME', ...(payload ? [payload] : []));
+  const refusal = refusals.value[kind];
+
+  function submit(event: Event): void {
+    event.preventDefault();
+    if (kind === 'query') send(kind, message);
+    else askFirst();
+  }
+
+  /** The page cannot know whether a handler restarts something. */
+  function askFirst(): void {
+    const names = receiversOf(to);
+    const whom = names ? count(names.length) : 'the matching nodes';
+    openDialog({
+      title: `Send “${name}” to ${whom}?`,
+      text: `Its handlers run on ${names?.length ? listed(names).join('') : whom}, all at the same moment.`,
+      command,
+      action: { needs: 'event', label: `Send to ${whom}`, run: () => send(kind, message) },
+    });
+  }
+
+  function choose(other: typeof kind): void {
+    chosenKind.value = other;
+    forget();
+  }
+
+  function suggest(suggested: string, isHarmless: boolean): void {
+    form.name.value = suggested;
+    if (isHarmless && !refusal) send(kind, { ...message, name: suggested });
+    else document.querySelector('input')?.focus();
+  }
+
+  return (
+    <>
+      <Headline>
+        {kind === 'query' ? 'Ask your nodes a question.' : 'Tell nodes to do something.'}
+      </Headline>
+      <div class="columns ask">
+        <form class="form" onSubmit={submit}>
+          <div class="toggles">
+            {(['query', 'event'] as const).map((each) => (
+              <Button
+                key={each}
+                look="toggle"
+                aria-pressed={each === kind}
+                onClick={() => choose(each)}
+              >
+                {capital(each)}
+              </Button>
+            ))}
+          </div>
+          <Field label="Name" text={form.name} />
+          <Field label="To" text={form.to} otherwise="all nodes, or a tag: role=web" />
+          <Field label="Payload" text={form.payload} otherwise="empty" />
+          <button type="submit" class="button primary" disabled={refusal !== undefined}>
+            {kind === 'query' ? 'Ask' : 'Send event…'}
+          </button>
+          <Refusal reason={refusal} />
+          <Failure reason={failure} />
+          <div class="stack">
+            <p class="hint">The same in a terminal:</p>
+            <Command>{command}</Command>
+          </div>
+        </form>
+        {run ? (
+          <Answers run={run} onClose={forget} />
+        ) : (
+          <Suggestions kind={kind} onPick={suggest} />
+        )}
+      </div>
+    </>
+  );
+}
+
+/** `otherwise` says what an empty field means. Without it, the field is required. */
+function Field({
+  label,
+  text,
+  otherwise,
+}: {
+  label: string;
+  text: Signal<string>;
+  otherwise?: string;
+}) {
+  return (
+    <label>
+      {label}
+      <input
+        type="text"
+        {...verbatim}
+        value={text.value}
+        placeholder={otherwise}
+        required={otherwise === undefined}
+        onInput={({ currentTarget }) => {
+          text.value = currentTarget.value;
+        }}
+      />
+    </label>
+  );
+}

@@ -1,0 +1,39 @@
+import { computed, signal } from '@preact/signals';
+import { setToken } from '../agent/request.js';
+
+// The address holds the view and its settings, as in `#/overview?q=failed`, so that it can be sent to others.
+
+const fragment = signal('');
+const parameters = computed(() => new URLSearchParams(fragment.value.replace(/^[^?]*/, '')));
+
+export const view = computed(() => /^#\/(\w+)/.exec(fragment.value)?.[1] ?? 'overview');
+
+export const parameter = (name: string) => parameters.value.get(name) ?? '';
+
+/** Changes a setting of the view, without a step for the Back button. An empty value removes it. */
+export function setParameter(name: string, value: string): void {
+  fragment.value = linkTo(view.value, { ...Object.fromEntries(parameters.value), [name]: value });
+  history.replaceState(null, '', fragment.value);
+}
+
+export function linkTo(target: string, settings: Readonly<Record<string, string>> = {}): string {
+  const query = new URLSearchParams(Object.entries(settings).filter(([, value]) => value !== ''));
+  return query.size > 0 ? `#/${target}?${query}` : `#/${target}`;
+}
+
+export const linkToNode = (name: string) => linkTo('node', { name });
+
+export function followAddress(): void {
+  readAddress();
+  addEventListener('hashchange', readAddress);
+}
+
+function readAddress(): void {
+  if (location.hash.startsWith('#token=')) {
+    const given = new URLSearchParams(location.hash.slice(1).replaceAll('+', '%2B'));
+    setToken(given.get('token') ?? '');
+    // The token must not get into bookmarks, or links that are sent to others.
+    history.replaceState(null, '', linkTo('overview'));
+  }
+  fragment.value = location.hash;
+}

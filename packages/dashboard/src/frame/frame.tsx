@@ -1,0 +1,76 @@
+import { useLayoutEffect, useRef } from 'preact/hooks';
+import { connection, ownName } from '../agent/state.js';
+import { linkTo, parameter, view } from '../browser/route.js';
+import { NodeView } from '../node/node-view.js';
+import { DialogOutlet } from '../parts/dialog.js';
+import { Marked } from '../parts/marks.js';
+import { Lost, SignIn } from './no-connection.js';
+import { tabs } from './tabs.js';
+
+/** The whole page: the navigation, the state of the connection, and the view that the address names. */
+export function Frame() {
+  const main = useRef<HTMLElement>(null);
+  const tab =
+    view.value === 'node' ? undefined : (tabs.find(({ id }) => id === view.value) ?? tabs[0]);
+  const title = tab?.title ?? parameter('name');
+  useLayoutEffect(() => {
+    document.title = `${title} · tserf`;
+    // Each further view begins like a new page, also for screen readers.
+    return () => {
+      scrollTo(0, 0);
+      main.current?.focus({ preventScroll: true });
+    };
+  }, [title]);
+  const state = connection.value;
+  return (
+    <>
+      <header class="top">
+        <a class="brand" href={linkTo('overview')}>
+          <svg viewBox="0 0 20 20" fill="currentColor" aria-hidden="true">
+            <circle cx="10" cy="10" r="8.75" fill="none" stroke="currentColor" stroke-width="1.5" />
+            <circle cx="10" cy="10" r="2.6" />
+            <circle cx="16.2" cy="3.8" r="2.4" />
+          </svg>
+          tserf
+        </a>
+        <nav aria-label="Views">
+          {tabs.map((each) => (
+            <a
+              key={each.id}
+              href={linkTo(each.id)}
+              aria-current={each === tab ? 'page' : undefined}
+            >
+              {each.title}
+            </a>
+          ))}
+        </nav>
+        <p class="source" role="status">
+          <Source />
+        </p>
+      </header>
+      <main ref={main} tabIndex={-1}>
+        {state === 'lost' && <Lost />}
+        {state === 'needs token' && <SignIn />}
+        {state !== 'needs token' && ownName.value !== '' && (
+          <div class={state === 'live' ? '' : 'stale'}>
+            {tab ? <tab.View /> : <NodeView key={title} name={title} />}
+          </div>
+        )}
+      </main>
+      <DialogOutlet />
+    </>
+  );
+}
+
+function Source() {
+  switch (connection.value) {
+    case 'live':
+      return <Marked mark="up">Live from {ownName.value}</Marked>;
+    case 'lost':
+      return <Marked mark="failed">No answer</Marked>;
+    case 'connecting':
+      return <Marked mark="hollow">Connecting…</Marked>;
+    case 'needs token':
+      return <Marked mark="hollow">Not signed in</Marked>;
+  }
+}

@@ -1,0 +1,75 @@
+import { useState } from 'preact/hooks';
+import { connect, retryMs } from '../agent/connection.js';
+import { setToken, token } from '../agent/request.js';
+import { connection, heardAt, now, ownName } from '../agent/state.js';
+import { duration, exactTime } from '../model/words.js';
+import { Button } from '../parts/controls.js';
+import { Failure } from '../parts/dialog.js';
+import { Command } from '../parts/text.js';
+
+/** Stands above the old data while the agent does not answer. */
+export function Lost() {
+  return (
+    <div class="lost">
+      {ownName.value === '' ? (
+        <h1>
+          The agent <span class="failed">does not answer.</span>
+        </h1>
+      ) : (
+        <>
+          <h1>
+            The agent on {ownName.value}{' '}
+            <span class="failed">has not answered for {duration(now.value - heardAt.value)}.</span>
+          </h1>
+          <p class="lead">
+            What you see below is from {exactTime(heardAt.value)}. The other nodes go on without
+            this agent, and each one that has <code>http_addr</code> serves this page, too.
+          </p>
+        </>
+      )}
+      <div class="buttons">
+        <Button look="button primary" onClick={connect}>
+          Try now
+        </Button>
+        <span class="quiet">The page tries again every {duration(retryMs)}.</span>
+        <Command>systemctl status tserf</Command>
+      </div>
+    </div>
+  );
+}
+
+export function SignIn() {
+  const [text, setText] = useState('');
+  const submit = (event: Event) => {
+    event.preventDefault();
+    connection.value = 'connecting';
+    if (text.trim() === token.value) connect();
+    else setToken(text.trim());
+  };
+  return (
+    <form class="form sign-in" onSubmit={submit}>
+      <h1>This agent wants a token.</h1>
+      <label>
+        Token
+        <input
+          type="password"
+          autocomplete="current-password"
+          required
+          value={text}
+          onInput={({ currentTarget }) => setText(currentTarget.value)}
+        />
+      </label>
+      {token.value !== '' && (
+        <Failure reason="the agent does not accept this token, or it has expired" />
+      )}
+      <button type="submit" class="button primary">
+        Sign in
+      </button>
+      <p class="hint">
+        The token is forgotten when you close this tab. On the agent’s machine, this command prints
+        a link that signs you in:
+      </p>
+      <Command>tserf dashboard</Command>
+    </form>
+  );
+}

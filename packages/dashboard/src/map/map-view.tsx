@@ -1,0 +1,146 @@
+import { useSending } from '../agent/sending.js';
+import { ownName, refusals } from '../agent/state.js';
+import { avoidsMotion } from '../browser/media.js';
+import { linkTo, linkToNode, parameter, setParameter } from '../browser/route.js';
+import {
+  distancesFrom,
+  living,
+  type Member,
+  members,
+  membersByName,
+  namesOf,
+} from '../model/members.js';
+import { roleKey, siteKey } from '../model/tags.js';
+import { latency, share } from '../model/words.js';
+import { Button } from '../parts/controls.js';
+import { Failure, Refusal } from '../parts/dialog.js';
+import { Ago, Headline, NodeLink, NodeLinks } from '../parts/text.js';
+import { Distances } from './distances.js';
+import { Player, progressText, slownessText } from './player.js';
+import { Radar } from './radar.js';
+import { play, position, spread } from './spread.js';
+
+const open = ({ name }: Member) => location.assign(linkToNode(name));
+
+/** How far are the nodes from here, and how fast does a message reach them? */
+export function MapView() {
+  const centre =
+    membersByName.value.get(parameter('from')) ?? membersByName.value.get(ownName.value);
+  if (!centre) return null;
+  const tag = siteKey.value ?? roleKey.value;
+  const unmeasured = members.value.filter(
+    ({ coordinate, status }) => !coordinate && status !== 'left',
+  );
+  const pick = (member: Member) =>
+    member.status === 'alive' && member !== centre
+      ? setParameter('from', member.name)
+      : open(member);
+  return (
+    <>
+      <Headline>
+        <Summary centre={centre} />
+      </Headline>
+      <p class="lead">
+        The further a node is from the centre, the longer a round trip takes, as estimated from the
+        agents’ probes. {tag && `Nodes with the same “${tag}” lie side by side. `}A click moves the
+        centre.
+        {unmeasured.length > 0 && (
+          <>
+            {' '}
+            Not measured, and so not on the map: <NodeLinks names={namesOf(unmeasured)} />.
+          </>
+        )}
+      </p>
+      <div class="columns map">
+        <div class="sticky">
+          <Radar centre={centre} spread={spread.value} onPick={pick} />
+        </div>
+        <div>
+          <TestMessage />
+          {spread.value && <Player spread={spread.value} />}
+          <Distances centre={centre} />
+        </div>
+      </div>
+    </>
+  );
+}
+
+function Summary({ centre }: { centre: Member }) {
+  if (!spread.value) {
+    const [farthest] = distancesFrom(centre, living.value).sort((a, b) => b.ms - a.ms);
+    if (!farthest) return <>No round trip has been measured yet.</>;
+    return (
+      <>
+        The farthest node, <NodeLink name={farthest.member.name} />, is {latency(farthest.ms)} from{' '}
+        {centre.name}.
+      </>
+    );
+  }
+  const { run, confirmedMs, receivers, totalMs } = spread.value;
+  const silent = run.receivers.filter((name) => !confirmedMs.has(name));
+  return (
+    <>
+      The last message reached {share(confirmedMs.size, receivers.size)}
+      {confirmedMs.size > 0 && ` within ${latency(totalMs)}`}.{' '}
+      {run.isOver && silent.length > 0 && (
+        <span class="problem phrase">
+          <NodeLinks names={silent} /> did not confirm it.
+        </span>
+      )}
+    </>
+  );
+}
+
+function TestMessage() {
+  const { send, failure } = useSending();
+  const refusal = refusals.value.ping;
+  return (
+    <div class="stack">
+      <div class="buttons">
+        <Button
+          look="button primary"
+          disabled={refusal !== undefined}
+          onClick={() => send('ping', {})}
+        >
+          Send a test message
+        </Button>
+        {spread.value && !avoidsMotion.value && <Button onClick={play}>Play again</Button>}
+      </div>
+      <p class="hint">
+        The nodes only confirm it, as with <code>tserf reachability</code>.
+      </p>
+      <Refusal reason={refusal} />
+      <Failure reason={failure} />
+    </div>
+  );
+}
+
+/** The map beside the overview. It shows health, except while a spread is played. */
+export function SmallMap() {
+  const centre = membersByName.value.get(ownName.value);
+  if (!centre || members.value.length < 2) return null;
+  const last = spread.value;
+  const isPlaying = position.value < 1;
+  return (
+    <div class="stack small-map">
+      <Radar centre={centre} spread={isPlaying ? last : undefined} onPick={open} />
+      {last ? (
+        <p class="quiet">
+          {last.title} from {last.run.from},<Ago at={last.run.at} />: confirmed by{' '}
+          {progressText(last)}
+          {isPlaying && slownessText(last)}.{' '}
+          {!avoidsMotion.value && (
+            <Button look="link" onClick={play}>
+              Play
+            </Button>
+          )}
+        </p>
+      ) : (
+        <p class="quiet">
+          Round trips from {centre.name}.{' '}
+          <a href={linkTo('map')}>Watch a message reach the nodes</a>
+        </p>
+      )}
+    </div>
+  );
+}

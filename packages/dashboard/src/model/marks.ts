@@ -1,0 +1,31 @@
+/** Each state has a shape as well as a colour. The paths fill a square of 12 units; the colours are variables of the style sheet. */
+export const marks = {
+  up: { color: 'up-fill', path: 'M6 1.6a4.4 4.4 0 1 0 0 8.8 4.4 4.4 0 1 0 0-8.8z' },
+  failed: {
+    color: 'failed-fill',
+    path: 'M2.5.9 6 4.4 9.5.9l1.6 1.6L7.6 6l3.5 3.5-1.6 1.6L6 7.6l-3.5 3.5L.9 9.5 4.4 6 .9 2.5z',
+  },
+  problem: { color: 'problem-fill', path: 'M6 .6 11.8 11H.2z' },
+  updating: {
+    color: 'updating-fill',
+    path: 'M6 .8a5.2 5.2 0 1 0 0 10.4A5.2 5.2 0 1 0 6 .8zM6 2.4v7.2a3.6 3.6 0 0 1 0-7.2z',
+  },
+  hollow: {
+    color: 'border',
+    path: 'M6 1.2a4.8 4.8 0 1 0 0 9.6 4.8 4.8 0 1 0 0-9.6zM6 2.8a3.2 3.2 0 1 1 0 6.4 3.2 3.2 0 1 1 0-6.4z',
+  },
+  confirmed: { color: 'updating-fill', path: 'M6 1.6a4.4 4.4 0 1 0 0 8.8 4.4 4.4 0 1 0 0-8.8z' },
+  done: { color: 'up-fill', path: 'M.9 6.3 2.4 4.8l2.4 2.4 5-5.2 1.5 1.5-6.5 6.7z' },
+  event: { color: 'border', path: 'M6 .4 11.6 6 6 11.6.4 6z' },
+  query: { color: 'border', path: 'M6 .4 11.6 6 6 11.6.4 6zM6 3 3 6l3 3 3-3z' },
+};
+
+export type MarkName = keyof typeof marks;
+
+const byUrgency: readonly MarkName[] = ['up', 'updating', 'problem', 'failed'];
+
+/** Higher for what the user should see first. */
+export const urgency = (mark: MarkName) => byUrgency.indexOf(mark);
+
+export const urgentFirst = (a: { mark: MarkName }, b: { mark: MarkName }) =>
+  urgency(b.mark) - urgency(a.mark);

@@ -1,0 +1,71 @@
+export const minuteMs = 60_000;
+export const hourMs = 60 * minuteMs;
+export const dayMs = 24 * hourMs;
+
+/** Sorts `web-2` before `web-10`. `Intl` would do this, too, but takes longer to start than the whole page. */
+export function naturalOrder(a: string, b: string): number {
+  const [one, other] = [sortable(a), sortable(b)];
+  return one < other ? -1 : Number(one > other);
+}
+
+const sortable = (text: string) =>
+  text.toLowerCase().replace(/\d+/g, (digits) => digits.padStart(12, '0'));
+
+/** `1,000` */
+export const figure = (value: number) => String(value).replace(/\B(?=(\d{3})+$)/g, ',');
+
+/** `1 node`, `2 nodes` */
+export const count = (value: number, noun = 'node') =>
+  `${figure(value)} ${noun}${value === 1 ? '' : 's'}`;
+
+/** `2 of 3 nodes`, `all 3 nodes` */
+export const share = (part: number, whole: number) =>
+  part === whole && whole > 1 ? `all ${count(whole)}` : `${figure(part)} of ${count(whole)}`;
+
+export const capital = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
+
+/** Makes a sentence of a message of the agent. One that begins with an address or a name keeps its spelling. */
+export const sentence = (text: string) =>
+  `${text.replace(/^[a-z]+ /, capital).replace(/\.$/, '')}.`;
+
+/** The parts of `a, b and c`, or of `a, b, c and 9 more`. */
+export function listed<Item>(items: readonly Item[]): (Item | string)[] {
+  const shown =
+    items.length > 4 ? [...items.slice(0, 3), `${figure(items.length - 3)} more`] : items;
+  return shown.flatMap((item, index) =>
+    index === 0 ? [item] : [index === shown.length - 1 ? ' and ' : ', ', item],
+  );
+}
+
+const second = { ms: 1_000, name: 'second', symbol: 's' };
+const units = [
+  { ms: dayMs, name: 'day', symbol: 'd' },
+  { ms: hourMs, name: 'hour', symbol: 'h' },
+  { ms: minuteMs, name: 'minute', symbol: 'min' },
+];
+
+/** `4 minutes`, or `4 min` */
+export function duration(ms: number, isShort = false): string {
+  const unit = units.find((each) => ms >= each.ms) ?? second;
+  const value = Math.max(0, Math.floor(ms / unit.ms));
+  return isShort ? `${value} ${unit.symbol}` : count(value, unit.name);
+}
+
+/** `1.3 ms`, `25 ms`, `1.4 s`, or a dash if it is not known. */
+export function latency(ms: number | undefined): string {
+  if (ms === undefined) return '–';
+  return ms >= 1_000 ? `${(ms / 1_000).toFixed(1)} s` : `${ms.toFixed(ms < 9.95 ? 1 : 0)} ms`;
+}
+
+/** `03:02`, in the browser's time zone. */
+export const clock = (at: number) => new Date(at).toTimeString().slice(0, 5);
+
+/** `Mon Nov 23` */
+export const date = (at: number) => new Date(at).toDateString().slice(0, -5);
+
+/** `Mon Nov 23, 03:02:41` */
+export const exactTime = (at: number) => `${date(at)}, ${new Date(at).toTimeString().slice(0, 8)}`;
+
+/** `role=web`, for each tag or pattern. */
+export const pairs = (table: Readonly<Record<string, string>>) =>
+  Object.entries(table).map((pair) => pair.join('='));

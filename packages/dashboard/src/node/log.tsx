@@ -1,0 +1,46 @@
+import { useLayoutEffect, useRef } from 'preact/hooks';
+import { parameter, setParameter } from '../browser/route.js';
+import { Button } from '../parts/controls.js';
+import { Output, Section } from '../parts/text.js';
+
+function lookOf(line: string): string {
+  const level = /\[(\w+)\]/.exec(line)?.[1];
+  if (level === 'ERR') return 'failed';
+  return level === 'WARN' ? 'problem' : '';
+}
+
+/** The end of a node's log. It follows new lines, unless the user has scrolled up. */
+export function Log({ lines }: { lines: readonly string[] }) {
+  const showsAll = parameter('log') !== 'warnings';
+  const shown = lines.filter((line) => showsAll || lookOf(line) !== '');
+  const output = useRef<HTMLPreElement>(null);
+  const { scrollTop = 0, clientHeight = 0, scrollHeight = 0 } = output.current ?? {};
+  const wasAtEnd = scrollTop + clientHeight >= scrollHeight - 4;
+  useLayoutEffect(() => {
+    if (wasAtEnd) output.current?.scrollTo({ top: output.current.scrollHeight });
+  });
+  const levels = (
+    <div class="toggles">
+      <Button look="toggle" aria-pressed={showsAll} onClick={() => setParameter('log', '')}>
+        All
+      </Button>
+      <Button
+        look="toggle"
+        aria-pressed={!showsAll}
+        onClick={() => setParameter('log', 'warnings')}
+      >
+        Warnings
+      </Button>
+    </div>
+  );
+  return (
+    <Section title="Log" extra={levels}>
+      <Output ref={output}>
+        {shown.map((line, index) => (
+          <span key={index} class={lookOf(line)}>{`${line}\n`}</span>
+        ))}
+        {shown.length === 0 && (showsAll ? 'No lines.' : 'No warnings.')}
+      </Output>
+    </Section>
+  );
+}

@@ -1,0 +1,103 @@
+import { parameter, setParameter } from '../browser/route.js';
+import { filterFor, filterOf, memberHas } from '../model/filter.js';
+import { urgentFirst } from '../model/marks.js';
+import { type Member, members, stateWord } from '../model/members.js';
+import { roleKey, siteKey, tagKeys, tagOf } from '../model/tags.js';
+import { count, figure } from '../model/words.js';
+import { Button, Choice, FilterField } from '../parts/controls.js';
+import { Cells } from '../parts/marks.js';
+import { MemberTable } from '../parts/member-table.js';
+import { nodeColumns } from './node-columns.js';
+
+/** All nodes twice: as cells for a glance, and as a table. One filter applies to both. */
+export function NodeList() {
+  const all = members.value;
+  const filter = parameter('q');
+  const shown = all.filter(filterOf(filter, memberHas)).sort(urgentFirst);
+  const keys = tagKeys.value;
+  const tag = [parameter('by'), roleKey.value, siteKey.value, keys[0]].find(
+    (key) => key && keys.includes(key),
+  );
+  const groups = [...Map.groupBy(all, (member) => tagOf(member, tag))].sort(
+    ([, a], [, b]) => b.length - a.length,
+  );
+  const found = new Set(shown);
+  const legend = (['up', 'updating', 'problem', 'failed', 'hollow'] as const).filter((mark) =>
+    all.some((member) => member.mark === mark),
+  );
+  return (
+    <div class="node-list">
+      <div class="toolbar">
+        <FilterField label="Filter nodes" examples="web-7, role=web, failed, !db" />
+        {tag && <Choice label="Grouped by" name="by" value={tag} options={keys} />}
+      </div>
+      <div class="groups">
+        {groups.map(([value, group]) => (
+          <div key={value}>
+            {tag && <GroupTitle tag={tag} value={value} group={group} />}
+            <Cells
+              isTiny={all.length > 120}
+              cells={group.map((member) => ({
+                name: member.name,
+                mark: found.has(member) ? member.mark : 'dimmed',
+                text:
+                  member.mark === 'problem' ? member.troubles.join(', ') : stateWord(member.mark),
+              }))}
+            />
+          </div>
+        ))}
+      </div>
+      <p class="legend">
+        {legend.map((mark) => (
+          <span key={mark}>
+            <i class={`cell ${mark}`} />
+            {stateWord(mark)}
+          </span>
+        ))}
+        <span role="status">
+          {filter && `${figure(shown.length)} of `}
+          {count(all.length)}
+        </span>
+      </p>
+      {shown.length > 0 ? (
+        <MemberTable label="Nodes" members={shown} columns={nodeColumns()} />
+      ) : (
+        <p class="empty">
+          No node matches “{filter}”.{' '}
+          <Button look="link" onClick={() => setParameter('q', '')}>
+            Show all nodes
+          </Button>
+        </p>
+      )}
+    </div>
+  );
+}
+
+function GroupTitle({
+  tag,
+  value,
+  group,
+}: {
+  tag: string;
+  value: string | undefined;
+  group: readonly Member[];
+}) {
+  const filter = value === undefined ? `!${filterFor(`${tag}=`)}` : filterFor(`${tag}=${value}`);
+  const isChosen = parameter('q') === filter;
+  const failures = group.filter(({ status }) => status === 'failed').length;
+  return (
+    <button
+      type="button"
+      aria-pressed={isChosen}
+      title={`Show only ${filter}`}
+      onClick={() => setParameter('q', isChosen ? '' : filter)}
+    >
+      <b>{value ?? `no ${tag}`}</b>{' '}
+      <span class="quiet">
+        {figure(group.length)}
+        {failures > 0 && ', '}
+      </span>
+      {failures > 0 && <span class="failed">{failures} failed</span>}
+    </button>
+  );
+}
