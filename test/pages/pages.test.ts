@@ -30,6 +30,12 @@ const readings: readonly Reading[] = [
     page: 'docs/joining.md',
     left: { "tserf aws peers 'provider=aws": 'needs AWS; tested in test/real/aws-join.test.ts' },
   },
+  {
+    page: 'docs/http.md',
+    given: `tserf dev > dev.log &
+      ${untilUp}`,
+    prints: { '/api/query': /"answers":\[\{"node":"dev-/ },
+  },
   { page: 'docs/leader.md' },
   { page: 'docs/performance.md' },
   {
@@ -137,6 +143,7 @@ const readElsewhere = {
   'examples/cache-pool/README.md': 'test/real/examples.test.ts',
   'examples/config-push/README.md': 'test/real/examples.test.ts',
   'examples/containers/README.md': 'test/real/examples.test.ts',
+  'examples/dashboard/README.md': 'test/real/http-api.test.ts',
   'examples/deploy/README.md': 'test/real/examples.test.ts',
   'examples/dns/README.md': 'test/real/examples.test.ts',
   'examples/load-balancer/README.md': 'test/real/examples.test.ts',

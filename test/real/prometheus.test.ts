@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -33,7 +34,7 @@ async function startAgent(node: string, join?: string) {
   };
   const settings = {
     http_addr: http,
-    http_auth: 'TOKEN',
+    tokens: [{ name: 'prometheus', sha256: hash('sha256', 'TOKEN'), may: ['read'] }],
     retry_join: join === undefined ? [] : [join],
     handlers: [{ use: '@tserf/handlers/uptime', with: { checks } }],
   };

@@ -9,6 +9,7 @@ export const commands = commandTable({
     () => import('./commands/completion.js'),
   ],
   config: ['Checks and shows configuration files', () => import('./commands/config.js')],
+  dashboard: ['Opens the web page that shows the cluster', () => import('./commands/dashboard.js')],
   deploy: [
     'Installs a release of an app on many nodes',
     async () => (await import('./commands/deploy.js')).deploy,

@@ -128,7 +128,7 @@ export const entrySchema = z.object({
   nodes: names,
   by: name.optional(),
   facts: z.record(z.string(), text).describe('Details for people, by their heading.'),
-  output: text.optional(),
+  output: text.optional().describe('The beginning of the payload of an event or query.'),
 });
 
 export const stateSchema = z.object({
@@ -136,7 +136,7 @@ export const stateSchema = z.object({
   at: time,
   isComplete: z.boolean().describe('False in the first second: apps and loads may be missing.'),
   refusals: z
-    .partialRecord(z.enum(['ping', 'query', 'event', 'rollouts']), z.string())
+    .partialRecord(z.enum(['ping', 'query', 'event', 'rollouts', 'log']), z.string())
     .describe('What this client may not do, with the reason.'),
   nodes: z.array(nodeSchema),
   apps: z.array(appSchema),

@@ -29,6 +29,7 @@ export {
   type MemberSelector,
   memberMismatch,
   memberSelector,
+  selectReceivers,
 } from './common/member-selector.js';
 export { nearestWord } from './common/nearest-word.js';
 export {
@@ -43,6 +44,7 @@ export {
   type Step,
 } from './common/operation.js';
 export { printable } from './common/printable.js';
+export { readJson } from './common/read-json.js';
 export { remedyOf, textWithRemedy, withRemedy } from './common/remedy.js';
 export { replaceFile } from './common/replace-file.js';
 export { type RetryOptions, retry } from './common/retry.js';

@@ -454,16 +454,8 @@ const logging = {
     field: 'httpAddr',
     type: 'text',
     default: '',
-    about: 'Address for HTTP, with the metrics for Prometheus: HOST:PORT, such as 127.0.0.1:7380.',
-    more: 'Off by default. Addresses that other machines reach need http_auth.',
-  },
-  http_auth: {
-    field: 'httpAuth',
-    type: 'text',
-    default: '',
-    isSecret: true,
-    isVerbatim: true,
-    about: 'Token that HTTP clients must send: "Authorization: Bearer TOKEN".',
+    about: 'Address of the dashboard, its API and the metrics: HOST:PORT, such as 127.0.0.1:7380.',
+    more: 'Off by default. Addresses that other machines reach need tokens.',
   },
 } as const satisfies SettingTable;
 

@@ -1,15 +1,15 @@
-import { homedir } from 'node:os';
-import { join } from 'node:path';
 import { eventResultsQuery, handlersQuery, operatorsQuery } from '@tserf/client/protocol';
 import type { Payload } from '@tserf/core';
 import type { Agent } from '../agent.js';
+import { dataFolder } from '../data-folder.js';
 import type { Operators } from '../orders/operators.js';
 import type { Service } from '../service.js';
+import { answerNodeQueries, nodeQuery } from '../view/node-report.js';
 import { Handlers, type HandlersConfig } from './handlers.js';
 
 /** Runs the handlers of an agent. */
 export async function startHandlers(agent: Agent): Promise<Service> {
-  const folder = nodeFolder(agent.config.dataDir, agent.config.node);
+  const folder = dataFolder(agent.config);
   let operators: Operators | undefined;
   const handlers = new Handlers({
     localNode: () => agent.local,
@@ -21,14 +21,14 @@ export async function startHandlers(agent: Agent): Promise<Service> {
     setTag: (plugin, name, value) => agent.setPluginTag(plugin, name, value),
     log: agent.log,
     setPrivileged: (isPrivileged) => agent.access.setPrivileged(isPrivileged),
-    folder: (handler) => join(folder, folderName(handler)),
+    folder: (handler) => dataFolder(agent.config, handler),
     operators: () => (agent.config.operators ? operators : undefined),
     ran: (handler, ms) => agent.telemetry.metrics.add('agent.invoke', ms, handler),
   });
   agent.onQuery(eventResultsQuery, (query) => handlers.results.answer(query));
   agent.subscribe((event) => handlers.take(event));
   // The agent's own queries are not for plugins.
-  const answered = new Set([handlersQuery, eventResultsQuery, operatorsQuery]);
+  const answered = new Set([handlersQuery, eventResultsQuery, operatorsQuery, nodeQuery]);
   const configure = async (config: HandlersConfig) => {
     if (agent.config.operators) {
       const { openOperators } = await import('../orders/open-operators.js');
@@ -43,6 +43,7 @@ export async function startHandlers(agent: Agent): Promise<Service> {
   };
   await configure(agent.config);
   agent.onQuery(handlersQuery, () => JSON.stringify(handlers.states()));
+  answerNodeQueries(agent);
   return {
     stop: () => handlers.stop(),
     reload: configure,
@@ -56,20 +57,4 @@ export async function startHandlers(agent: Agent): Promise<Service> {
 
 function bytesOf(payload: Payload): Uint8Array | undefined {
   return typeof payload === 'string' ? Buffer.from(payload) : payload;
-}
-
-/** Where the node and its handlers keep what must survive a restart. It may not exist yet. */
-function nodeFolder(dataDir: string | undefined, node: string): string {
-  return join(dataDir ?? defaultDataDir(process.env), folderName(node));
-}
-
-/** systemd names the folder of a service in STATE_DIRECTORY; there may be several, separated by colons. */
-function defaultDataDir({ STATE_DIRECTORY, XDG_STATE_HOME }: NodeJS.ProcessEnv): string {
-  const [ofService] = STATE_DIRECTORY?.split(':') ?? [];
-  return ofService || join(XDG_STATE_HOME || join(homedir(), '.local', 'state'), 'tserf');
-}
-
-/** Names may contain any character, such as a slash. Half of a surrogate pair becomes a replacement character. */
-function folderName(name: string): string {
-  return encodeURIComponent(Buffer.from(name).toString()).replace(/^\./, '%2E');
 }

@@ -5,16 +5,16 @@ import { badValue, type Problems } from '../config/config-error.js';
 const usualPort = 7_380;
 
 /** Everybody who reaches the port can read what runs in the cluster. */
-export function* httpProblems({ http_addr: address, http_auth }: Settings): Problems {
+export function* httpProblems({ http_addr: address, tokens, rpc_auth }: Settings): Problems {
   if (!address) return;
   try {
     const { host, port } = splitHostPort(address, usualPort);
     parsePort(port);
-    if (http_auth || isLoopback(host)) return;
+    if (tokens?.length || rpc_auth || isLoopback(host)) return;
   } catch (error) {
     yield badValue(['http_addr'], `'http_addr': ${textWithRemedy(error)}`);
     return;
   }
-  const remedy = `set http_auth, or listen on 127.0.0.1:${usualPort}`;
+  const remedy = `add one from "tserf token new" to tokens, or listen on 127.0.0.1:${usualPort}`;
   yield badValue(['http_addr'], `HTTP at ${address} needs a token (${remedy})`);
 }

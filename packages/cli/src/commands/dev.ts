@@ -10,7 +10,7 @@ const MOST_NODES = 9;
 export const command = defineCommand({
   usage: 'dev [options]',
   description: [
-    'Runs a small cluster in this terminal and shows its members and events live. The agents are real and listen on 127.0.0.1, so other terminals and your application can use them.',
+    'Runs a small cluster in this terminal and shows its members and events live, here and on a web page. The agents are real and listen on 127.0.0.1, so other terminals and your application can use them.',
     'The keys 1 to 9 crash an agent or start it again. Ctrl-C stops all agents.',
   ],
   flags: {
@@ -25,6 +25,7 @@ export const command = defineCommand({
       'RPC port of the first agent. When a port is in use, all move up by ten.',
       7373,
     ),
+    'http-port': integer('PORT', 'Port of the dashboard, which the first agent serves.', 7380),
     profile: choice(
       'PROFILE',
       'Timing: "lan", "wan" or "local". With "lan" it takes longer to detect a crash.',
@@ -38,9 +39,9 @@ export const command = defineCommand({
     ['tserf dev -use=./greeter.mjs', 'Try a handler plugin while you write it.'],
     ['tserf dev -nodes=5 -profile=lan', 'Run five agents with the timing of a real network.'],
   ],
-  check({ flags: { nodes, 'gossip-port': gossip, 'rpc-port': rpc } }) {
+  check({ flags: { nodes, 'gossip-port': gossip, 'rpc-port': rpc, 'http-port': http } }) {
     if (nodes < 1 || nodes > MOST_NODES) return `-nodes must be from 1 to ${MOST_NODES}`;
-    return [gossip, rpc].some((port) => port < 1 || port + nodes > 65_536)
+    return [gossip, rpc, http].some((port) => port < 1 || port + nodes > 65_536)
       ? 'the ports of all agents must be between 1 and 65535'
       : undefined;
   },
@@ -48,7 +49,12 @@ export const command = defineCommand({
     const { nodes: count, profile, plain: isPlain, use } = flags;
     const gossipPort = await findPorts(flags['gossip-port'], count);
     const rpcPort = await findPorts(flags['rpc-port'], count);
-    const options = { count, gossipPort, rpcPort, profile, isPlain };
+    // The agents have not opened their ports yet, and the screen suggests the next one for another member.
+    const isPlanned = (port: number) =>
+      [gossipPort, rpcPort].some((first) => port >= first && port <= first + count);
+    let httpPort = await findPorts(flags['http-port'], 1);
+    while (isPlanned(httpPort)) httpPort = await findPorts(httpPort + 10, 1);
+    const options = { count, gossipPort, rpcPort, httpPort, profile, isPlain };
     return new DevSession(options, startInProcess(use), io).run();
   },
 });

@@ -10,6 +10,8 @@ export interface DevAgentSpec {
   readonly name: string;
   readonly gossipPort: number;
   readonly rpcPort: number;
+  /** Of the dashboard, which only the first agent serves. */
+  readonly httpPort?: number;
   readonly tags: Readonly<Record<string, string>>;
   readonly profile: ProfileName;
   /** Addresses of members to join; empty for the first agent. */
@@ -52,6 +54,7 @@ export interface DevOptions {
   /** The ports of the first agent. The others use the next ones. */
   readonly gossipPort: number;
   readonly rpcPort: number;
+  readonly httpPort: number;
   readonly profile: ProfileName;
 }
 
@@ -63,7 +66,7 @@ export class DevCluster {
 
   /** Calls `onChange` when an agent has started or ended. */
   constructor(
-    { count, gossipPort, rpcPort, profile }: DevOptions,
+    { count, gossipPort, rpcPort, httpPort, profile }: DevOptions,
     startAgent: StartDevAgent,
     listener: AgentListener & { onChange(): void },
   ) {
@@ -73,6 +76,7 @@ export class DevCluster {
       spec: {
         ...{ name: `dev-${index + 1}`, profile },
         ...{ gossipPort: gossipPort + index, rpcPort: rpcPort + index },
+        ...(index === 0 && { httpPort }),
         // Two roles, to try filters on.
         tags: { role: index % 3 === 2 ? 'db' : 'web' },
       },
@@ -140,11 +144,15 @@ export class DevCluster {
  * `use`, if given, and load its file again when it changes.
  */
 export function startInProcess(use: string | undefined): StartDevAgent {
-  return async ({ name: node, gossipPort, rpcPort, tags, profile, join }, { onEvent, onLog }) => {
+  return async (spec, { onEvent, onLog }) => {
+    const { name: node, gossipPort, rpcPort, httpPort, tags, profile, join } = spec;
     const { handlerConfig, startAgent } = await import('@tserf/agent');
     const name = parse(use ?? '').name;
+    // It gives the dashboard loads to show, and queries that get an answer.
+    const uptime =
+      name === 'uptime' ? [] : [handlerConfig({ name: 'uptime', use: '@tserf/handlers/uptime' })];
     const handlers = (file: string | undefined) =>
-      file === undefined ? [] : [handlerConfig({ name, use: file })];
+      file === undefined ? uptime : [handlerConfig({ name, use: file }), ...uptime];
     const isOfPlugin = (text: string) =>
       text.startsWith(`agent: ${name}: `) || text.includes(`plugin '${name}'`);
     const agent = await startAgent(
@@ -152,6 +160,7 @@ export function startInProcess(use: string | undefined): StartDevAgent {
         ...{ node, tags, profile, handlers: handlers(use) },
         bind: { host: HOST, port: gossipPort },
         rpcAddr: `${HOST}:${rpcPort}`,
+        httpAddr: httpPort === undefined ? '' : `${HOST}:${httpPort}`,
       },
       {
         onLog({ level, text }) {

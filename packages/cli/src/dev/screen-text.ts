@@ -41,7 +41,11 @@ export function renderScreen(
   paint: Paint,
 ): string[] {
   const { nodes, lines } = state;
-  const head = [[[title(state), paint.bold]], [], ...memberRows(state, paint), []] as Cell[][];
+  const top = [
+    [` ${dashboardLine(nodes)}`, paint.cyan],
+    [` ·${title(state)}`, paint.bold],
+  ];
+  const head = [top, [], ...memberRows(state, paint), []] as Cell[][];
   const keys = `Press ${nodes.length > 1 ? `1-${nodes.length}` : '1'} to crash an agent or to start it again, q to quit`;
   const free = rows - head.length - 3;
   const all = [[], ...commandRows(nodes, env, paint)];
@@ -74,6 +78,10 @@ export function introduction(cluster: Cluster, env: Io['env'], paint: Paint): st
   return rows.map((row) => joinCells(row as Cell[])).join('\n');
 }
 
+export function dashboardLine(nodes: readonly DevNode[]): string {
+  return `Dashboard: http://${HOST}:${nodes[0]?.spec.httpPort}`;
+}
+
 /** An event for plain output. */
 export function formatLine(line: DevLine, paint: Paint): string {
   return joinCells(lineCells(line, paint)).trimEnd();
@@ -83,7 +91,7 @@ function title({ nodes, upSeconds }: DevState): string {
   const running = nodes.filter(({ agent }) => agent !== undefined).length;
   const minutes = Math.floor(upSeconds / 60);
   const seconds = String(Math.floor(upSeconds % 60)).padStart(2, '0');
-  return ` tserf dev · ${running} of ${nodes.length} agents running · up ${minutes}:${seconds}`;
+  return ` ${running} of ${nodes.length} agents running · up ${minutes}:${seconds}`;
 }
 
 /** All members, and the agents that are not members, sorted by name. */

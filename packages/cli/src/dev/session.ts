@@ -7,7 +7,13 @@ import { choosePaint, type Paint } from '../terminal/paint.js';
 import { openScreen, type Screen } from '../terminal/screen.js';
 import { DevCluster, type DevOptions, type StartDevAgent } from './cluster.js';
 import { HOST } from './ports.js';
-import { type DevLine, formatLine, introduction, renderScreen } from './screen-text.js';
+import {
+  type DevLine,
+  dashboardLine,
+  formatLine,
+  introduction,
+  renderScreen,
+} from './screen-text.js';
 
 const END_KEYS: ReadonlySet<string> = new Set(['\x03', '\x04', 'q', 'Q']);
 const END_SIGNALS: readonly Signal[] = ['SIGINT', 'SIGTERM', 'SIGHUP'];
@@ -57,6 +63,8 @@ export class DevSession {
     const clock = setInterval(() => this.#screen?.redraw(), 1_000);
     const { signal } = this.#end;
     try {
+      if (this.#screen === undefined)
+        printLine(this.#io.stdout, dashboardLine(this.#cluster.nodes));
       this.#addLine('note', `starting the agents on ${HOST}`);
       const starting = this.#cluster.startAll().then(() => this.#started(), errorText);
       const ended = pause(Number.POSITIVE_INFINITY, signal);

@@ -8,7 +8,7 @@ const state: DevState = {
   nodes: [1, 2, 3].map((number) => ({
     spec: {
       ...{ name: `dev-${number}`, profile: 'local', tags: {} },
-      ...{ gossipPort: 7945 + number, rpcPort: 7372 + number },
+      ...{ gossipPort: 7945 + number, rpcPort: 7372 + number, httpPort: 7380 },
     },
   })),
   members: [
@@ -26,7 +26,7 @@ const state: DevState = {
 
 test('the screen shows members, stopped agents, the newest events, commands to try, and the keys', () => {
   expect(renderScreen(state, {}, { columns: 100, rows: 22 }, noColours)).toEqual([
-    ' tserf dev · 0 of 3 agents running · up 1:23',
+    ' Dashboard: http://127.0.0.1:7380 · 0 of 3 agents running · up 1:23',
     '',
     ' NAME         STATUS   GOSSIP          RPC             TAGS',
     ' dev-1        alive    127.0.0.1:7946  127.0.0.1:7373  a=,role=web',

@@ -6,7 +6,13 @@ import { DevSession } from '../../src/dev/session.js';
 import { member } from '../support/fake-agent.js';
 import { recordIo, type TerminalOptions } from '../support/terminal.js';
 
-const options = { count: 3, gossipPort: 7946, rpcPort: 7373, profile: 'local' } as const;
+const options = {
+  count: 3,
+  gossipPort: 7946,
+  rpcPort: 7373,
+  httpPort: 7380,
+  profile: 'local',
+} as const;
 
 interface FakeAgent {
   end(): void;
@@ -91,6 +97,7 @@ test('a pipe gets plain lines, with commands to try', async () => {
 
   const output = terminal.stdout();
   expect(stripVTControlCharacters(output)).toBe(output);
+  expect(output.split('\n')[0]).toBe('Dashboard: http://127.0.0.1:7380');
   expect(output).toContain(' dev-2  alive   127.0.0.1:7947  127.0.0.1:7374');
   expect(output).toContain('tserf leave -rpc-addr=127.0.0.1:7375 ');
   expect(output.match(/^\d\d:\d\d:\d\d {2}user {11}deploy v2\\x1b\[2J$/gm)).toHaveLength(1);

@@ -40,6 +40,30 @@ export async function memberMismatch(to: Tags): Promise<MemberMismatch> {
   return (member) => tests.map((test) => test(member)).find((reason) => reason !== undefined);
 }
 
+/**
+ * The names of the living members that `to` selects, and the filters of a query to them.
+ *
+ * @throws {Error} when there are none, or a pattern is invalid
+ */
+export async function selectReceivers(
+  members: readonly (Candidate & { readonly status: string })[],
+  to: Tags,
+) {
+  const isSelected = await memberSelector(to);
+  const names = members
+    .filter((member) => member.status === 'alive' && isSelected(member))
+    .map(({ name }) => name);
+  if (names.length === 0) {
+    const wanted = Object.entries(to).map((pair) => pair.join('='));
+    throw new Error(`no live member matches ${wanted.join(' ')}`);
+  }
+  const { name, ...tags } = to;
+  const whole = Object.entries(tags).map(([tag, pattern]) => [tag, `^(?:${pattern})$`]);
+  const filterTags: Tags = Object.fromEntries(whole);
+  // Serf's filters have patterns for tags, but not for names.
+  return { names, filters: { filterNodes: name === undefined ? [] : names, filterTags } };
+}
+
 async function compileWhole(key: string, pattern: string): Promise<(value: string) => boolean> {
   // Most patterns are plain words. To load the library takes longer than all the rest.
   if (!/[\\.+*?()|[\]{}^$]/.test(pattern)) return (value) => value === pattern;

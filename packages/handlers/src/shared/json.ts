@@ -1,17 +1,6 @@
 import type { z } from 'zod';
 
-/** Reads JSON that may contain anything, such as that of another member. Undefined if it is not what `schema` expects. */
-export function readJson<Schema extends z.ZodType>(
-  schema: Schema,
-  json: string | Uint8Array,
-): z.output<Schema> | undefined {
-  try {
-    const text = typeof json === 'string' ? json : new TextDecoder().decode(json);
-    return schema.safeParse(JSON.parse(text)).data;
-  } catch {
-    return undefined;
-  }
-}
+export { readJson } from '@tserf/core/internal';
 
 const newline = 0x0a;
 

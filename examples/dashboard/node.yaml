@@ -1,0 +1,20 @@
+# /etc/tserf/agent.yaml on each machine
+tags: { role: ROLE, dc: SITE }
+retry_join: [10.0.0.1]
+retry_interval: 1s
+http_addr: 127.0.0.1:7380 # the dashboard
+handlers:
+  - use: "@tserf/handlers/uptime" # reports the load, and checks services
+    with:
+      checks:
+        ROLE: tcp://127.0.0.1:9000
+  - use: "@tserf/handlers/deploy"
+    with:
+      apps:
+        shop:
+          folder: /srv/shop
+          after: systemctl restart shop
+          health: http://127.0.0.1:8080/
+          health_timeout: 15s
+          healthy_for: 1s
+          log: journalctl -u shop -n 20

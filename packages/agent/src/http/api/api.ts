@@ -1,0 +1,93 @@
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { unescape as decode } from 'node:querystring';
+import type { Rights } from '../../access/rights.js';
+import type { Agent } from '../../agent.js';
+import type { Recorder } from '../../history/recorder.js';
+import { Runs } from '../../view/runs.js';
+import { Viewers } from '../../view/viewers.js';
+import { HttpError, readBody, sendJson } from '../exchange.js';
+import { demand } from '../guard.js';
+import { openApiDocument } from './openapi.js';
+import { readRoutes } from './read-routes.js';
+import { rolloutRoutes } from './rollout-routes.js';
+import type { Call, Route } from './route.js';
+import { sendRoutes } from './send-routes.js';
+
+const routes: Readonly<Record<string, Route>> = {
+  ...{ ...readRoutes, ...sendRoutes, ...rolloutRoutes },
+  openapi: {
+    method: 'GET',
+    path: '/api/openapi.json',
+    summary: 'This document.',
+    run: async () => openApiDocument(routes),
+  },
+};
+
+/** Calls that run at the same time. Together they are fewer than the server's connections, so that metrics can always be read. */
+const limits = { streams: 48, others: 32 };
+
+/** Everything below `/api/`. */
+export class Api {
+  readonly #parts: Omit<Call, 'rights' | 'by' | 'response'>;
+  readonly #running = { streams: 0, others: 0 };
+
+  constructor(agent: Agent, recorder: Recorder) {
+    const runs = new Runs(agent, recorder);
+    let last: Promise<unknown> = Promise.resolve();
+    const inTurn: Call['inTurn'] = (work) => {
+      const result = last.then(work);
+      last = result.catch(() => {});
+      return result;
+    };
+    this.#parts = { agent, recorder, runs, viewers: new Viewers(agent, recorder, runs), inTurn };
+  }
+
+  /** @throws {HttpError} */
+  async answer(
+    path: string,
+    request: IncomingMessage,
+    response: ServerResponse,
+    rights: Rights,
+  ): Promise<void> {
+    const pattern = path.replace(/[^/]+$/, '{name}');
+    const route = Object.values(routes).find((each) => [path, pattern].includes(each.path));
+    if (route === undefined) throw new HttpError(404, 'no such path: see /api/openapi.json');
+    if (request.method !== route.method) throw new HttpError(405, `use ${route.method}`);
+    if (route.method === 'GET') demand(rights, 'read');
+    const input = await inputOf(route, path, request);
+    const kind = route.events ? 'streams' : 'others';
+    if (this.#running[kind] >= limits[kind])
+      throw new HttpError(503, `this agent serves ${limits[kind]} such requests: try again later`);
+    this.#running[kind] += 1;
+    try {
+      const output = await route.run(
+        { ...this.#parts, rights, by: this.#nameOf(rights), response },
+        input,
+      );
+      if (route.events) response.end();
+      else sendJson(response, output);
+    } finally {
+      this.#running[kind] -= 1;
+    }
+  }
+
+  stop(): void {
+    this.#parts.viewers.close();
+  }
+
+  /** Such as `ci@web-1` for the token `ci`. */
+  #nameOf({ name }: Rights): string {
+    const [, token = 'dashboard'] = /'(.{1,100})'/.exec(name) ?? [];
+    return `${token}@${this.#parts.agent.local.name}`;
+  }
+}
+
+async function inputOf(route: Route, path: string, request: IncomingMessage): Promise<unknown> {
+  const parameters = Object.fromEntries(new URLSearchParams(request.url?.slice(path.length)));
+  if (route.path.endsWith('{name}')) parameters['name'] = decode(path.replace(/.*\//, ''));
+  const given = route.method === 'POST' ? await readBody(request) : parameters;
+  const { data, error } = route.input?.safeParse(given) ?? {};
+  if (error === undefined) return data;
+  const problems = error.issues.map(({ path, message }) => [...path, message].join(': '));
+  throw new HttpError(400, problems.join('; '));
+}

@@ -1,0 +1,91 @@
+import {
+  type App,
+  type Outcome,
+  outcomeSchema,
+  rollbackRequestSchema,
+  rolloutRequestSchema,
+} from '@tserf/client/http';
+import { errorText } from '@tserf/core/internal';
+import { rolloutPlugins } from '../../view/questions.js';
+import { HttpError } from '../exchange.js';
+import { demand } from '../guard.js';
+import { type Call, defineRoute } from './route.js';
+
+const action = { method: 'POST', output: outcomeSchema } as const;
+
+/** That of `tserf deploy rollback`. It goes on in any case: the version that it leaves is worse. */
+const rollbackPlan = { canary: 0, batch: '25%', maxFailures: 1_000_000 };
+
+/** Each request names what the client has seen. So a second one changes nothing, and an outdated one is refused. */
+export const rolloutRoutes = {
+  rollback: defineRoute({
+    ...action,
+    path: '/api/rollback',
+    summary: 'Begins to bring back the version before an order.',
+    input: rollbackRequestSchema,
+    run: (call, request) =>
+      change(call, request.app, ({ name, order, rollout }) => {
+        const isUndone =
+          rollout?.action === 'rollback' && (rollout.end?.result ?? 'succeeded') === 'succeeded';
+        if (isUndone) return undefined;
+        if (order?.id !== request.order) throw outdated(name);
+        return { type: 'rollback', plan: rollbackPlan };
+      }),
+  }),
+
+  restart: defineRoute({
+    ...action,
+    path: '/api/restart',
+    summary: 'Begins a rollout again that has failed or was interrupted.',
+    input: rolloutRequestSchema,
+    run: (call, request) =>
+      change(call, request.app, ({ name, rollout }) => {
+        if (rollout?.id !== request.rollout) throw outdated(name);
+        if (rollout.end === undefined || rollout.end.result === 'succeeded') return undefined;
+        return { type: 'restart', rollout: rollout.id, coordinator: rollout.coordinator };
+      }),
+  }),
+
+  stop: defineRoute({
+    ...action,
+    path: '/api/stop',
+    summary: 'Stops a rollout. Its nodes then return to the version that is wanted.',
+    input: rolloutRequestSchema,
+    run: (call, request) =>
+      change(call, request.app, ({ name, rollout }) => {
+        if (rollout?.id !== request.rollout) throw outdated(name);
+        return rollout.end === undefined ? { type: 'unlock' } : undefined;
+      }),
+  }),
+};
+
+const outdated = (app: string) =>
+  new HttpError(409, `${app} has changed in the meantime: look at its new state first`);
+
+/** Gives the command that `decide` returns to the plugin of this agent, as the command line does. */
+async function change(
+  { agent, viewers, rights, by, inTurn }: Call,
+  item: string,
+  decide: (app: App) => object | undefined,
+): Promise<Outcome> {
+  demand(rights, 'read');
+  return inTurn(async () => {
+    const view = await viewers.completeView();
+    const current = () => {
+      const app = view.apps.find(({ name }) => name === item);
+      if (app === undefined) throw new HttpError(404, `there is no app or file "${item}"`);
+      return app;
+    };
+    const plugin = rolloutPlugins[current().kind];
+    demand(rights, `plugin:${plugin}`);
+    await view.refresh(current());
+    const command = decide(current());
+    if (command === undefined) return { hasChanged: false };
+    const request = Buffer.from(`${JSON.stringify({ ...command, item, by })}\n`);
+    await agent.request(plugin, request).catch((error) => {
+      throw new HttpError(409, errorText(error));
+    });
+    await view.refresh(current());
+    return { hasChanged: true };
+  });
+}

@@ -1,0 +1,59 @@
+import { type Run, runSchema, type SendRequest, sendRequestSchema } from '@tserf/client/http';
+import { errorText, within } from '@tserf/core/internal';
+import { queryAction } from '../../access/actions.js';
+import { carrierOf } from '../../view/runs.js';
+import { closed, HttpError, sendEvent } from '../exchange.js';
+import { demand } from '../guard.js';
+import { type Call, defineRoute } from './route.js';
+
+/** Between two events. The times in them are exact nevertheless. */
+const reportMs = 100;
+
+const stream = { method: 'POST', events: { run: runSchema } } as const;
+
+export const sendRoutes = {
+  query: defineRoute({
+    ...stream,
+    path: '/api/query',
+    summary: 'Sends a query. Each event has all confirmations and answers so far.',
+    input: sendRequestSchema,
+    async run(call, request) {
+      if (/^_t?serf_/.test(request.name))
+        throw new HttpError(400, 'names that begin with _serf_ or _tserf_ are reserved');
+      await send(call, 'query', request);
+    },
+  }),
+
+  event: defineRoute({
+    ...stream,
+    path: '/api/event',
+    summary: 'Sends an event, as `tserf event -to` does. Members that run Serf do not get it.',
+    input: sendRequestSchema,
+    run: (call, request) => send(call, 'event', request),
+  }),
+
+  ping: defineRoute({
+    ...stream,
+    path: '/api/ping',
+    summary: 'Measures how fast a message reaches the nodes. It starts no handler.',
+    input: sendRequestSchema.pick({ to: true }),
+    run: (call, { to }) => send(call, 'ping', { name: 'ping', to }),
+  }),
+};
+
+async function send({ runs, rights, by, response }: Call, kind: Run['kind'], request: SendRequest) {
+  const carrier = carrierOf(kind, request.name);
+  demand(rights, queryAction(carrier.name, undefined, carrier));
+  const { run, over, stop } = await runs.start(kind, request, by).catch((error) => {
+    throw new HttpError(400, errorText(error));
+  });
+  void closed(response).then(stop);
+  for (let reported = -1; !run.isOver; await within(reportMs, over, undefined)) {
+    const arrived = run.confirmed.length + run.answers.length;
+    // A slow client gets fewer events: each one replaces those before it.
+    if (arrived === reported || response.writableNeedDrain) continue;
+    sendEvent(response, 'run', run);
+    reported = arrived;
+  }
+  sendEvent(response, 'run', run);
+}

@@ -1,0 +1,49 @@
+import type { IncomingHttpHeaders } from 'node:http';
+import { isLoopback } from '@tserf/core/internal';
+import type { Access } from '../access/access.js';
+import type { Action, Rights } from '../access/rights.js';
+import { HttpError } from './exchange.js';
+
+/** Of every answer. There are none for CORS. */
+export const securityHeaders = {
+  'content-security-policy': [
+    ...['default-src', 'base-uri', 'form-action', 'frame-ancestors'].map(
+      (name) => `${name} 'none'`,
+    ),
+    ...['script-src', 'style-src', 'img-src', 'connect-src'].map((name) => `${name} 'self'`),
+  ].join('; '),
+  'cross-origin-resource-policy': 'same-origin',
+  'referrer-policy': 'same-origin',
+  'x-content-type-options': 'nosniff',
+  'cache-control': 'no-store',
+};
+
+/** Browsers say which website causes a request. Other programs send neither header. */
+export function refuseOtherSites({ origin, host, ...headers }: IncomingHttpHeaders): void {
+  const site = headers['sec-fetch-site'] ?? 'none';
+  const isOwn = [undefined, `http://${host}`, `https://${host}`].includes(origin);
+  if (!isOwn || (site !== 'none' && site !== 'same-origin'))
+    throw new HttpError(403, 'other websites may not use this agent');
+}
+
+/** A website can give its own name the address of this machine (DNS rebinding), but the browser then sends that name. */
+export function hasLocalHost({ host = '' }: IncomingHttpHeaders): boolean {
+  return URL.canParse(`http://${host}`) && isLoopback(new URL(`http://${host}`).hostname);
+}
+
+/** The rights of a request's token. Only a local request may come without one. */
+export function rightsOf(access: Access, headers: IncomingHttpHeaders, isLocal: boolean): Rights {
+  const [, token] = /^Bearer +(.+)$/i.exec(headers.authorization ?? '') ?? [];
+  const isDirect = isLocal && (headers.forwarded ?? headers['x-forwarded-for']) === undefined;
+  const rights = token ? access.rightsOf(token) : isDirect ? access.anonymous : undefined;
+  if (rights !== undefined && rights.list.length > 0) return rights;
+  const problem = token ? 'the token is wrong or has expired' : 'a token is needed';
+  throw new HttpError(
+    401,
+    `${problem}: run "tserf dashboard", or send "Authorization: Bearer TOKEN"`,
+  );
+}
+
+export function demand(rights: Rights, action: Action): void {
+  if (!rights.may(action)) throw new HttpError(403, rights.refusal(action));
+}

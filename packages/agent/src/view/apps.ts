@@ -1,0 +1,124 @@
+import type { App, AppNode, Entry, Order, Rollout } from '@tserf/client/http';
+import type { SerfMember } from '@tserf/core';
+import { byCodePoint, type MemberSelector, memberSelector } from '@tserf/core/internal';
+import type { Agent } from '../agent.js';
+import { type EndedRollout, rolloutQuestions } from './questions.js';
+import { endEntry, startEntry } from './release-entries.js';
+import type { RolloutReport } from './rollout-report.js';
+import { askNode, Survey } from './survey.js';
+
+type Item = RolloutReport['items'][number];
+
+const limits = { apps: 1_000, ended: 2_000, historiesAtOnce: 8 };
+
+/** The apps or the files of the whole cluster, put together from what each node reports. */
+export class Apps {
+  readonly reports: Survey<RolloutReport>;
+  list: readonly App[] = [];
+  readonly #agent: Agent;
+  readonly #kind: App['kind'];
+  /** The oldest comes first. */
+  #ended: readonly EndedRollout[] = [];
+  /** The last entries of the histories that were fetched, or are being fetched. */
+  #fetched = new Set<string>();
+  /** By order. */
+  #selectors = new Map<string, MemberSelector>();
+
+  constructor(agent: Agent, kind: App['kind']) {
+    this.#agent = agent;
+    this.#kind = kind;
+    this.reports = new Survey(agent, rolloutQuestions(kind).report);
+  }
+
+  /** The starts and ends of all rollouts that are known. */
+  get entries(): Entry[] {
+    const running = this.list.flatMap(({ name: item, rollout }) =>
+      rollout && !rollout.end ? [{ ...rollout, item, beganMs: rollout.at }] : [],
+    );
+    const begun = [...this.#ended, ...running].filter(({ action }) => action !== 'catch-up');
+    return [...begun.map(startEntry), ...this.#ended.map(endEntry)];
+  }
+
+  /** Asks the coordinators of running rollouts for their progress. */
+  follow(): Promise<void> {
+    const running = this.list.flatMap(({ rollout }) => (rollout && !rollout.end ? rollout : []));
+    return this.reports.ask([...new Set(running.map(({ coordinator }) => coordinator))]);
+  }
+
+  /** Fetches the histories that have changed. Nodes whose histories end with the same rollout mostly have the same one. */
+  async fetchHistories(): Promise<void> {
+    const holders = new Map<string, string>();
+    for (const [node, { lastEnded }] of this.#living()) if (lastEnded) holders.set(lastEnded, node);
+    this.#fetched = new Set([...this.#fetched].filter((id) => holders.has(id)));
+    const missing = [...holders].filter(([id]) => !this.#fetched.has(id));
+    const fetching = missing.slice(0, limits.historiesAtOnce).map(async ([id, node]) => {
+      this.#fetched.add(id);
+      const answer = await askNode(this.#agent, rolloutQuestions(this.#kind).history, node);
+      if (answer === undefined) return void this.#fetched.delete(id);
+      const byId = new Map([...answer.history, ...this.#ended].map((each) => [each.id, each]));
+      this.#ended = [...byId.values()].sort((a, b) => a.endedMs - b.endedMs).slice(-limits.ended);
+    });
+    await Promise.all(fetching);
+  }
+
+  /** Makes `list` from the answers so far. */
+  async update(): Promise<void> {
+    const byName = new Map<string, Map<string, Item>>();
+    for (const [node, { items }] of this.#living())
+      for (const item of items.filter(({ here, order, rollout }) => here ?? order ?? rollout))
+        byName.set(item.name, (byName.get(item.name) ?? new Map()).set(node, item));
+    const selectors = new Map<string, MemberSelector>();
+    const list: App[] = [];
+    for (const [name, items] of [...byName].slice(0, limits.apps)) {
+      const orders = [...items.values()].flatMap(({ order }) => order ?? []);
+      const order = orders.sort((a, b) => a.number - b.number || a.at - b.at).at(-1);
+      if (order)
+        selectors.set(order.id, this.#selectors.get(order.id) ?? (await selectorOf(order)));
+      const nodes = this.#agent.members().flatMap((member) => {
+        const wanted = order && selectors.get(order.id)?.(member) ? order.version : undefined;
+        return appNode(member, items.get(member.name), wanted) ?? [];
+      });
+      list.push({ name, kind: this.#kind, order, nodes, rollout: this.#rolloutOf(name, items) });
+    }
+    this.#selectors = selectors;
+    this.list = list.sort((a, b) => byCodePoint(a.name, b.name));
+  }
+
+  *#living(): Generator<[string, RolloutReport]> {
+    for (const { name, status } of this.#agent.members()) {
+      const report = status === 'alive' ? this.reports.of(name) : undefined;
+      if (report !== undefined) yield [name, report];
+    }
+  }
+
+  /** The coordinator knows most. When it is gone or was restarted, the history still has the result. */
+  #rolloutOf(name: string, items: ReadonlyMap<string, Item>): Rollout | undefined {
+    const all = [...items.values()].flatMap(({ rollout }) => rollout ?? []);
+    const last = this.#ended.findLast(({ item, action }) => item === name && action !== 'catch-up');
+    if (last !== undefined && !all.some(({ id }) => id === last.id)) all.push(fromHistory(last));
+    const endOf = ({ end }: Rollout) => end?.at ?? Number.MAX_VALUE;
+    return all.sort((a, b) => endOf(a) - endOf(b)).at(-1);
+  }
+}
+
+/** Without tags, it is not known which of the silent members have the plugin. */
+async function selectorOf({ to }: Order): Promise<MemberSelector> {
+  const none = () => false;
+  return Object.keys(to).length === 0 ? none : memberSelector(to).catch(() => none);
+}
+
+function appNode({ name, status }: SerfMember, item?: Item, wanted?: string): AppNode | undefined {
+  if (item !== undefined) return item.here && { name, ...item.here };
+  return wanted === undefined || status === 'left' ? undefined : { name, wanted, state: 'unknown' };
+}
+
+function fromHistory(ended: EndedRollout): Rollout {
+  const { id, action, version, by, coordinator, result, reason } = ended;
+  const node =
+    result === 'succeeded' ? { state: 'done' as const } : { state: 'failed' as const, reason };
+  return {
+    ...{ id, action, version, by, coordinator, at: ended.beganMs, away: [] },
+    nodes: ended.nodes.map((name) => ({ name, phase: '', ...node })),
+    end: { at: ended.endedMs, result, reason },
+  };
+}

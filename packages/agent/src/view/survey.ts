@@ -1,0 +1,57 @@
+import { errorText, onlyTserf, readJson } from '@tserf/core/internal';
+import type { Agent } from '../agent.js';
+import type { Question } from './questions.js';
+
+/** How long a node that is asked directly may take. One without the plugin never answers. */
+const directMs = 3_000;
+
+/** The newest answer of each node to one question. */
+export class Survey<Answer> {
+  readonly #agent: Agent;
+  readonly #question: Question<Answer>;
+  readonly #answers = new Map<string, { readonly answer: Answer; readonly heardMs: number }>();
+
+  constructor(agent: Agent, question: Question<Answer>) {
+    this.#agent = agent;
+    this.#question = question;
+  }
+
+  of(node: string): Answer | undefined {
+    return this.#answers.get(node)?.answer;
+  }
+
+  /** Asks some nodes, or all. Answers count as soon as they arrive. Never rejects. */
+  async ask(filterNodes?: readonly string[]): Promise<void> {
+    if (filterNodes?.length === 0 || this.#agent.leaving.aborted) return;
+    const { name, payload, schema } = this.#question;
+    try {
+      const query = await this.#agent.askAgents(name, payload, {
+        filterTags: onlyTserf,
+        ...(filterNodes && { filterNodes, isDirect: true, timeoutMs: directMs }),
+      });
+      const asked = new Set(filterNodes ?? this.#agent.members().map((member) => member.name));
+      for await (const { from, text } of query.responses()) {
+        const answer = asked.has(from) ? readJson(schema, text) : undefined;
+        if (answer !== undefined) this.#answers.set(from, { answer, heardMs: performance.now() });
+      }
+    } catch (error) {
+      this.#agent.log('DEBUG', `agent: Cannot ask the members for ${name}: ${errorText(error)}`);
+    }
+  }
+
+  forgetOlder(ageMs: number): void {
+    for (const [node, { heardMs }] of this.#answers)
+      if (performance.now() - heardMs > ageMs) this.#answers.delete(node);
+  }
+}
+
+/** The answer of one node; undefined if it gives none that can be read. */
+export async function askNode<Answer>(
+  agent: Agent,
+  question: Question<Answer>,
+  node: string,
+): Promise<Answer | undefined> {
+  const survey = new Survey(agent, question);
+  await survey.ask([node]);
+  return survey.of(node);
+}
