@@ -101,6 +101,7 @@ const places: Readonly<Record<string, readonly string[]>> = {
 const own: Readonly<Record<string, string>> = {
   'https://github.com/tserf/tserf/releases/latest/download': 'file:///dist',
   '| sh\n': '| TSERF_URL=file:///dist sh\n',
+  'apt-get update && ': '',
   'encrypt_key: KEY': `encrypt_key: ${randomBytes(32).toString('base64')}`,
   'topic: TOPIC': 'topic: shop, server: "http://127.0.0.1:9999"',
 };
