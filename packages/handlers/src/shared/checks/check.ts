@@ -1,18 +1,7 @@
-import { once } from 'node:events';
-import * as http from 'node:http';
-import * as https from 'node:https';
-import { connect, isIPv6, type LookupFunction } from 'node:net';
 import { CommandError, type CommandOptions, duration, reasonOf, runCommand } from '@tserf/agent';
-import {
-  errorCode,
-  formatGoDuration,
-  isTimeout,
-  printable,
-  Resolver,
-  systemErrorText,
-  withSignal,
-} from '@tserf/core/internal';
+import { printable } from '@tserf/core/internal';
 import { z } from 'zod';
+import { contact } from './contact.js';
 
 /** A text is the short form of a check. Something like `ftp://HOST` is a mistake, not a command. */
 function expandText(value: unknown): unknown {
@@ -82,21 +71,10 @@ export async function runCheck(
   { http, tcp, command, headers, timeout }: Omit<Check, 'every' | 'failures' | 'recoveries'>,
   options: RunOptions,
 ): Promise<void> {
-  if (command !== undefined) {
-    await runCommand(command, { ...options, timeoutMs: timeout });
-    return;
-  }
-  await withSignal([options.signal], timeout, async (signal) => {
-    try {
-      if (http !== undefined) await checkHttp(http, headers, signal);
-      else if (tcp !== undefined) await checkTcp(tcp, signal);
-    } catch (error) {
-      if (isTimeout(signal)) throw new Error(`no answer within ${formatGoDuration(timeout)}`);
-      // With several addresses, that of the first one.
-      const first = error instanceof AggregateError ? error.errors[0] : error;
-      throw errorCode(first) === undefined ? first : new Error(systemErrorText(first));
-    }
-  });
+  const address = http ?? tcp;
+  if (command !== undefined) await runCommand(command, { ...options, timeoutMs: timeout });
+  else if (address !== undefined)
+    await contact(address, { headers, timeoutMs: timeout, signal: options.signal });
 }
 
 /** What a check has shown. */
@@ -118,41 +96,3 @@ export async function resultOf(check: Promise<void>): Promise<Result> {
     return { problem: printable(reason).slice(0, reasonLimit) };
   }
 }
-
-/** `fetch` does not let a program choose the header `Host`. */
-async function checkHttp(url: string, headers: Check['headers'], signal: AbortSignal) {
-  const { get } = url.startsWith('https:') ? https : http;
-  // A connection of its own: an old one may work when the server accepts no new ones.
-  const statusCode = await new Promise<number>((resolve, reject) => {
-    const request = get(url, { signal, headers, lookup, agent: false }, (response) => {
-      resolve(response.statusCode ?? 0);
-      request.destroy();
-    });
-    request.on('error', reject);
-    // After an answer with status 101, there is neither a response nor an error.
-    request.on('close', () => reject(new Error('connection closed without an answer')));
-  });
-  if (statusCode < 200 || statusCode > 399) throw new Error(`status ${statusCode}`);
-}
-
-async function checkTcp(url: string, signal: AbortSignal): Promise<void> {
-  const { hostname, port } = new URL(url);
-  const host = hostname.replace(/^\[|\]$/g, '');
-  const socket = connect({ host, port: Number(port), lookup, signal });
-  await once(socket, 'connect').finally(() => socket.destroy());
-}
-
-const resolver = new Resolver();
-
-/** Node's own lookups share few threads with files. With a dead name server, many checks would occupy all of them. */
-const lookup: LookupFunction = (host, { all }, callback) => {
-  resolver.addressesOf(host).then(
-    (found) => {
-      const addresses = found.map((address) => ({ address, family: isIPv6(address) ? 6 : 4 }));
-      const [{ address, family } = { address: '', family: 4 }] = addresses;
-      if (all) callback(null, addresses);
-      else callback(null, address, family);
-    },
-    (error) => callback(error, ''),
-  );
-};

@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { type AddressInfo, createServer as createTcpServer, type Server } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, test } from 'vitest';
 import { checkSchema, resultOf, runCheck } from '../../../src/shared/checks/check.js';
 
@@ -61,14 +62,40 @@ test('a server that accepts connections and never answers has failed', async () 
   });
 });
 
-test('a server that answers with another protocol has failed', async () => {
-  const answer = 'HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: x\r\n\r\n';
-  const port = await listen(createTcpServer((socket) => socket.end(answer)));
-
-  expect(await run(`http://127.0.0.1:${port}`)).toEqual({
-    problem: 'connection closed without an answer',
+test.each([
+  ['in parts', ['HTTP/1.0 2', '00', '\r\n'], undefined],
+  ['after hints', ['HTTP/1.1 103 Hints\r\nLink: a\r\n', '\r\nHTTP/1.1 503 No\r\n'], 'status 503'],
+  ['with an upgrade', ['HTTP/1.1 101 Switching\r\n\r\n'], 'connection closed without an answer'],
+  ['of another protocol', ['SSH-2.0\r\nHTTP/1.1 200 OK\r\n'], 'the answer is not HTTP'],
+  ['without an end', ['HTTP/1.1 100 Continue\r\n\r\n'.repeat(1_000)], 'the answer is not HTTP'],
+])('understands an answer %s', async (_, parts, problem) => {
+  const server = createTcpServer(async (socket) => {
+    socket.resume().on('error', () => {});
+    for (const part of parts) await sleep(5, socket.write(part));
+    socket.end();
   });
+
+  expect(await run(`http://127.0.0.1:${await listen(server)}`)).toEqual({ problem });
 });
+
+test('HTTP sends the login and the query of the address', async () => {
+  const seen: unknown[] = [];
+  const server = createServer(({ url, headers }, response) => {
+    seen.push(url, headers.authorization);
+    response.end();
+  });
+
+  await run(`http://ada:p%40ss@127.0.0.1:${await listen(server)}/a b?c=d#e`);
+
+  expect(seen).toEqual(['/a%20b?c=d', `Basic ${btoa('ada:p@ss')}`]);
+});
+
+test.each([{ a: 'b\r\nFLUSHALL' }, { 'FLUSHALL\r\na': 'b' }])(
+  'the header %j is not sent',
+  async (headers) => {
+    expect((await run({ http: 'http://127.0.0.1:1', headers })).problem).toMatch(/header/i);
+  },
+);
 
 test('the reason of a failed command has its output, but not the command', async () => {
   expect(await run('echo no database; PASSWORD=secret; exit 3')).toEqual({

@@ -1,0 +1,119 @@
+import { validateHeaderName, validateHeaderValue } from 'node:http';
+import { connect, isIP, isIPv6, type LookupFunction, type Socket } from 'node:net';
+import { connect as connectTls } from 'node:tls';
+import {
+  after,
+  errorCode,
+  formatGoDuration,
+  Resolver,
+  systemErrorText,
+} from '@tserf/core/internal';
+
+interface Options {
+  readonly headers: Readonly<Record<string, string>>;
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal;
+}
+
+/** The status must come within so many bytes. */
+const headLimit = 16 * 1_024;
+
+/**
+ * Resolves when `tcp://…` accepts a connection, or when `http://…` or `https://…` answers with a status from 200 to 399. Each call has its
+ * own connection: an old one may work when the server accepts no new ones.
+ *
+ * It reads only the status line. The HTTP client of Node.js needs almost twice as much CPU time.
+ *
+ * @throws {Error} with the reason in a few words, never with bytes of the server
+ */
+export function contact(address: string, { headers, timeoutMs, signal }: Options): Promise<void> {
+  return new Promise((resolve, reject) => {
+    signal.throwIfAborted();
+    const url = new URL(address);
+    const fields = url.protocol === 'tcp:' ? undefined : fieldsOf(url, headers);
+    const socket = open(url, fields?.get('host'));
+    const timer = after(timeoutMs, () => end(`no answer within ${formatGoDuration(timeoutMs)}`));
+    const abort = () => end('aborted');
+    function end(problem?: string): void {
+      timer.cancel();
+      signal.removeEventListener('abort', abort);
+      socket.destroy();
+      if (problem === undefined) resolve();
+      else reject(new Error(problem));
+    }
+    signal.addEventListener('abort', abort);
+    socket.on('error', (error) => {
+      // With several addresses, that of the first one.
+      const first = error instanceof AggregateError ? error.errors[0] : error;
+      end(errorCode(first) === undefined ? first.message : systemErrorText(first));
+    });
+    if (fields === undefined) return void socket.on('connect', end);
+    readStatus(socket, end);
+    let request = `GET ${url.pathname}${url.search} HTTP/1.1\r\n`;
+    for (const [name, value] of fields) request += `${name}: ${value}\r\n`;
+    socket.write(`${request}\r\n`, 'latin1');
+  });
+}
+
+/** All headers of the request, by their names in lower case. */
+function fieldsOf({ host, username, password }: URL, headers: Options['headers']) {
+  const fields = new Map([
+    ['host', host],
+    ['connection', 'close'],
+  ]);
+  if (username !== '' || password !== '') {
+    const login = Buffer.from(decodeURIComponent(`${username}:${password}`));
+    fields.set('authorization', `Basic ${login.toString('base64')}`);
+  }
+  for (const [name, value] of Object.entries(headers)) {
+    // They may come from another member, which could add any request behind a line end.
+    validateHeaderName(name);
+    validateHeaderValue(name, value);
+    fields.set(name.toLowerCase(), value);
+  }
+  return fields;
+}
+
+/** `site` is the header `Host`. The certificate must be for it. */
+function open({ protocol, hostname, port }: URL, site = ''): Socket {
+  const host = withoutBrackets(hostname);
+  if (protocol !== 'https:') return connect({ host, port: Number(port || 80), lookup });
+  const name = withoutBrackets(site.replace(/:\d+$/, ''));
+  return connectTls({
+    host,
+    port: Number(port || 443),
+    lookup,
+    servername: isIP(name) ? '' : name,
+  });
+}
+
+const withoutBrackets = (host: string) => host.replace(/^\[|\]$/g, '');
+
+function readStatus(socket: Socket, end: (problem?: string) => void): void {
+  let received = '';
+  socket.on('end', () => end('connection closed without an answer'));
+  socket.on('data', (bytes: Buffer) => {
+    received += bytes.toString('latin1', 0, headLimit);
+    // Answers such as "103 Early Hints" come before the real one.
+    const answer = received.replace(/HTTP\/1\.\d 1\d\d.*?\n\r?\n/gsy, '');
+    const status = Number(/^HTTP\/1\.\d (\d{3})\s/.exec(answer)?.[1]);
+    if (status >= 200) end(status < 400 ? undefined : `status ${status}`);
+    else if (received.length >= headLimit || (!status && answer.includes('\n')))
+      end('the answer is not HTTP');
+  });
+}
+
+const resolver = new Resolver();
+
+/** Node's own lookups share few threads with files. With a dead name server, many checks would occupy all of them. */
+const lookup: LookupFunction = (host, { all }, callback) => {
+  resolver.addressesOf(host).then(
+    (found) => {
+      const addresses = found.map((address) => ({ address, family: isIPv6(address) ? 6 : 4 }));
+      const [{ address, family } = { address: '', family: 4 }] = addresses;
+      if (all) callback(null, addresses);
+      else callback(null, address, family);
+    },
+    (error) => callback(error, ''),
+  );
+};
