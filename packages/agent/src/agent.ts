@@ -160,9 +160,9 @@ export class Agent {
    */
   async setPluginTag(plugin: object, name: string, value: string | undefined): Promise<void> {
     if (this.#leaving.signal.aborted) return;
-    await this.#tags.setForPlugin(plugin, name, value, (changes) =>
-      this.#cluster.updateTags(changes),
-    );
+    await this.#tags.setForPlugin(plugin, name, value, async (changes) => {
+      if (!this.#leaving.signal.aborted) await this.#cluster.updateTags(changes);
+    });
   }
 
   /** Sends a user event to every member. Resolves when it was sent. */

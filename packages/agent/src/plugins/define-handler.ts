@@ -35,7 +35,7 @@ export interface HandlerContext<Options = unknown> {
   /**
    * Sets a tag of this node; without a value, removes what this handler has set. Resolves when the change was sent to the cluster. If
    * several handlers set a tag, it has the values of all: `down=redis,web`. A tag that the operator has set stays as it is. The tag is
-   * removed when the handler stops, unless the agent ends, too.
+   * removed when the handler stops, unless the agent ends, too. Changes of the tag `down` are collected, and sent once in ten seconds.
    */
   setTag(name: string, value: string | undefined): Promise<void>;
   /**

@@ -1,5 +1,12 @@
 import type { LogLevel, TagChanges, Tags } from '@tserf/core';
-import { byCodePoint, changeTags, tagsProblem, withRemedy } from '@tserf/core/internal';
+import {
+  byCodePoint,
+  changeTags,
+  downTag,
+  errorText,
+  tagsProblem,
+  withRemedy,
+} from '@tserf/core/internal';
 import type { AgentConfig } from '../config/agent-config.js';
 import { readTagsFile, TagsFileError, writeTagsFile } from './tags-file.js';
 
@@ -7,6 +14,9 @@ type TagSettings = Pick<AgentConfig, 'tags' | 'tagsFile' | 'protocol'>;
 type Log = (level: LogLevel, text: string) => void;
 /** Sends changes to the cluster. */
 type Announce = (changes: TagChanges) => Promise<void>;
+
+/** Plugins cause at most one change of the tag `down` in this time, however many services fail or flap: each change reaches all members. */
+const downPauseMs = 10_000;
 
 /** A tag that a plugin has set. */
 interface PluginTag {
@@ -28,6 +38,10 @@ export class LocalTags {
   #pluginTags: readonly PluginTag[] = [];
   /** Resolves when all changes so far have been written and sent. */
   #last: Promise<unknown> = Promise.resolve();
+  /** The tag `down` as the cluster knows it. */
+  #sentDown: string | undefined;
+  /** Runs after each change of it. */
+  #downPause: NodeJS.Timeout | undefined;
 
   /**
    * Reads the tags file, if there is one.
@@ -46,6 +60,7 @@ export class LocalTags {
   private constructor(settings: TagSettings, tags: Tags, log: Log) {
     this.#settings = settings;
     this.#tags = { ...tags };
+    this.#sentDown = tags[downTag];
     this.#log = log;
   }
 
@@ -64,7 +79,7 @@ export class LocalTags {
     });
   }
 
-  /** Sets a tag for a plugin; without a value, removes what the plugin has set. */
+  /** Sets a tag for a plugin; without a value, removes what the plugin has set. A change of the tag `down` may be sent later. */
   setForPlugin(
     plugin: object,
     name: string,
@@ -77,6 +92,7 @@ export class LocalTags {
       this.#checkSize(this.#tags, changed);
       const before = visibleTags(this.#tags, this.#pluginTags)[name];
       this.#pluginTags = changed;
+      if (name === downTag) return [];
       return visibleTags(this.#tags, changed)[name] === before ? [] : [name];
     });
   }
@@ -97,9 +113,15 @@ export class LocalTags {
   /** Makes one change after another, and announces the tags that it returns. */
   async #inTurn(announce: Announce, change: () => Promise<readonly string[]>): Promise<void> {
     const started = this.#last.then(async () => {
-      const names = await change();
-      if (names.length === 0) return {};
+      const names = [...(await change())];
       const tags = visibleTags(this.#tags, this.#pluginTags);
+      // A change that waits goes along with any other: this costs no message, and the other tags may need its room.
+      if (tags[downTag] !== this.#sentDown && (names.length > 0 || this.#downPause === undefined)) {
+        names.push(downTag);
+        this.#sentDown = tags[downTag];
+        this.#pauseDown(announce);
+      }
+      if (names.length === 0) return {};
       const set = Object.entries(tags).filter(([name]) => names.includes(name));
       const deleted = names.filter((name) => !Object.hasOwn(tags, name));
       // Not awaited, so that the next change can start while this one is being sent.
@@ -108,6 +130,16 @@ export class LocalTags {
     this.#last = started.catch(() => undefined);
     const { announced } = await started;
     await announced;
+  }
+
+  #pauseDown(announce: Announce): void {
+    clearTimeout(this.#downPause);
+    this.#downPause = setTimeout(() => {
+      this.#downPause = undefined;
+      this.#inTurn(announce, async () => []).catch((error) =>
+        this.#log('WARN', `agent: Cannot send the tag ${downTag}: ${errorText(error)}`),
+      );
+    }, downPauseMs).unref();
   }
 
   /** Called before the tags are written; Serf writes first, and then cannot start with the file. */

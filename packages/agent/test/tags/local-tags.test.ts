@@ -2,7 +2,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TagChanges, Tags } from '@tserf/core';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { LocalTags } from '../../src/tags/local-tags.js';
 
 let dir: string;
@@ -139,15 +139,15 @@ test('a tag has the values of all plugins, and is sent only when it changes', as
   const tags = await open({ tagsFile: file });
   const [uptime, deploy] = [{}, {}];
 
-  await tags.setForPlugin(uptime, 'down', 'web', announce);
-  await tags.setForPlugin(deploy, 'down', 'redis,web', announce);
-  await tags.setForPlugin(uptime, 'down', undefined, announce);
-  await tags.setForPlugin(deploy, 'down', undefined, announce);
+  await tags.setForPlugin(uptime, 'busy', 'web', announce);
+  await tags.setForPlugin(deploy, 'busy', 'redis,web', announce);
+  await tags.setForPlugin(uptime, 'busy', undefined, announce);
+  await tags.setForPlugin(deploy, 'busy', undefined, announce);
 
   expect(announced).toEqual([
-    { set: { down: 'web' }, delete: [] },
-    { set: { down: 'redis,web' }, delete: [] },
-    { set: {}, delete: ['down'] },
+    { set: { busy: 'web' }, delete: [] },
+    { set: { busy: 'redis,web' }, delete: [] },
+    { set: {}, delete: ['busy'] },
   ]);
   await expect(readFile(file)).rejects.toThrow('ENOENT');
 });
@@ -172,4 +172,25 @@ test('a tag of a plugin that is too long is refused, and does not block others',
   await tags.setForPlugin(plugin, 'down', 'web', announce);
 
   expect(announced).toEqual([{ set: { down: 'web' }, delete: [] }]);
+});
+
+test('all plugins together change the tag down at most once in ten seconds', async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const tags = await open({});
+  const [uptime, deploy] = [{}, {}];
+  const sent = () => announced.map(({ set }) => set?.['down']);
+
+  await tags.setForPlugin(uptime, 'down', 'web', announce);
+  await tags.setForPlugin(deploy, 'down', 'shop', announce);
+  await tags.setForPlugin(uptime, 'down', 'redis', announce);
+  await vi.advanceTimersByTimeAsync(9_999);
+  expect(sent()).toEqual(['web']);
+  await vi.advanceTimersByTimeAsync(1);
+  expect(sent()).toEqual(['web', 'redis,shop']);
+
+  await tags.setForPlugin(deploy, 'down', undefined, announce);
+  await tags.setForPlugin(deploy, 'down', 'shop', announce);
+  await vi.advanceTimersByTimeAsync(60_000);
+  expect(sent()).toEqual(['web', 'redis,shop']);
 });

@@ -1,5 +1,5 @@
 import { type HandlerContext, reasonOf } from '@tserf/agent';
-import { after, byCodePoint, downTag, pause, type Timer } from '@tserf/core/internal';
+import { byCodePoint, downTag, pause } from '@tserf/core/internal';
 import type { Check, Result } from './check.js';
 import { afterCheck, newService, type ServiceState } from './service-state.js';
 
@@ -17,9 +17,6 @@ interface Watched {
 /** The first checks are spread over this time at most. */
 const firstCheckMs = 5_000;
 
-/** The tag changes at most once in this time, however many services fail or flap. */
-const tagPauseMs = 10_000;
-
 /** Checks services for as long as they are configured. Those that are down are in the tag `down` of this node, and all are in its metrics. */
 export class Watcher {
   /** By name. It may be filled before `watch` with what was known before a restart. */
@@ -28,8 +25,6 @@ export class Watcher {
   readonly #onResult: (name: string, result: Result, everyMs: number) => void;
   readonly #watched = new Map<string, Watched>();
   #tag = '';
-  #tagMs = Number.NEGATIVE_INFINITY;
-  #timer: Timer | undefined;
 
   /** Calls `onResult` after each check, when `states` is up to date. */
   constructor(
@@ -64,7 +59,6 @@ export class Watcher {
 
   stop(): void {
     this.watch(new Map());
-    this.#timer?.cancel();
   }
 
   async #run(name: string, watched: Watched): Promise<void> {
@@ -103,28 +97,20 @@ export class Watcher {
   #updateTag(): void {
     const down = [...this.states].filter(([, { isDown }]) => isDown).map(([name]) => name);
     const tag = down.sort(byCodePoint).join(',');
-    if (tag === this.#tag || this.#timer !== undefined) return;
-    const waitMs = this.#tagMs + tagPauseMs - performance.now();
-    if (waitMs > 0) {
-      this.#timer = after(waitMs, () => {
-        this.#timer = undefined;
-        this.#updateTag();
-      });
-      return;
-    }
+    if (tag === this.#tag) return;
     this.#tag = tag;
-    this.#tagMs = performance.now();
     void this.#setTag(down);
   }
 
   /** The tags of a node have little room. If not all names fit, the first ones are better than none. */
   async #setTag(down: readonly string[]): Promise<void> {
     const { log, setTag } = this.#context;
+    const tag = this.#tag;
     try {
       await setTag(downTag, down.join(',') || undefined);
     } catch (error) {
       log.error(`cannot name ${down.length} services in the tag ${downTag}: ${reasonOf(error)}`);
-      if (down.length > 1) await this.#setTag(down.slice(0, down.length / 2));
+      if (down.length > 1 && tag === this.#tag) await this.#setTag(down.slice(0, down.length / 2));
     }
   }
 }

@@ -62,7 +62,7 @@ test('the tag names the services that are down', async () => {
   expect(log).toContain('web is up again');
 });
 
-test('the tag changes at most once in ten seconds, however much services flap', async () => {
+test('services that flap are reported, and stay down', async () => {
   const watcher = open();
   const flapping = () => {
     let count = Math.floor(Math.random() * 6);
@@ -72,13 +72,11 @@ test('the tag changes at most once in ten seconds, however much services flap', 
   watcher.watch(new Map(names.map((name) => [name, service(flapping())])));
 
   await vi.advanceTimersByTimeAsync(200_000);
-  watcher.stop();
 
-  const gaps = tags.slice(1).map(([atS], index) => atS - (tags[index]?.[0] ?? 0));
-  expect(Math.min(...gaps)).toBeGreaterThanOrEqual(10);
   expect(log.filter((line) => line.includes('is flapping'))).toHaveLength(10);
-  // Later on, services that flap are steadily down.
-  expect(tags.length).toBeLessThan(10);
+  expect(tags.filter(([atS]) => atS > 60)).toEqual([]);
+  expect(tags.at(-1)?.[1]).toBe(names.join(','));
+  watcher.stop();
 });
 
 test('if not all names fit into the tags of the node, some are there', async () => {
@@ -87,9 +85,9 @@ test('if not all names fit into the tags of the node, some are there', async () 
   watcher.watch(new Map(names.map((name) => [name, service(async () => bad)])));
 
   await vi.advanceTimersByTimeAsync(20_000);
-  watcher.stop();
 
   expect(tags.at(-1)?.[1].split(',')).toHaveLength(25);
+  watcher.stop();
 });
 
 test('checks of a service never overlap, and those of many are spread in time', async () => {
