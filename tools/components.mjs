@@ -69,6 +69,7 @@ const servers = {
   memcached: 'memcached',
   nutcracker: 'nutcracker',
   prometheus: 'prometheus',
+  bindfs: 'bindfs',
 };
 
 /**

@@ -121,6 +121,6 @@ test('refuses a container that was started by hand, and what is no image', async
   docker('create', `--name=${app}`, shellImage, 'true');
 
   await expect(item.prepare(orderFor('1.0'), context)).rejects.toThrow('is from no deploy');
-  expect(item.refuses(orderFor('1.0; reboot'))).toMatch('the version must have');
-  expect(item.refuses(orderFor('1.0', { file: {} }))).toMatch('runs in a container');
+  expect(await item.refuses(orderFor('1.0; reboot'))).toMatch('the version must have');
+  expect(await item.refuses(orderFor('1.0', { file: {} }))).toMatch('runs in a container');
 });

@@ -8,6 +8,7 @@ export { resolveConfig } from './config/resolve-config.js';
 export { type ShowOptions, showConfig } from './config/show-config.js';
 export type { TextSink } from './console/console.js';
 export { createFolder } from './create-folder.js';
+export { diskUsage, fromDisk } from './disk.js';
 export type { AgentFlags } from './flags.js';
 export { handlerConfig } from './handlers/handler-config.js';
 export type { LogRecord } from './log-record.js';

@@ -1,4 +1,4 @@
-import { GoRegexError, memberSelector } from '@tserf/core/internal';
+import { GoRegexError, memberSelector, servicesQuery } from '@tserf/core/internal';
 import type { SettingPath, Settings } from '../config/agent-config.js';
 import { badValue, type ConfigError, type Problems } from '../config/config-error.js';
 import { aboutKey } from '../config/issue-text.js';
@@ -107,8 +107,8 @@ async function* pluginProblems(
   try {
     const shape = await loading;
     const plugin = `plugin '${shape.name}'`;
-    const queries = ownQueries(shape);
-    // A node answers a query once, so two entries would compete for it.
+    const queries = ownQueries(shape).filter((name) => name !== `query:${servicesQuery}`);
+    // A node answers a query once, so two entries would compete for it. Only lists of services are joined.
     if (queries.some((name) => answered.has(name))) {
       const remedy = 'put all options into one';
       yield wrong(['use'], `only one entry can use ${plugin}, whatever its name: ${remedy}`);

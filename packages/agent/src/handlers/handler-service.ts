@@ -1,10 +1,12 @@
 import { eventResultsQuery, handlersQuery, operatorsQuery } from '@tserf/client/protocol';
 import type { Payload } from '@tserf/core';
+import { servicesQuery } from '@tserf/core/internal';
 import type { Agent } from '../agent.js';
 import { dataFolder } from '../data-folder.js';
 import type { Operators } from '../orders/operators.js';
 import type { Service } from '../service.js';
 import { answerNodeQueries, nodeQuery } from '../view/node-report.js';
+import { collectServices } from './collect-services.js';
 import { Handlers, type HandlersConfig } from './handlers.js';
 
 /** Runs the handlers of an agent. */
@@ -26,9 +28,20 @@ export async function startHandlers(agent: Agent): Promise<Service> {
     ran: (handler, ms) => agent.telemetry.metrics.add('agent.invoke', ms, handler),
   });
   agent.onQuery(eventResultsQuery, (query) => handlers.results.answer(query));
+  agent.onQuery(servicesQuery, (query) =>
+    query.text === ''
+      ? collectServices(query, (each) => handlers.answerPlugin(each))
+      : void handlers.answerPlugin(query),
+  );
   agent.subscribe((event) => handlers.take(event));
   // The agent's own queries are not for plugins.
-  const answered = new Set([handlersQuery, eventResultsQuery, operatorsQuery, nodeQuery]);
+  const answered = new Set([
+    handlersQuery,
+    eventResultsQuery,
+    operatorsQuery,
+    nodeQuery,
+    servicesQuery,
+  ]);
   const configure = async (config: HandlersConfig) => {
     if (agent.config.operators) {
       const { openOperators } = await import('../orders/open-operators.js');

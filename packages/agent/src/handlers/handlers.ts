@@ -203,11 +203,13 @@ export class Handlers {
     return this.#handlers.flatMap(({ pluginQueries }) => pluginQueries);
   }
 
-  /** Hands a query between the members with a plugin to this plugin only. */
-  answerPlugin(query: QueryEvent): void {
-    for (const { gate, queue, pluginQueries, mismatch } of this.#handlers)
-      if (pluginQueries.includes(query.name) && mismatch() === undefined)
-        if (gate.isFromSender(query)) void queue.add(query);
+  /** Hands a query between the members with a plugin to this plugin only. Resolves when it has been handled. */
+  async answerPlugin(query: QueryEvent): Promise<void> {
+    const asked = this.#handlers.filter(
+      ({ gate, pluginQueries, mismatch }) =>
+        pluginQueries.includes(query.name) && mismatch() === undefined && gate.isFromSender(query),
+    );
+    await Promise.all(asked.map(({ queue }) => queue.add(query)));
   }
 
   /** Hands a request to the plugin that runs under this name, or has it by itself, and resolves to its answer. */

@@ -1,6 +1,7 @@
 import { constants } from 'node:fs';
 import { access, open } from 'node:fs/promises';
 import { systemErrorText } from '@tserf/core/internal';
+import { fromDisk } from '../disk.js';
 
 /** A command that begins with a path, without quotes or other signs that only a shell understands. */
 const leadingPath = /^\s*([\w.@+-]*\/[\w./@+-]*)(?=\s|$)/;
@@ -15,7 +16,7 @@ export async function scriptProblem(
   const file = typeof script === 'string' ? leadingPath.exec(script)?.[1] : script[0];
   if (!file?.includes('/')) return undefined;
   try {
-    await access(file);
+    await fromDisk(file, () => access(file));
   } catch (error) {
     const where = file.startsWith('/') ? '' : ` (the agent runs in ${process.cwd()})`;
     return `${file}: ${systemErrorText(error)}${where}`;

@@ -84,6 +84,7 @@ export class PluginRunner {
     const write = (level: LogLevel) => (text: string) =>
       host.log(level, `agent: ${name}: ${printable(String(text))}`);
     const current = () => this.#plugin;
+    let created: string | undefined;
     this.#context = {
       get options() {
         return current().options;
@@ -106,7 +107,9 @@ export class PluginRunner {
       signal: this.#ending.signal,
       get folder() {
         const folder = host.folder(name);
-        createFolder(folder, 0o700);
+        // Only once, because it blocks the agent until the disk answers.
+        if (folder !== created) createFolder(folder, 0o700);
+        created = folder;
         return folder;
       },
       count: (counter, by = 1) => {

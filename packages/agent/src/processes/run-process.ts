@@ -3,6 +3,7 @@ import { closeSync, existsSync } from 'node:fs';
 import { Socket } from 'node:net';
 import type { Readable, Writable } from 'node:stream';
 import { after, systemErrorText, type Timer } from '@tserf/core/internal';
+import { fromDisk } from '../disk.js';
 import { OutputTail } from './output-tail.js';
 import { makePipes, type StandardPipes, shell } from './pipes.js';
 import { endGroup } from './process-group.js';
@@ -66,7 +67,13 @@ export function runProcess(options: ProcessOptions, signal: AbortSignal): Promis
     const run = new ProcessRun(options, resolve);
     if (signal.aborted) run.abort();
     signal.addEventListener('abort', () => run.abort());
-    void makePipes().then((made) => run.start(made));
+    const { file } = options.program;
+    // `spawn` blocks the agent until the system has read the program.
+    const found = file !== shell && file.includes('/') ? fromDisk(file) : Promise.resolve();
+    found.then(makePipes).then(
+      (made) => run.start(made),
+      (error) => run.failed(error),
+    );
   });
 }
 
@@ -96,10 +103,10 @@ class ProcessRun {
     try {
       this.#child = pipes === undefined ? this.#spawnWithSockets() : this.#spawnWithPipes(pipes);
     } catch (error) {
-      this.#failed(error);
+      this.failed(error);
       return;
     }
-    this.#child.on('error', (error) => this.#failed(error));
+    this.#child.on('error', (error) => this.failed(error));
     this.#child.on('exit', (code, signal) => {
       this.#exit =
         signal === null ? { type: 'exited', code: code ?? 0 } : { type: 'signalled', signal };
@@ -173,7 +180,7 @@ class ProcessRun {
     });
   }
 
-  #failed(error: unknown): void {
+  failed(error: unknown): void {
     // The event also reports a signal that could not be sent; then the process runs, and its exit will be reported.
     if (this.#child?.pid !== undefined) return;
     const reason = hasZeroByte(this.#options.environment)

@@ -1,6 +1,7 @@
 import { readFile, stat } from 'node:fs/promises';
 import type { Tags } from '@tserf/core';
 import { replaceFile, systemErrorText, withRemedy } from '@tserf/core/internal';
+import { fromDisk } from '../disk.js';
 
 /** The tags file cannot be used. The message is Serf's (protocol/agent §5.3, §17). */
 export class TagsFileError extends Error {
@@ -22,6 +23,8 @@ export async function readTagsFile(path: string): Promise<Tags | undefined> {
 /** Replaces the file, in Serf's format. Rejects with a TagsFileError; the file has not changed then. */
 export async function writeTagsFile(path: string, tags: Tags): Promise<void> {
   try {
+    // All changes of tags wait for this one, also those of plugins.
+    await fromDisk(path);
     await replaceFile(path, formatTags(tags), newFileMode);
   } catch (cause) {
     const reason = `open ${path}: ${systemErrorText(cause)}`;

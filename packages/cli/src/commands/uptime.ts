@@ -1,5 +1,11 @@
 import type { Received } from '@tserf/client';
-import { abortable, byCodePoint, downServices, onlyTserf } from '@tserf/core/internal';
+import {
+  abortable,
+  byCodePoint,
+  downServices,
+  onlyTserf,
+  servicesQuery,
+} from '@tserf/core/internal';
 import { bool } from '../flags.js';
 import { formatTable } from '../format/columns.js';
 import { formatJsonLine, toJson } from '../format/json.js';
@@ -12,7 +18,7 @@ import { joinCells } from '../terminal/cells.js';
 import { choosePaint, noColours, type Paint } from '../terminal/paint.js';
 import { watchInLines, watchOnScreen } from '../terminal/watch.js';
 
-/** What the plugin `uptime` says about a service. */
+/** What a node says about a service. */
 interface Service {
   readonly name: string;
   readonly state: string;
@@ -37,7 +43,7 @@ export const command = defineAgentCommand({
   usage: 'uptime [options] [node ...]',
   argument: 'node',
   description: [
-    'Shows each service that the plugin "@tserf/handlers/uptime" watches, on each node or on some: whether it is up, since when, why it failed last, and the share of the last day, week and month in which it was fine.',
+    'Shows each service that the plugins uptime, deploy and config-push watch, on each node or on some: whether it is up, since when, why it failed last, and the share of the last day, week and month in which it was fine.',
     'Exits with 1 when a service or a node is down.',
   ],
   flags: {
@@ -83,9 +89,6 @@ export const command = defineAgentCommand({
   },
 });
 
-/** The plugin `uptime` answers it without a payload. It goes to no event handler. */
-const servicesQuery = '_serf_tserf_uptime';
-
 const sample = {
   services: [
     {
@@ -109,11 +112,11 @@ async function readRows(client: RpcClient, names: readonly string[]): Promise<re
       ...{ node, service: name },
       ...service,
     }));
-    // Other plugins, such as deploy, name services in the tag only.
+    // The node has not answered, or a script has set the tag.
     const others = downServices(tags).filter(
       (name) => !known.some(({ service }) => service === name),
     );
-    const reason = 'see "tserf deploy status" or "tserf push status"';
+    const reason = 'the node names it in its tag "down"';
     return [...known, ...others.map((service) => ({ node, service, state: 'down', reason }))];
   });
   const rank = ({ state, node, service = '' }: Row) =>

@@ -4,6 +4,9 @@ import { byCodePoint } from '../wire/tags.js';
 /** The tag in which a member names its services that are down: `down=redis,web`. */
 export const downTag = 'down';
 
+/** Without a payload, it asks a member for the state of its services. With one, it asks the plugin `uptime` for a check. */
+export const servicesQuery = '_serf_tserf_uptime';
+
 /** What the name of a service may look like. */
 export const serviceName = /^[\w.-]{1,64}$/;
 

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type HandlerContext, reasonOf, runCommand } from '@tserf/agent';
+import { fromDisk, type HandlerContext, runCommand } from '@tserf/agent';
 import type { Item, StepContext } from '../rollout/item.js';
 import type { Order } from '../rollout/order.js';
 import { healthOf } from '../rollout/service.js';
@@ -46,11 +46,11 @@ class FileItem implements Item {
     this.#rule = rule;
     this.#host = host;
     this.#file = new ManagedFile(join(context.options.root, path), context);
-    this.health = healthOf(rule, { file: this.#file.path });
+    this.health = healthOf(rule, async () => ({ file: this.#file.path }));
     this.drainMs = rule.drain;
   }
 
-  refuses({ content }: Order): string | undefined {
+  async refuses({ content }: Order): Promise<string | undefined> {
     const rule = this.#rule;
     const { data, error } = fileContentSchema.safeParse(content);
     if (error !== undefined) return `this node cannot read the order: ${problemsOf(error)}`;
@@ -60,6 +60,7 @@ class FileItem implements Item {
       const remedy = `add it as '${name}' to ${rule.path} in the option 'files', or set 'allow_commands'`;
       return `this node does not accept the command '${command}' (${remedy})`;
     }
+    await fromDisk(this.#file.path);
     return undefined;
   }
 
@@ -96,12 +97,12 @@ class FileItem implements Item {
     await this.#host.tidy();
   }
 
-  find(): undefined {
+  async find(): Promise<undefined> {
     return undefined;
   }
 
   difference(): Promise<string | undefined> {
-    return this.#file.difference().catch(reasonOf);
+    return this.#file.difference();
   }
 
   async isStale(order: Order): Promise<boolean> {

@@ -1,4 +1,5 @@
 import { defineHandler, type HandlerDefinition } from '@tserf/agent';
+import { servicesQuery } from '@tserf/core/internal';
 import { z } from 'zod';
 import { commandSchemas, orderCommandShape } from '../rollout/commands.js';
 import { RolloutPlugin } from '../rollout/plugin.js';
@@ -36,6 +37,7 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
     'member-reap',
     `query:${queryName}`,
     `query:${queryName}-file`,
+    `query:${servicesQuery}`,
   ],
   async setup(first) {
     let context = first;
@@ -71,7 +73,7 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
       },
       async stop() {
         members.stop();
-        await rollouts.idle();
+        await plugin.stop();
       },
     };
   },

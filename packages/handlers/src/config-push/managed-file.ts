@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { fromDisk } from '@tserf/agent';
 import { errorCode, replaceFile } from '@tserf/core/internal';
 import { z } from 'zod';
 import { readJson } from '../shared/json.js';
@@ -135,6 +136,7 @@ export class ManagedFile {
   }
 
   async #draft(change: Change): Promise<Draft> {
+    await fromDisk(this.path);
     const draft = await Draft.write(this.path, change, this.#host);
     try {
       await change.validate?.(draft.path);
@@ -165,8 +167,9 @@ function readMemory(path: string): Memory {
 /** Undefined if there is no such file. */
 async function stateOf(path: string): Promise<FileState | undefined> {
   try {
-    const { mode, uid, gid } = await stat(path);
-    return { sha256: sha256Of(await readFile(path)), mode: mode & 0o7777, uid, gid };
+    const { mode, uid, gid } = await fromDisk(path, () => stat(path));
+    const content = await fromDisk(path, () => readFile(path));
+    return { sha256: sha256Of(content), mode: mode & 0o7777, uid, gid };
   } catch (error) {
     if (errorCode(error) === 'ENOENT') return undefined;
     throw error;

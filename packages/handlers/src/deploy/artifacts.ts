@@ -19,7 +19,7 @@ export interface ArtifactsOptions {
   /** The option `unpack`. */
   readonly limits: ArchiveLimits;
   /** The SHA-256 of the archives that apps and orders need. The others are deleted. */
-  needed(): readonly string[];
+  needed(): Promise<readonly string[]>;
 }
 
 /** An archive that the command line is sending. */
@@ -100,7 +100,9 @@ export class Artifacts {
 
   /** Deletes the archives that are no longer needed. */
   async tidy(): Promise<void> {
-    const needed = this.#needed();
+    const needed = await this.#needed().catch(() => undefined);
+    // The dead disk of one app must not stop the deploys of the others.
+    if (needed === undefined) return;
     this.#taken = this.#taken.filter((each) => !needed.includes(each)).slice(-takenLimit);
     await this.#files.keepOnly([...needed, ...this.#taken]);
   }

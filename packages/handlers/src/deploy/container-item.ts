@@ -63,7 +63,7 @@ export class ContainerItem implements Item {
     return contentSchema.parse({ digest: /^Digest: (\S+)$/m.exec(output)?.[1] });
   }
 
-  refuses({ version, content }: Order): string | undefined {
+  async refuses({ version, content }: Order): Promise<string | undefined> {
     if (!contentSchema.safeParse(content).success)
       return `${this.#app} runs in a container, and the order is for an archive`;
     return versionProblem(version);
@@ -75,7 +75,7 @@ export class ContainerItem implements Item {
       const remedy = `remove it (docker rm -f ${this.#app}), and try again`;
       throw new StepError(`the container ${this.#app} is from no deploy: ${remedy}`);
     }
-    if (this.#list.find(this.#imageOf(order)) !== undefined) return;
+    if ((await this.#list.find(this.#imageOf(order))) !== undefined) return;
     enter('downloading the image');
     await this.#download(order, signal);
     await this.#list.add(order, running);
@@ -89,7 +89,7 @@ export class ContainerItem implements Item {
       await this.#run(`docker rm -f ${this.#next}`, signal);
     if (order === undefined) return;
     const image = this.#imageOf(order);
-    if (this.#list.find(image)?.state === 'prepared') {
+    if ((await this.#list.find(image))?.state === 'prepared') {
       await this.#runHook('before', order, context);
       await this.#list.mark(image, 'tried');
     }
@@ -117,7 +117,7 @@ export class ContainerItem implements Item {
   /** The container must run, and pass the check of its image, if there is one, and that of the options. */
   get health(): Health | undefined {
     const { health = noCheck, log = `docker logs --tail 20 ${this.#app} 2>&1` } = this.#options;
-    const service = healthOf({ ...this.#options, health, log }, {});
+    const service = healthOf({ ...this.#options, health, log });
     if (this.#isGone || service === undefined) return undefined;
     return {
       ...service,
@@ -128,8 +128,8 @@ export class ContainerItem implements Item {
     };
   }
 
-  get isEmpty(): boolean {
-    return this.#list.all.length === 0;
+  async isEmpty(): Promise<boolean> {
+    return (await this.#list.read()).releases.length === 0;
   }
 
   get drainMs(): number | undefined {
@@ -141,7 +141,7 @@ export class ContainerItem implements Item {
   }
 
   /** Without a digest: what the tag leads to on each node. */
-  find(): Version['content'] {
+  async find(): Promise<Version['content']> {
     return {};
   }
 

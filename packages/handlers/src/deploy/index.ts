@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { defineHandler, type HandlerDefinition } from '@tserf/agent';
+import { servicesQuery } from '@tserf/core/internal';
 import type { z } from 'zod';
 import type { Item } from '../rollout/item.js';
 import type { Version } from '../rollout/order.js';
@@ -28,7 +29,7 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
   privileged: true,
   reads: ['status', 'progress', 'history'],
   options: optionsSchema,
-  on: ['member-join', `query:${queryName}`, `query:${queryName}-file`],
+  on: ['member-join', `query:${queryName}`, `query:${queryName}-file`, `query:${servicesQuery}`],
   async setup(context) {
     const { folder, signal } = context;
     const plugin = await RolloutPlugin.open(context, {
@@ -41,10 +42,9 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
     const artifacts = new Artifacts({
       files: plugin.files,
       limits: context.options.unpack,
-      needed() {
-        const kept = [...apps.values()].flatMap((app) =>
-          app instanceof ReleaseItem ? app.releases : [],
-        );
+      async needed() {
+        const withArchives = [...apps.values()].filter((app) => app instanceof ReleaseItem);
+        const kept = (await Promise.all(withArchives.map((app) => app.releases()))).flat();
         return [...plugin.neededFiles, ...kept.flatMap((release) => sha256Of(release) ?? [])];
       },
     });
@@ -89,7 +89,7 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
         };
         return JSON.stringify((await carryOut()) ?? null);
       },
-      stop: () => plugin.rollouts.idle(),
+      stop: () => plugin.stop(),
     };
   },
 });

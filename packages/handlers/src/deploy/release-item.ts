@@ -1,8 +1,7 @@
 import { randomUUID } from 'node:crypto';
-import { existsSync, lstatSync, readlinkSync } from 'node:fs';
-import { readdir, rename, rm, symlink } from 'node:fs/promises';
+import { access, mkdir, readdir, readlink, rename, rm, symlink } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
-import { createFolder, runCommand } from '@tserf/agent';
+import { createFolder, fromDisk, runCommand } from '@tserf/agent';
 import { errorCode } from '@tserf/core/internal';
 import { z } from 'zod';
 import { type Health, type Item, type StepContext, StepError } from '../rollout/item.js';
@@ -39,6 +38,8 @@ export class ReleaseItem implements Item {
   readonly #list: ReleaseList;
   /** The output of the last command. A service that does not become healthy often says why. */
   #printed = '';
+  /** Whether the first release has failed, so that none runs. */
+  #isGone = false;
 
   constructor(
     app: string,
@@ -58,17 +59,17 @@ export class ReleaseItem implements Item {
     });
   }
 
-  refuses({ version, content }: Order): string | undefined {
+  async refuses({ version, content }: Order): Promise<string | undefined> {
     const { data, success } = contentSchema.safeParse(content);
     if (!success) return `${this.#app} is installed from archives, and the order has none`;
     const problem = versionProblem(version);
     if (problem !== undefined) return problem;
     const current = this.#current;
-    if (existsSync(current) && !lstatSync(current).isSymbolicLink())
+    if ((await this.#exists(current)) && (await this.#target()) === undefined)
       return `${current} must be a link: move it away (mv ${current} ${current}.old), and try again`;
     const folder = this.#pathOf(version);
-    if (!existsSync(folder)) return undefined;
-    const known = this.#list.find(version);
+    if (!(await this.#exists(folder))) return undefined;
+    const known = await this.#list.find(version);
     if (known === undefined)
       return `${folder} is from no deploy: move it away, or choose a new version`;
     return known.state !== 'good' || sha256Of(known) === data.file.sha256
@@ -80,11 +81,12 @@ export class ReleaseItem implements Item {
     const { enter, signal, sources } = context;
     const { file } = contentSchema.parse(content);
     const folder = this.#pathOf(version);
-    if (sha256Of(this.#list.find(version)) === file.sha256 && existsSync(folder)) return;
-    this.#createFolder();
+    if (sha256Of(await this.#list.find(version)) === file.sha256 && (await this.#exists(folder)))
+      return;
+    await this.#createFolder();
     await this.#deleteDrafts();
     // Before the folder exists: one that is not in the list would not be ours.
-    await this.#list.add({ version, content }, this.#running()?.version);
+    await this.#list.add({ version, content }, (await this.#running())?.version);
     enter('fetching');
     const onProgress = (bytes: number) =>
       enter(`fetching ${Math.floor((100 * bytes) / file.sizeBytes)} %`);
@@ -97,38 +99,41 @@ export class ReleaseItem implements Item {
   }
 
   async place(order: Order | undefined, context: StepContext): Promise<void> {
-    const running = this.#running()?.version;
+    const running = (await this.#running())?.version;
     if (context.isGoingBack && running !== order?.version) await this.#list.mark(running, 'tried');
     if (order === undefined) {
-      const { before } = this.#list;
+      const { before } = await this.#list.read();
       // Undefined: nothing new was tried since version 0.1.
       if (before !== undefined) await this.#link(before);
       return;
     }
     const { version } = order;
     const folder = this.#pathOf(version);
-    if (!existsSync(folder)) throw new StepError(`${folder} is missing`);
-    if (this.#list.find(version)?.state === 'prepared') {
+    if (!(await this.#exists(folder))) throw new StepError(`${folder} is missing`);
+    if ((await this.#list.find(version))?.state === 'prepared') {
       await this.#run('before', { version, folder }, context);
-      await this.#list.mark(version, 'tried', this.#target() ?? null);
+      await this.#list.mark(version, 'tried', (await this.#target()) ?? null);
     }
     await this.#link(join('releases', version));
   }
 
   async start(_order: Order | undefined, context: StepContext): Promise<void> {
-    const running = this.#running();
+    const running = await this.#running();
+    this.#isGone = running === undefined;
     if (running !== undefined) await this.#run('after', running, context);
   }
 
-  /** Undefined while there is no release. */
   get health(): Health | undefined {
-    const running = this.#running();
-    const printed = this.#printed;
-    return running && healthOf(this.#options, { ...this.#runOptions(running), printed });
+    if (this.#isGone) return undefined;
+    const where = async () => {
+      const running = await this.#running();
+      return running === undefined ? {} : this.#runOptions(running);
+    };
+    return healthOf(this.#options, where, this.#printed);
   }
 
-  get isEmpty(): boolean {
-    return this.#target() === undefined;
+  async isEmpty(): Promise<boolean> {
+    return (await this.#target()) === undefined;
   }
 
   get drainMs(): number | undefined {
@@ -136,34 +141,35 @@ export class ReleaseItem implements Item {
   }
 
   async tidy(orders: readonly Order[]): Promise<void> {
-    await this.#list.tidy(this.#running()?.version, orders);
+    await this.#list.tidy((await this.#running())?.version, orders);
     await this.#artifacts.tidy();
   }
 
-  find(wanted: string): Version['content'] {
-    const release = this.#list.all.find(({ version }) => version === wanted);
+  async find(wanted: string): Promise<Version['content']> {
+    const release = await this.#list.find(wanted);
     const isHere =
       release?.state === 'good' &&
       contentSchema.safeParse(release.content).success &&
-      existsSync(this.#pathOf(wanted));
+      (await this.#exists(this.#pathOf(wanted)));
     return isHere ? release.content : undefined;
   }
 
   /** Everything that is here, also if it has not been healthy. */
-  get releases(): readonly Version[] {
-    return this.#list.all;
+  async releases(): Promise<readonly Version[]> {
+    return (await this.#list.read()).releases;
   }
 
   async difference({ version }: Order): Promise<string | undefined> {
-    const target = this.#target() ?? 'nothing';
-    return target === join('releases', version) && existsSync(this.#current)
+    const target = (await this.#target()) ?? 'nothing';
+    return target === join('releases', version) && (await this.#exists(this.#current))
       ? undefined
       : `${this.#current} leads to ${target}`;
   }
 
-  #createFolder(): void {
+  async #createFolder(): Promise<void> {
     try {
-      createFolder(this.#folder);
+      // `createFolder` blocks the agent, but has the better errors.
+      await mkdir(this.#folder, { recursive: true }).catch(() => createFolder(this.#folder));
     } catch (cause) {
       if (errorCode(cause) !== 'EACCES') throw cause;
       const { folder } = this.#options;
@@ -175,14 +181,27 @@ export class ReleaseItem implements Item {
     return join(this.#folder, version);
   }
 
-  /** Where `current` leads. */
-  #target(): string | undefined {
-    const found = lstatSync(this.#current, { throwIfNoEntry: false });
-    return found?.isSymbolicLink() ? readlinkSync(this.#current) : undefined;
+  #exists(path: string): Promise<boolean> {
+    return fromDisk(this.#options.folder, () =>
+      access(path).then(
+        () => true,
+        () => false,
+      ),
+    );
   }
 
-  #running(): Running | undefined {
-    const target = this.#target();
+  /** Where `current` leads. Undefined if it is missing, or not a link. */
+  async #target(): Promise<string | undefined> {
+    try {
+      return await fromDisk(this.#options.folder, () => readlink(this.#current));
+    } catch (error) {
+      if (['ENOENT', 'ENOTDIR', 'EINVAL'].includes(errorCode(error) ?? '')) return undefined;
+      throw error;
+    }
+  }
+
+  async #running(): Promise<Running | undefined> {
+    const target = await this.#target();
     return target === undefined
       ? undefined
       : { version: basename(target), folder: resolve(this.#options.folder, target) };
@@ -216,7 +235,8 @@ export class ReleaseItem implements Item {
 
   /** The folder loses its name first: after a crash, no half of a release has it. */
   async #remove(version: string): Promise<void> {
-    if (existsSync(this.#pathOf(version))) await rename(this.#pathOf(version), this.#newDraft());
+    if (await this.#exists(this.#pathOf(version)))
+      await rename(this.#pathOf(version), this.#newDraft());
     await this.#deleteDrafts();
   }
 

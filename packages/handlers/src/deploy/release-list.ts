@@ -1,5 +1,6 @@
-import { readFileSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { fromDisk } from '@tserf/agent';
 import { errorCode, replaceFile } from '@tserf/core/internal';
 import { z } from 'zod';
 import type { Version } from '../rollout/order.js';
@@ -46,16 +47,20 @@ export class ReleaseList {
     this.#options = options;
   }
 
-  get all(): readonly Release[] {
-    return this.#read().releases;
+  async read(): Promise<z.output<typeof fileSchema>> {
+    const { path } = this.#options;
+    try {
+      const text = await fromDisk(dirname(path), () => readFile(path));
+      return readJson(fileSchema, text) ?? { releases: [] };
+    } catch (error) {
+      if (errorCode(error) === 'ENOENT') return { releases: [] };
+      throw error;
+    }
   }
 
-  get before(): string | null | undefined {
-    return this.#read().before;
-  }
-
-  find(key: string | undefined): Release | undefined {
-    return this.all.find((release) => this.#options.keyOf(release) === key);
+  async find(key: string | undefined): Promise<Release | undefined> {
+    const { releases } = await this.read();
+    return releases.find((release) => this.#options.keyOf(release) === key);
   }
 
   /** Adds a release that is about to be prepared. The others that are not good are deleted, except the one that runs. */
@@ -67,12 +72,12 @@ export class ReleaseList {
     await this.#keepOnly(stays, [release]);
   }
 
-  async mark(key: string | undefined, state: Release['state'], before = this.before) {
-    const release = this.find(key);
+  async mark(key: string | undefined, state: Release['state'], before?: string | null) {
+    const list = await this.read();
+    const release = list.releases.find((each) => this.#options.keyOf(each) === key);
     if (release === undefined || release.state === state) return;
-    const change = (other: Release) =>
-      this.#options.keyOf(other) === key ? { ...release, state } : other;
-    await this.#write({ before, releases: this.all.map(change) });
+    const releases = list.releases.map((each) => (each === release ? { ...each, state } : each));
+    await this.#write({ before: before === undefined ? list.before : before, releases });
   }
 
   /** The release that runs is good. Deletes the oldest good ones that no order needs. */
@@ -80,28 +85,18 @@ export class ReleaseList {
     const { keyOf, keep } = this.#options;
     await this.mark(running, 'good');
     const needed = new Set([running, ...orders.map(keyOf)]);
-    const good = this.all.filter(({ state }) => state === 'good');
+    const good = (await this.read()).releases.filter(({ state }) => state === 'good');
     const spare = good.filter((release) => !needed.has(keyOf(release)));
     const dropped = new Set(spare.slice(0, Math.max(0, good.length - keep)).map(keyOf));
     await this.#keepOnly((release) => !dropped.has(keyOf(release)));
   }
 
   async #keepOnly(stays: (release: Release) => boolean, added: Release[] = []): Promise<void> {
-    const { all, before } = this;
+    const { releases: all, before } = await this.read();
     const dropped = all.filter((release) => !stays(release));
     for (const release of dropped) await this.#options.remove(release);
     if (dropped.length + added.length > 0)
       await this.#write({ before, releases: [...all.filter(stays), ...added] });
-  }
-
-  #read(): z.output<typeof fileSchema> {
-    try {
-      const text = readFileSync(this.#options.path);
-      return readJson(fileSchema, text) ?? { releases: [] };
-    } catch (error) {
-      if (errorCode(error) === 'ENOENT') return { releases: [] };
-      throw error;
-    }
   }
 
   #write(content: z.output<typeof fileSchema>): Promise<void> {

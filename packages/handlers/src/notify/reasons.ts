@@ -1,5 +1,5 @@
 import type { HandlerContext } from '@tserf/agent';
-import { onlyTserf, printable } from '@tserf/core/internal';
+import { onlyTserf, printable, servicesQuery } from '@tserf/core/internal';
 import { z } from 'zod';
 import { readJson } from '../shared/json.js';
 import { type Notice, serviceOn } from './notices.js';
@@ -8,7 +8,7 @@ const answerSchema = z.object({
   services: z.array(z.object({ name: z.string(), reason: z.string().max(1_000).optional() })),
 });
 
-/** Adds why services are down, as far as the plugin `uptime` of their nodes knows it. */
+/** Adds why services are down, as far as their nodes tell it in time. */
 export async function withReasons(
   notices: readonly Notice[],
   nodes: readonly string[],
@@ -19,7 +19,7 @@ export async function withReasons(
   const reasons = new Map<string, string>();
   try {
     const options = { filterNodes: nodes, filterTags: onlyTserf, timeoutMs: 2_000 };
-    const asked = await query('_serf_tserf_uptime', undefined, options);
+    const asked = await query(servicesQuery, undefined, options);
     for await (const { from, text } of asked.responses())
       for (const { name, reason } of readJson(answerSchema, text)?.services ?? [])
         if (reason !== undefined)

@@ -1,3 +1,4 @@
+import { reasonOf } from '@tserf/agent';
 import type { RolloutHost } from './host.js';
 import { isSame } from './item-changer.js';
 import type { Order } from './order.js';
@@ -76,8 +77,8 @@ export class CatchUp {
   async #drainEmpty(name: string): Promise<void> {
     const { host } = this.#options;
     const item = host.item(name);
-    if (typeof item !== 'string' && item.isEmpty && item.drainMs !== undefined)
-      await host.drain(name, true);
+    if (typeof item === 'string' || item.drainMs === undefined) return;
+    if (await item.isEmpty?.().catch(() => false)) await host.drain(name, true);
   }
 
   async #look(name: string): Promise<void> {
@@ -94,7 +95,7 @@ export class CatchUp {
       return;
     }
     const item = host.item(name);
-    if (typeof item === 'string' || item.refuses(wanted) !== undefined) return;
+    if (typeof item === 'string' || (await item.refuses(wanted).catch(reasonOf))) return;
     await this.#drainEmpty(name);
     if (!receiver.isLater) await this.#call(wanted);
   }

@@ -42,10 +42,12 @@ export interface Health {
  * What a node can have in different versions: an app, or a file. The engine calls one function at a time, and all of them with exactly the
  * orders that `refuses` accepted. Each may be called again with the same order, after a crash at any point in it. They reject with a
  * reason for the operator, best as `StepError`. "Without an order" means: as it was before the first order.
+ *
+ * Questions, such as `refuses`, come at any time. They must end within seconds, also on a dead network disk: see `fromDisk`.
  */
 export interface Item {
   /** Why this node does not accept an order; undefined if it does. The content may have any form: it comes from another member. */
-  refuses(order: Order): string | undefined;
+  refuses(order: Order): Promise<string | undefined>;
   /** Fetches, checks and unpacks the content, if it is not here yet. Nothing that is in use changes. */
   prepare(order: Order, context: StepContext): Promise<void>;
   /** Puts the prepared version into its place: switches a link, replaces a file. */
@@ -59,9 +61,9 @@ export interface Item {
   /** Deletes what is no longer needed. `orders` are the versions that must stay: the current one, the one before, and the wanted one. */
   tidy(orders: readonly Order[]): Promise<void>;
   /** Whether nothing of it runs here yet. With `drainMs`, the node then stays out of the load balancers. */
-  readonly isEmpty?: boolean;
+  isEmpty?(): Promise<boolean>;
   /** The content of a version that the operator need not send, because it is kept here or comes from elsewhere. */
-  find(version: string): Order['content'];
+  find(version: string): Promise<Order['content']>;
   /** Why the item is not what the order says, though it was placed: such as `changed by hand`. Undefined if all is well. */
   difference?(order: Order): Promise<string | undefined>;
   /** Whether the same order has another result now, because members have changed. Then it is prepared, placed and started again. */

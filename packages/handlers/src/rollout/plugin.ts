@@ -2,10 +2,11 @@ import { randomUUID } from 'node:crypto';
 import { basename, join } from 'node:path';
 import { type HandlerContext, reasonOf } from '@tserf/agent';
 import type { Payload, QueryEvent, SerfMember } from '@tserf/core';
-import { byCodePoint, memberSelector, onlyTserf, pause } from '@tserf/core/internal';
+import { byCodePoint, memberSelector, onlyTserf, pause, servicesQuery } from '@tserf/core/internal';
 import { z } from 'zod';
 import { newService } from '../shared/checks/service-state.js';
-import { type Service, Watcher } from '../shared/checks/watcher.js';
+import { Services } from '../shared/checks/services.js';
+import type { Service } from '../shared/checks/watcher.js';
 import { readJson } from '../shared/json.js';
 import { problemText } from '../shared/problem-text.js';
 import { FileTransfer } from '../shared/transfer/file-transfer.js';
@@ -43,7 +44,8 @@ interface Options {
   /** The name of the plugin, such as `deploy`. It begins the names of its events. */
   readonly name: string;
   /**
-   * The name of the queries between the members. Those for files have `-file` behind it. The plugin must pass both to `answer`.
+   * The name of the queries between the members. Those for files have `-file` behind it. The plugin must pass both to `answer`,
+   * and `servicesQuery`, too.
    */
   readonly queryName: string;
   /** The name of the folder for sent files, and the size of the largest one. */
@@ -59,13 +61,20 @@ export class RolloutPlugin {
   readonly files: FileTransfer;
   readonly #context: HandlerContext;
   readonly #ask: Ask;
+  readonly #services: Services;
 
   /** Call `rollouts.start()` when the items are available. */
   static async open(context: HandlerContext, options: Options): Promise<RolloutPlugin> {
     const store = await Store.open(join(context.folder, 'rollouts'));
     /** The items that keep this node out of the load balancers. */
     const draining = new Set<string>();
-    const watcher = new Watcher(context);
+    /** Why the availability of the services cannot be saved. */
+    let unsaved: string | undefined;
+    const problem = (text: string | undefined) => {
+      unsaved = text;
+    };
+    const watcher = new Services({ ...context, problem });
+    await watcher.restore();
     const ask = askerOf(context, options.queryName, (message) => rollouts.answer(message));
     const { log, signal } = context;
     const { item, items = () => [] } = options;
@@ -84,7 +93,7 @@ export class RolloutPlugin {
           .catch((error) => log.debug(`cannot tell the others: ${reasonOf(error)}`));
       },
       ended: (entry) => announce(context, options.name, entry),
-      report: (problems) => context.problem(problemText(problems)),
+      report: (problems) => context.problem(problemText(problems) ?? unsaved),
       failure(name) {
         const service = watcher.states.get(serviceName(name));
         return service?.isDown ? `its service is down: ${service.reason}` : undefined;
@@ -116,28 +125,39 @@ export class RolloutPlugin {
       isStart = false;
       watcher.watch(services);
     }, servicesMs);
-    signal.addEventListener('abort', () => {
-      clearInterval(watch);
-      watcher.stop();
-    });
+    signal.addEventListener('abort', () => clearInterval(watch));
     const files = await FileTransfer.open(context, {
       folder: join(context.folder, options.files.folder),
       queryName: `${options.queryName}-file`,
       limitBytes: options.files.limitBytes,
       mayRead: (sha256, name) => mayRead(context, rollouts.orders, sha256, name),
     });
-    return new RolloutPlugin(context, rollouts, files, ask);
+    return new RolloutPlugin(context, rollouts, files, ask, watcher);
   }
 
-  private constructor(context: HandlerContext, rollouts: Rollouts, files: FileTransfer, ask: Ask) {
+  private constructor(
+    context: HandlerContext,
+    rollouts: Rollouts,
+    files: FileTransfer,
+    ask: Ask,
+    services: Services,
+  ) {
+    this.#services = services;
     this.rollouts = rollouts;
     this.files = files;
     this.#context = context;
     this.#ask = ask;
   }
 
+  /** Resolves when no step runs, and the availability of the services is saved. */
+  async stop(): Promise<void> {
+    await Promise.all([this.#services.stop(), this.rollouts.idle()]);
+  }
+
   /** Answers a query of another member, which may be anything. */
   async answer(query: QueryEvent): Promise<Payload> {
+    if (query.name === servicesQuery)
+      return query.text === '' ? this.#services.answer() : undefined;
     if (query.name.endsWith('-file')) return this.files.answer(query);
     if (query.text === 'view') return JSON.stringify(await viewOf(this.rollouts));
     const message = readJson(messageSchema, query.text);

@@ -1,6 +1,6 @@
 import { reasonOf } from '@tserf/agent';
 import type { RolloutHost } from './host.js';
-import { type Health, type Item, StepError } from './item.js';
+import { type Health, StepError } from './item.js';
 import { type Attempt, ItemChanger, isSame, type Job } from './item-changer.js';
 import { type Lock, lockAfter, lockNow } from './lock.js';
 import type { ItemState, LockMessage, Report, StepName, StepReport } from './messages.js';
@@ -34,9 +34,6 @@ export class Receiver {
   #order: Order | undefined;
   #failure: Failure | undefined;
   #last: Promise<void> = Promise.resolve();
-  #watched:
-    | { readonly item: Item; readonly has: Order; readonly health: Health | undefined }
-    | undefined;
 
   /** `wanted` returns the newest order for this node that has succeeded. */
   constructor(name: string, host: RolloutHost, wanted: () => Order | undefined) {
@@ -65,17 +62,11 @@ export class Receiver {
     return failure?.id === this.#wanted()?.id && (failure?.againMs ?? 0) > this.#host.nowMs();
   }
 
-  /**
-   * How to check the service of what is here; undefined if nothing is, or if it is not checked. The item is asked once for each version,
-   * because it may have to read from a disk, and one that hangs must not block the agent.
-   */
+  /** How to check the service of what is here; undefined if nothing is, or if it is not checked. */
   get health(): Health | undefined {
     const item = this.#host.item(this.#name);
     const { has } = this.changer;
-    if (typeof item === 'string' || has?.content === undefined) return undefined;
-    if (this.#watched?.item !== item || this.#watched.has !== has)
-      this.#watched = { item, has, health: item.health };
-    return this.#watched.health;
+    return typeof item === 'string' || has?.content === undefined ? undefined : item.health;
   }
 
   /** Why the wanted version could not be carried out here. */
@@ -135,6 +126,8 @@ export class Receiver {
   async report(order = this.#wanted()): Promise<Report> {
     const problem = await this.#problem();
     const item = this.#host.item(this.#name);
+    const refuses =
+      typeof item === 'string' ? item : order && (await item.refuses(order).catch(reasonOf));
     return {
       ...this.#currentLock(),
       has: this.changer.has?.text,
@@ -142,14 +135,14 @@ export class Receiver {
       step: this.#step && { ...this.#step },
       isOut: this.changer.isOut,
       isLater: this.isLater,
-      refuses: typeof item === 'string' ? item : order && item.refuses(order),
+      refuses,
       problem,
     };
   }
 
   /** For the operator. */
   async state(): Promise<ItemState> {
-    const { owner, step, problem } = await this.report();
+    const { owner, step, problem, refuses } = await this.report();
     const { has } = this.changer;
     const wanted = this.#wanted();
     return {
@@ -159,7 +152,7 @@ export class Receiver {
       isCurrent: wanted === undefined || isSame(has, wanted),
       phase: step?.result === 'running' ? step.phase : undefined,
       coordinator: owner?.coordinator,
-      problem: problem ?? this.#host.failure(this.#name),
+      problem: problem ?? refuses ?? this.#host.failure(this.#name),
     };
   }
 
@@ -169,7 +162,7 @@ export class Receiver {
     if (!isSame(has, this.#wanted())) return this.failure;
     const item = this.#host.item(this.#name);
     if (typeof item === 'string' || has === undefined) return undefined;
-    return (await item.difference?.(has)) ?? this.#host.failure(this.#name);
+    return (await item.difference?.(has).catch(reasonOf)) ?? this.#host.failure(this.#name);
   }
 
   #currentLock(): Lock {
@@ -186,7 +179,7 @@ export class Receiver {
   }
 
   async #carryOut(step: StepName, order: Order, job: Job): Promise<void> {
-    const refusal = job.item.refuses(order);
+    const refusal = await job.item.refuses(order);
     if (refusal !== undefined) throw new StepError(refusal);
     const wanted = this.#wanted();
     if (step === 'prepare') return job.item.prepare(order, job);

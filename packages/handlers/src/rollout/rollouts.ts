@@ -96,7 +96,8 @@ export class Rollouts {
         return { history: [...this.#history.since(message.sinceMs)] };
       case 'find': {
         const item = this.#host.item(message.item);
-        return { content: typeof item === 'string' ? undefined : item.find(message.version) };
+        if (typeof item === 'string') return {};
+        return { content: await item.find(message.version).catch(() => undefined) };
       }
       case 'status': {
         const names = message.item === undefined ? this.#items() : [message.item];
@@ -255,8 +256,9 @@ export class Rollouts {
     if (action === 'catch-up')
       this.#host.log.debug(`catch-up ${item} ${version} ${result} ${reason}`);
     const hasChanged = entry.nodes.length > 0;
-    if (action !== 'catch-up' && (hasChanged || entry.result !== 'succeeded'))
-      this.#host.ended(entry);
+    // A failure before any node got the order, such as a misspelt name, concerns only the person who sees it.
+    const hasFailed = result !== 'succeeded' && rollout.progress.order !== undefined;
+    if (action !== 'catch-up' && (hasChanged || hasFailed)) this.#host.ended(entry);
     if (hasChanged || action === 'order') await this.#history.add(entry);
     this.#exchange.tell();
     return entry;

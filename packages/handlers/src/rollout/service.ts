@@ -26,15 +26,16 @@ export const serviceShape = {
 
 type ServiceSettings = z.output<z.ZodObject<typeof serviceShape>>;
 
-interface ServiceOptions extends Pick<CommandOptions, 'file' | 'folder' | 'environment'> {
-  /** What the command that started the service printed. It is shown if there is no option `log`. */
-  readonly printed?: string;
-}
-
-/** The health check of a service; undefined if there is none. */
+/**
+ * The health check of a service; undefined if there is none.
+ *
+ * @param where is asked before each command, and never for other checks
+ * @param printed the output of the command that started the service. It is shown if there is no option `log`
+ */
 export function healthOf(
   settings: ServiceSettings,
-  { printed = '', ...options }: ServiceOptions,
+  where?: () => Promise<Pick<CommandOptions, 'file' | 'folder' | 'environment'>>,
+  printed = '',
 ): Health | undefined {
   const { health } = settings;
   if (health === undefined) return undefined;
@@ -43,6 +44,7 @@ export function healthOf(
     healthyForMs: settings.healthy_for,
     watch: health,
     async check(signal) {
+      const options = health.command === undefined ? {} : await where?.();
       try {
         await runCheck(health, { ...options, signal });
       } catch (error) {
@@ -54,6 +56,7 @@ export function healthOf(
     async output(signal) {
       if (settings.log === undefined)
         return lastLines(printed) || "To see here what the service printed, set its option 'log'.";
+      const options = await where?.();
       const timeoutMs = settings.command_timeout;
       return lastLines(
         await runCommand(settings.log, { ...options, signal, timeoutMs }).catch(reasonOf),

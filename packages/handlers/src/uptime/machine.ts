@@ -1,8 +1,6 @@
-import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { statfs } from 'node:fs/promises';
 import { cpus, freemem, loadavg, release, totalmem, type, uptime } from 'node:os';
-import { errorCode, within } from '@tserf/core/internal';
+import { diskUsage } from '@tserf/agent';
 
 /** All packages of tserf share it. */
 const { version: tserf } = JSON.parse(
@@ -16,6 +14,9 @@ interface Figures {
 }
 
 type Measure = (diskPath: string) => Figures | Promise<Figures>;
+
+/** Other queries wait for the disk meanwhile. */
+const diskLimitMs = 1_000;
 
 /** By the name of the query. */
 export const measures: Readonly<Record<string, Measure>> = {
@@ -31,7 +32,7 @@ export const measures: Readonly<Record<string, Measure>> = {
   },
   memory: () => usage(totalmem() - freemem(), totalmem()),
   async disk(path) {
-    const { used, total } = await diskUsage(path);
+    const { used, total } = await diskUsage(path, diskLimitMs);
     return usage(used, total);
   },
   versions() {
@@ -52,55 +53,6 @@ export async function machine(diskPath: string): Promise<object> {
     }
   });
   return Object.assign({}, ...(await Promise.all(figures)));
-}
-
-interface Usage {
-  readonly used: number;
-  readonly total: number;
-}
-
-/** After this time, a disk counts as dead. Others that ask must not wait. */
-const diskLimitMs = 1_000;
-
-/** By path: the reading that runs. A disk that hangs has only one, which ends when the disk is back. */
-const readings = new Map<string, { readonly startedMs: number; readonly usage: Promise<Usage> }>();
-
-async function diskUsage(path: string): Promise<Usage> {
-  let reading = readings.get(path);
-  if (reading === undefined) {
-    const usage = readDisk(path).finally(() => readings.delete(path));
-    reading = { startedMs: performance.now(), usage };
-    readings.set(path, reading);
-  }
-  const leftMs = reading.startedMs + diskLimitMs - performance.now();
-  const found = await within(leftMs, reading.usage, undefined);
-  if (found === undefined) throw new Error(`the disk of ${path} does not answer`);
-  return found;
-}
-
-/**
- * Asks `df`, because a system call on a dead network disk never returns: Node.js would lose one of its few threads for files, and the agent
- * could not even end.
- */
-function readDisk(path: string): Promise<Usage> {
-  return new Promise((resolve, reject) => {
-    const child = execFile('df', ['-Pk', '--', path], (error, output, problem) => {
-      const [, total, , free] = /(\d+) +(\d+) +(\d+) +(?:\d+%|-)/.exec(output) ?? [];
-      if (total !== undefined && free !== undefined)
-        resolve({ used: (Number(total) - Number(free)) * 1_024, total: Number(total) * 1_024 });
-      // Windows and some images of containers do not have it.
-      else if (errorCode(error) === 'ENOENT')
-        statfs(path).then(
-          ({ bsize, blocks, bavail }) =>
-            resolve({ used: (blocks - bavail) * bsize, total: blocks * bsize }),
-          reject,
-        );
-      else reject(new Error(problem.trim() || `df cannot read the disk of ${path}`));
-    });
-    // It must not keep the agent from ending.
-    child.unref();
-    for (const stream of [child.stdout, child.stderr]) (stream as { unref?(): void }).unref?.();
-  });
 }
 
 function usage(used: number, total: number): Figures {

@@ -223,11 +223,11 @@ test.each<[string, Rule, Partial<FileContent> & { readonly more?: string }]>([
   ['cannot read the order: owner must be', {}, { owner: 'root; reboot' }],
   ['cannot read the order: Unrecognized key', {}, { more: '' }],
 ])('says that the node %s', async (problem, rule, content) => {
-  expect(open(rule).refuses(await order('', content))).toContain(problem);
+  expect(await open(rule).refuses(await order('', content))).toContain(problem);
 });
 
 test('accepts a command of the order if the configuration allows it', async () => {
   const wanted = await order('', { reload: 'reboot' });
-  expect(open({ allow_commands: true }).refuses(wanted)).toBeUndefined();
-  expect(open({ reload: 'reboot' }).refuses(wanted)).toBeUndefined();
+  expect(await open({ allow_commands: true }).refuses(wanted)).toBeUndefined();
+  expect(await open({ reload: 'reboot' }).refuses(wanted)).toBeUndefined();
 });

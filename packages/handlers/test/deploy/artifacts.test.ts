@@ -45,7 +45,7 @@ beforeEach(async () => {
     mayRead: () => true,
   });
   needed = [];
-  artifacts = new Artifacts({ files, limits, needed: () => needed });
+  artifacts = new Artifacts({ files, limits, needed: async () => needed });
 });
 afterEach(() => {
   server?.close();

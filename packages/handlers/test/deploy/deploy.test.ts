@@ -66,6 +66,7 @@ test('a node deploys to itself, reports a dead app, and starts it again when the
     await expect(
       ask({ type, item: 'shpo', by: 'ada', plan: { canary: 0, batch: '1', maxFailures: 0 } }),
     ).rejects.toThrow('shpo has no version yet');
+  expect(handler.counters).not.toHaveProperty('failed');
 
   rmSync(isAlive);
   const tags = () => handler.member('self').tags;
@@ -82,5 +83,12 @@ test('a node deploys to itself, reports a dead app, and starts it again when the
   const restarted = await TestHandler.start(deploy, { options: patient, folder: data });
   const down = { down: 'shop' };
   await vi.waitFor(() => expect(restarted.member('self').tags).toEqual(down), { timeout: 20_000 });
+  const [shop] = JSON.parse((await restarted.query('_serf_tserf_uptime')) ?? '').services;
+  expect(shop).toMatchObject({
+    name: 'shop',
+    state: 'down',
+    reason: expect.stringContaining('exit status 1'),
+  });
+  expect(shop.day).toBeLessThan(1);
   await restarted.stop();
 });

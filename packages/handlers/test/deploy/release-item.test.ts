@@ -75,7 +75,7 @@ function orderFor(version: string, text = version): Order {
 }
 
 async function deploy(item: ReleaseItem, order: Order): Promise<void> {
-  expect(item.refuses(order)).toBeUndefined();
+  expect(await item.refuses(order)).toBeUndefined();
   await item.prepare(order, context);
   await item.place(order, context);
   await item.start(order, context);
@@ -160,7 +160,7 @@ test('the engine returns to the release before when a new one is not healthy', a
 
   expect(runs()).toBe('good');
   expect(readFileSync(join(folder, 'log'), 'utf8')).toBe('1\n2\n1\n');
-  expect(item.find('1')).toBeDefined();
+  expect(await item.find('1')).toBeDefined();
 });
 
 describe('keeps releases', () => {
@@ -182,8 +182,8 @@ describe('keeps releases', () => {
     await item.tidy([three, orderFor('7')]);
 
     expect(releases()).toEqual(['3', '5', '7']);
-    expect(item.find('3')).toEqual(three.content);
-    expect(item.find('4')).toBeUndefined();
+    expect(await item.find('3')).toEqual(three.content);
+    expect(await item.find('4')).toBeUndefined();
   });
 
   test('but never deletes folders of others, or takes them for its own', async () => {
@@ -196,7 +196,7 @@ describe('keeps releases', () => {
     }
 
     expect(releases()).toEqual(['2', '3', 'mine']);
-    expect(item.refuses(orderFor('mine'))).toMatch(
+    expect(await item.refuses(orderFor('mine'))).toMatch(
       /releases\/mine is from no deploy: move it away/,
     );
   });
@@ -214,7 +214,7 @@ describe('keeps releases', () => {
     await item.place(undefined, context);
 
     expect(readlinkSync(join(folder, 'current'))).toBe('releases/1.6');
-    expect(item.refuses(orderFor('1.6', 'other'))).toMatch('other content');
+    expect(await item.refuses(orderFor('1.6', 'other'))).toMatch('other content');
   });
 });
 
@@ -228,7 +228,7 @@ test('a version stands for one content, unless the node went back from it', asyn
   await item.place(good, { ...context, isGoingBack: true });
   await item.tidy([good, bad]);
 
-  expect(item.refuses(orderFor('1', 'changed'))).toBe(
+  expect(await item.refuses(orderFor('1', 'changed'))).toBe(
     '1 is here with other content: choose a new version',
   );
   await deploy(item, orderFor('2', 'repaired'));
@@ -249,14 +249,16 @@ test('an attempt that ended in the middle leaves no release, and the next one wo
   expect(releases()).toEqual(['1']);
 });
 
-test('refuses what it cannot install, before anything changes', () => {
+test('refuses what it cannot install, before anything changes', async () => {
   const item = open();
   mkdirSync(join(folder, 'current'), { recursive: true });
   const order = orderFor('1');
 
-  expect(item.refuses(order)).toMatch(/current must be a link: move it away/);
-  expect(item.refuses({ ...order, version: '../1' })).toMatch('the version must have');
-  expect(item.refuses({ ...order, content: { file: { sha256: '' } } })).toMatch('from archives');
+  expect(await item.refuses(order)).toMatch(/current must be a link: move it away/);
+  expect(await item.refuses({ ...order, version: '../1' })).toMatch('the version must have');
+  expect(await item.refuses({ ...order, content: { file: { sha256: '' } } })).toMatch(
+    'from archives',
+  );
 });
 
 test('says who must own the folder', async () => {

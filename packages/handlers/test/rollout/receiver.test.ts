@@ -19,7 +19,7 @@ const log = { debug() {}, info() {}, warn() {}, error() {} };
 /** A node after a start of its agent. */
 function start(saved: Map<string, string>, parts: Partial<Item>, agent: Partial<RolloutHost> = {}) {
   const item: Partial<Item> = {
-    refuses: () => undefined,
+    refuses: async () => undefined,
     prepare: async () => undefined,
     place: async () => undefined,
     tidy: async () => undefined,

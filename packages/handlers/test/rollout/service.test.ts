@@ -5,7 +5,7 @@ import { healthOf, serviceShape } from '../../src/rollout/service.js';
 const { signal } = new AbortController();
 
 function open(settings: object, printed = '') {
-  const health = healthOf(z.strictObject(serviceShape).parse(settings), { printed });
+  const health = healthOf(z.strictObject(serviceShape).parse(settings), undefined, printed);
   if (health === undefined) throw new Error('no health check');
   return health;
 }

@@ -261,7 +261,7 @@ export class SimulatedNode {
     const { clock, badVersions } = world;
     let sickMs = 0;
     return {
-      refuses: () => undefined,
+      refuses: async () => undefined,
       prepare: () => pause(clock.between(100, 3_000)),
       place: async (order) => {
         this.isServing = false;
@@ -294,7 +294,7 @@ export class SimulatedNode {
       },
       drainMs: undefined,
       tidy: async () => {},
-      find: () => undefined,
+      find: async () => undefined,
     };
   }
 }

@@ -1,6 +1,6 @@
 import { readFile, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { runCommand } from '@tserf/agent';
+import { fromDisk, runCommand } from '@tserf/agent';
 import { replaceFile, systemErrorText } from '@tserf/core/internal';
 import type { BackEnd } from './back-ends.js';
 import type { PoolTarget } from './pool-keeper.js';
@@ -76,7 +76,7 @@ export function poolFile(
 
 async function textOf(path: string): Promise<string | undefined> {
   try {
-    return await readFile(path, 'utf8');
+    return await fromDisk(path, () => readFile(path, 'utf8'));
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
     throw new Error(`cannot read ${path}: ${systemErrorText(error)}`, { cause: error });

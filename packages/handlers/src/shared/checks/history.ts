@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { type HandlerContext, reasonOf } from '@tserf/agent';
 import { errorCode, replaceFile } from '@tserf/core/internal';
 import { z } from 'zod';
-import { readJson } from '../shared/json.js';
+import { readJson } from '../json.js';
 
 const time = z.number().nonnegative();
 
@@ -153,6 +153,7 @@ export class History {
 function addShare(shares: Shares, at: number, count: number, isFine: boolean, ms: number): void {
   const [fineMs, allMs] = shares[at] ?? [0, 0];
   shares[at] = [fineMs + (isFine ? ms : 0), allMs + ms];
+  if (allMs > 0) return;
   for (const key of Object.keys(shares)) if (Number(key) <= at - count) delete shares[key];
 }
 

@@ -1,0 +1,77 @@
+import { spawnSync } from 'node:child_process';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, test } from 'vitest';
+import { call, tserf } from '../harness/agents.ts';
+import { eventually } from '../harness/eventually.ts';
+import { Running } from '../harness/processes.ts';
+import { generous, Site } from './site.ts';
+
+/** The network disk is a file system in user space. While its process is stopped, each system call on it waits, as with NFS. */
+
+const site = new Site();
+const folder = mkdtempSync(join(tmpdir(), 'tserf-disk-'));
+const [server, mounted] = [join(folder, 'server'), join(site.folder, 'web-1', 'shop')];
+let disk: Running;
+
+afterAll(async () => {
+  disk.signal('SIGKILL');
+  spawnSync('umount', ['--lazy', mounted]);
+  await site.end();
+  rmSync(folder, { recursive: true });
+});
+
+test.runIf(existsSync('/dev/fuse'))(
+  'a dead disk costs only the apps, files and scripts on it, until it is back',
+  async () => {
+    for (const path of [server, mounted]) mkdirSync(path, { recursive: true });
+    writeFileSync(join(server, 'script'), '#!/bin/sh\n', { mode: 0o755 });
+    disk = new Running('bindfs', ['-f', server, mounted]);
+    await eventually(() => expect(readdirSync(mounted), disk.stderr).toEqual(['script']), generous);
+    await site.start(['web-1'], {
+      files: [{ path: '/shop/*.conf' }, { path: '/local.conf' }],
+      handlers: [
+        { script: [join(mounted, 'script')], on: 'user:go' },
+        { use: '@tserf/handlers/uptime', with: { checks: { other: 'true' } } },
+      ],
+    });
+    const run = (...args: string[]) => site.run('web-1', ...args);
+    await site.deploy('web-1', '1');
+    // More than Node.js has threads for files.
+    for (const name of 'abcde') await site.push('web-1', `/shop/${name}.conf`, name);
+    const complaints = (said: unknown) =>
+      JSON.stringify(said).match(/disk of \S+ does not answer/g);
+
+    disk.signal('SIGSTOP');
+
+    expect(complaints(await run('push', 'status'))).toHaveLength(5);
+    expect(complaints(await run('deploy', 'status'))).toHaveLength(1);
+    expect(
+      complaints(await run('deploy', 'shop', '2', '-artifact', site.pack('2'))),
+    ).not.toBeNull();
+    await call(tserf, 'event', '-coalesce=false', `-rpc-addr=${site.agent('web-1').rpc}`, 'go');
+    await eventually(
+      () => expect(site.agent('web-1').process.stdout).toContain('script does not answer'),
+      generous,
+    );
+    await site.push('web-1', '/local.conf', 'works');
+    expect(readFileSync(join(site.folder, 'web-1', 'local.conf'), 'utf8')).toBe('works');
+    const up = ['other', 'shop'].map((service) => ({ service, state: 'up' }));
+    await eventually(async () => expect((await run('uptime')).result).toMatchObject(up), generous);
+
+    disk.signal('SIGCONT');
+
+    await eventually(async () => expect((await run('deploy', 'status')).code).toBe(0), generous);
+    await site.deploy('web-1', '3');
+  },
+  300_000,
+);
