@@ -10,6 +10,8 @@ import { toFlag } from './receivers.js';
 import { countNodes, openRolloutView, resultText } from './rollout-view.js';
 import { type AgentContext, defineAgentCommand, failureText, rpcTarget } from './rpc.js';
 import type { RpcClient } from './rpc-client.js';
+import { type Request, rolloutSigner } from './signing/rollout-orders.js';
+import { signerFlags } from './signing/sign-flags.js';
 
 /** The words of a plugin whose items are changed by rollouts. */
 export interface RolloutKind {
@@ -33,6 +35,7 @@ export const orderFlags = {
   canary: integer('N', 'How many nodes go first. If one of them fails, no other node changes.', 1),
   ...batchFlag,
   'max-failures': integer('N', 'With more failed nodes, all changed nodes go back.', 0),
+  ...signerFlags,
 } satisfies FlagTable;
 
 /** The person who gives an order, such as `ada@laptop`. */
@@ -60,19 +63,41 @@ const pollMs = 500;
 /** A rollout may restart the agent that coordinates it. */
 const restartLimitMs = 30_000;
 
+type OrderContext = AgentContext<typeof signerFlags>;
+
+/** An order about an item. `request` may take long, so it is called when the key for the signature has been found. */
+interface Wish {
+  readonly item: string;
+  request(isSigned: boolean): Request | Promise<Request>;
+}
+
+/** Gives an order, signed if the plugin asks for that. Resolves to the answer of the plugin. */
+async function give<Answer>(
+  context: OrderContext,
+  client: RpcClient,
+  kind: RolloutKind,
+  wish: Wish,
+  sample: Json,
+): Promise<Answer> {
+  const sign = await rolloutSigner(context, client, kind, wish.item);
+  const request = await wish.request(sign !== undefined);
+  return sign === undefined
+    ? askPlugin(client, kind.plugin, request.command, sample, request.bytes)
+    : askPlugin(client, kind.plugin, await sign(request), sample);
+}
+
 /**
- * Sends a command that begins a rollout, and shows its progress until it ends. Returns the exit code: 0 when it succeeded. The agent goes
+ * Gives an order that begins a rollout, and shows its progress until it ends. Returns the exit code: 0 when it succeeded. The agent goes
  * on when this ends early.
  */
 export async function startRollout(
-  context: AgentContext,
+  context: OrderContext,
   client: RpcClient,
   kind: RolloutKind,
-  command: object,
-  bytes?: Uint8Array,
+  wish: Wish,
 ): Promise<number> {
   const { flags, io, connect } = context;
-  const first = await askPlugin<Progress>(client, kind.plugin, command, progressSample, bytes);
+  const first = await give<Progress>(context, client, kind, wish, progressSample);
   const item = showValue(first.item);
   const hint = `see "tserf ${kind.command} status ${item}"`;
   const show = flags.format === 'text' ? openRolloutView(io) : () => {};
@@ -126,14 +151,15 @@ export function rolloutCommands(kind: RolloutKind) {
     usage: `${command} rollback [options] ${argument}`,
     description:
       'Brings back the version before the current one, on all nodes that the last order was for. A second rollback changes nothing.',
-    flags: batchFlag,
+    flags: { ...batchFlag, ...signerFlags },
     examples: [[`tserf ${command} rollback ${example}`, 'Return to the version before.']],
     failure: 'Error rolling back',
     async run(context, client) {
       const [item = ''] = context.args;
       // It goes on in any case: the version that it leaves is worse.
       const plan = { canary: 0, batch: context.flags.batch, maxFailures: 1_000_000 };
-      return startRollout(context, client, kind, { type: 'rollback', item, by: whoami(), plan });
+      const command = { type: 'rollback', item, by: whoami(), plan } as const;
+      return startRollout(context, client, kind, { item, request: () => ({ command }) });
     },
   });
 
@@ -184,11 +210,13 @@ export function rolloutCommands(kind: RolloutKind) {
     usage: `${command} forget [options] ${argument}`,
     description:
       'Ends the management on all nodes. What they have stays as it is. Nodes that return or join later do not get it.',
+    flags: signerFlags,
     examples: [[`tserf ${command} forget ${example}`, 'Leave it to others.']],
     failure: 'Error forgetting',
     async run(context, client) {
       const [item = ''] = context.args;
-      await ask(client, { type: 'forget', item, by: whoami() }, null);
+      const command = { type: 'forget', item, by: whoami() } as const;
+      await give(context, client, kind, { item, request: () => ({ command }) }, null);
       return printResult(context, `${showValue(item)} is no longer managed`, { [argument]: item });
     },
   });

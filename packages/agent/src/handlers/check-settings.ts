@@ -3,6 +3,7 @@ import type { SettingPath, Settings } from '../config/agent-config.js';
 import { badValue, type ConfigError, type Problems } from '../config/config-error.js';
 import { aboutKey } from '../config/issue-text.js';
 import { eventForms, keysWithoutEffect, parseEventPattern } from '../events/event-pattern.js';
+import { needsOperators } from '../orders/check-settings.js';
 import type { PluginConfig } from '../plugins/load-plugin.js';
 import type { PluginShape } from '../plugins/plugin-shape.js';
 import { EventHandlerError, parseEventHandler } from './event-handler.js';
@@ -29,7 +30,7 @@ export async function* handlerProblems(
   void Promise.allSettled(shapes);
   for (const [index, handler] of configs.entries()) {
     const shape = shapes[index];
-    if (shape !== undefined) yield* pluginProblems(index, handler, shape, answered);
+    if (shape !== undefined) yield* pluginProblems(index, handler, shape, answered, settings);
   }
 }
 
@@ -94,6 +95,7 @@ async function* pluginProblems(
   handler: HandlerConfig,
   loading: Promise<PluginShape>,
   answered: Set<string>,
+  { operators }: Settings,
 ): AsyncGenerator<ConfigError> {
   const { on } = handler;
   const wrong = (steps: readonly string[], reason: string) =>
@@ -107,6 +109,15 @@ async function* pluginProblems(
   try {
     const shape = await loading;
     const plugin = `plugin '${shape.name}'`;
+    const { with: options, threads } = handler.runs as PluginConfig;
+    if (shape.takesOrders && Object(options).unsigned !== true) {
+      const other =
+        shape.name === 'exec'
+          ? ''
+          : ", or the option 'unsigned: true', which lets every member give orders";
+      if (!operators) yield wrong(['use'], `${plugin} ${needsOperators}${other}`);
+      if (threads > 0) yield wrong(['thread'], `${plugin} cannot check orders in a thread`);
+    }
     const queries = ownQueries(shape).filter((name) => name !== `query:${servicesQuery}`);
     // A node answers a query once, so two entries would compete for it. Only lists of services are joined.
     if (queries.some((name) => answered.has(name))) {

@@ -129,6 +129,8 @@ export interface HandlerDefinition<Schema extends StandardSchemaV1 = StandardSch
   readonly on?: readonly EventForm[];
   /** The plugin lets clients run code or change files. Where it is configured, TCP clients without a token may only read. */
   readonly privileged?: boolean | undefined;
+  /** The plugin uses `context.operators`. The agent does not start without them, unless the plugin has the option `unsigned: true`. */
+  readonly takesOrders?: boolean | undefined;
   /**
    * The requests that change nothing and return no secret: JSON objects of up to 4 KiB whose `type` is in this list. They need the
    * right `read`; all others need `plugin:NAME`.

@@ -11,10 +11,20 @@ import type { HandlerDefinition, HandlerFunctions } from './define-handler.js';
 
 const eventFunctions = ['onMembers', 'onUser', 'onQuery', 'onRequest'] as const;
 const functionNames = [...eventFunctions, 'reconfigure', 'stop'] as const;
-const definitionKeys = ['name', 'options', 'on', 'privileged', 'reads', 'setup', ...functionNames];
+const definitionKeys = [
+  'name',
+  'options',
+  'on',
+  'privileged',
+  'takesOrders',
+  'reads',
+  'setup',
+  ...functionNames,
+];
 
 /** What the agent knows about a plugin: data only, because the plugin may be in another thread. */
-export interface PluginShape extends Pick<HandlerDefinition, 'name' | 'privileged' | 'reads'> {
+export interface PluginShape
+  extends Pick<HandlerDefinition, 'name' | 'privileged' | 'takesOrders' | 'reads'> {
   readonly on?: readonly string[] | undefined;
   /** Undefined until `setup` has run, because that may return functions. */
   readonly functions: readonly (keyof HandlerFunctions)[] | undefined;
@@ -25,11 +35,12 @@ export function shapeOf(
   definition: HandlerDefinition,
   functions: HandlerFunctions | undefined = definition.setup ? undefined : definition,
 ): PluginShape {
-  const { name, on, privileged, reads } = definition;
+  const { name, on, privileged, takesOrders, reads } = definition;
   return {
     name,
     on,
     privileged,
+    takesOrders,
     reads,
     functions: functions && functionNames.filter((key) => functions[key]),
   };

@@ -18,7 +18,10 @@ const start = defineAgentCommand({
   ],
   flags: {
     artifact: text('FILE', 'The release: a .tar.gz file, or its http or https address.'),
-    checksum: text('sha256:HEX', 'The SHA-256 that the artifact must have.'),
+    checksum: text(
+      'sha256:HEX',
+      'The SHA-256 that the artifact must have, or the digest of the image.',
+    ),
     ...orderFlags,
   },
   examples: [
@@ -36,20 +39,34 @@ const start = defineAgentCommand({
   async run(context, client) {
     const { artifact, checksum = '' } = context.flags;
     const [item = '', version = ''] = context.args;
-    const command: DeployCommand = {
-      ...orderOf(context.flags, item),
-      version,
-      ...(await source(client, artifact, hashIn(checksum))),
-    };
-    return startRollout(context, client, deployKind, command);
+    return startRollout(context, client, deployKind, {
+      item,
+      async request(isSigned) {
+        const from = await source(client, artifact, hashIn(checksum));
+        if (isSigned && artifact !== undefined && from.sha256 === undefined)
+          throw new CommandError('to sign an artifact at an address, give its -checksum');
+        const command = {
+          ...orderOf(context.flags, item),
+          version,
+          ...from,
+        } satisfies DeployCommand;
+        return { command, content: ({ file }) => knownContent(file, from.sha256) };
+      },
+    });
   },
 });
+
+/** A release without a `file` is an image. Its digest is signed only if the user has given it. */
+function knownContent(file: unknown, sha256: string | undefined) {
+  if (file === undefined) return sha256 === undefined ? {} : { digest: `sha256:${sha256}` };
+  return sha256 === undefined ? undefined : { file: { ...file, sha256 } };
+}
 
 const hashIn = (checksum: string) =>
   /^(?:sha256:)?([0-9a-f]{64})$/i.exec(checksum)?.[1]?.toLowerCase();
 
 async function source(client: RpcClient, artifact: string | undefined, sha256: string | undefined) {
-  if (artifact === undefined) return {};
+  if (artifact === undefined) return { sha256 };
   return /^https?:/.test(artifact)
     ? { artifact: { url: artifact }, sha256 }
     : upload(client, artifact, sha256);

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
 import { errorText } from '@tserf/core/internal';
 import type { PushCommand } from '@tserf/handlers/config-push';
@@ -6,6 +7,7 @@ import { bool, text } from '../flags.js';
 import { CommandError } from '../output.js';
 import { orderFlags, orderOf, pushKind, rolloutCommands, startRollout } from '../rollouts.js';
 import { defineAgentCommand } from '../rpc.js';
+import type { Request } from '../signing/rollout-orders.js';
 
 const fileLimitBytes = 16 * 1_024 * 1_024;
 
@@ -45,8 +47,21 @@ const send = defineAgentCommand({
     const { path: item = '', mode, owner, validate, reload, template, overwrite } = flags;
     const [path = ''] = args;
     const file = { isTemplate: template, overwrites: overwrite, mode, owner, validate, reload };
-    const command: PushCommand = { ...orderOf(flags, item), file };
-    return startRollout(context, client, pushKind, command, await readSmallFile(path));
+    const bytes = await readSmallFile(path);
+    const sha256 = createHash('sha256').update(bytes).digest('hex');
+    const command = {
+      ...orderOf(flags, item),
+      version: sha256.slice(0, 8),
+      file,
+    } satisfies PushCommand;
+    const content: Request['content'] = (offered) => ({
+      ...file,
+      file: { ...(offered['file'] as object), sha256 },
+    });
+    return startRollout(context, client, pushKind, {
+      item,
+      request: () => ({ command, bytes, content }),
+    });
   },
 });
 

@@ -16,7 +16,7 @@ import {
 } from '@tserf/agent/orders';
 import { operatorsQuery } from '@tserf/client/protocol';
 import { errorText } from '@tserf/core/internal';
-import { CommandError, printLine, showText } from '../output.js';
+import { CommandError, printLine, showValue } from '../output.js';
 import { readAnswer } from '../plugin-answer.js';
 import type { RpcClient } from '../rpc-client.js';
 import { findIdentities, type Identity, signWith } from './identities.js';
@@ -30,29 +30,41 @@ export type Unsigned = Subject &
 export class NoKeyError extends CommandError {}
 
 /**
- * Signs an order with an SSH key of the user, and resolves to its text. The agent only helps to find the key and the name of the cluster.
+ * Finds an SSH key of the user for orders about a subject. The returned function signs one, and resolves to its text. The agent only helps
+ * to find the key and the name of the cluster.
  *
  * @throws {CommandError}
  */
-export async function signOrder(
+export async function findSigner(
   { flags, io }: SignerContext,
   client: RpcClient,
-  fields: Unsigned,
-): Promise<string> {
+  subject: Subject,
+): Promise<(fields: Unsigned) => Promise<string>> {
   const report = await askOperators(client);
   const cluster = flags['orders-for'] || io.env['TSERF_ORDERS_FOR'] || report?.cluster;
   if (cluster === undefined)
     throw new CommandError(
       "the agent has no setting 'operators': use another, or give -orders-for",
     );
-  const role = roleFor(fields);
+  const role = roleFor(subject);
   const path = flags.identity || io.env['TSERF_IDENTITY'];
   const identity = path ? { path } : choose(await findIdentities(io), role, trustOf(report));
-  printLine(io.stderr, showText(`Signing ${role} for the cluster '${cluster}'`));
-  const { atMs = Date.now() } = fields;
-  const id = randomBytes(9).toString('base64url');
-  const message = JSON.stringify({ cluster, id, atMs, expiresMs: atMs + orderLifeMs, ...fields });
-  return joinOrder(message, await signWith(identity, { message, role }, io));
+  return async (fields) => {
+    printLine(io.stderr, `Signing ${showValue(role)} for the cluster '${showValue(cluster)}'`);
+    const { atMs = Date.now() } = fields;
+    const id = randomBytes(9).toString('base64url');
+    const message = JSON.stringify({ cluster, id, atMs, expiresMs: atMs + orderLifeMs, ...fields });
+    return joinOrder(message, await signWith(identity, { message, role }, io));
+  };
+}
+
+/** Finds a key, and signs one order with it. */
+export async function signOrder(
+  context: SignerContext,
+  client: RpcClient,
+  fields: Unsigned,
+): Promise<string> {
+  return (await findSigner(context, client, fields))(fields);
 }
 
 /** The payload of an event or a query, with the signed order for it. */

@@ -9,12 +9,16 @@ import type { FileTransfer } from '../shared/transfer/file-transfer.js';
 import { sha256Of } from './draft.js';
 import { type FileContent, fileContentSchema, pathProblem } from './file-content.js';
 import { ManagedFile } from './managed-file.js';
-import { type Options, type Rule, ruleFor } from './options.js';
+import { type Options, type Rule, ruleFor, ruleSchema } from './options.js';
 import { renderTemplate } from './template.js';
 import type { TemplateMembers } from './template-members.js';
+import { checkTrustFile, trustFileAt } from './trust-file.js';
 
 export interface FileItemHost {
-  readonly context: Pick<HandlerContext<Options>, 'folder' | 'options' | 'self' | 'signal'>;
+  readonly context: Pick<
+    HandlerContext<Options>,
+    'folder' | 'operators' | 'options' | 'self' | 'signal'
+  >;
   readonly files: Pick<FileTransfer, 'fetch'>;
   readonly members: Pick<TemplateMembers, 'current' | 'ready'>;
   /** Deletes the sent files that no order needs. Several items may have the same content. */
@@ -24,6 +28,10 @@ export interface FileItemHost {
 /** The file at this path, or the reason why this node does not accept it. */
 export function fileItem(path: string, host: FileItemHost): FileItem | string {
   const { options } = host.context;
+  if (trustFileAt(path, host.context))
+    return options.unsigned
+      ? `${path} needs a signed order, and this node has the option 'unsigned'`
+      : (pathProblem(path) ?? new FileItem(path, ruleSchema.parse({ path }), host));
   const rule = ruleFor(path, options);
   if (rule !== undefined) return pathProblem(path) ?? new FileItem(path, rule, host);
   const allowed = options.files.map((each) => each.path).join(', ') || 'none';
@@ -50,10 +58,12 @@ class FileItem implements Item {
     this.drainMs = rule.drain;
   }
 
-  async refuses({ content }: Order): Promise<string | undefined> {
+  async refuses({ item, content }: Order): Promise<string | undefined> {
     const rule = this.#rule;
     const { data, error } = fileContentSchema.safeParse(content);
     if (error !== undefined) return `this node cannot read the order: ${problemsOf(error)}`;
+    if (data.isTemplate && trustFileAt(item, this.#host.context))
+      return `${item} cannot be a template, because members choose their own tags`;
     for (const name of ['validate', 'reload'] as const) {
       const command = data[name];
       if (command === undefined || command === rule[name] || rule.allow_commands) continue;
@@ -128,6 +138,7 @@ class FileItem implements Item {
       order: keyOf(order),
       reload,
       validate: async (path: string) => {
+        await checkTrustFile(order, path, this.#host.context);
         if (validate === undefined) return;
         context.enter('validating');
         await this.#run(validate, path);

@@ -9,13 +9,12 @@ import { fileItem } from './file-item.js';
 import { options } from './options.js';
 import { renderTemplate } from './template.js';
 import { TemplateMembers } from './template-members.js';
-
-const { version: _, ...orderShape } = orderCommandShape;
+import { trustFileAt } from './trust-file.js';
 
 /** What `tserf push` asks the plugin of its agent, as JSON. */
 const commandSchema = z.discriminatedUnion('type', [
   /** The item is the path on the nodes. The JSON ends with a newline, and the file follows. */
-  z.object({ ...orderShape, file: fileContentSchema.omit({ file: true }) }),
+  z.object({ ...orderCommandShape, file: fileContentSchema.omit({ file: true }) }),
   ...commandSchemas,
 ]);
 
@@ -27,6 +26,7 @@ const queryName = '_serf_tserf_config-push';
 const handler: HandlerDefinition<typeof options> = defineHandler({
   name: 'config-push',
   privileged: true,
+  takesOrders: true,
   reads: ['status', 'progress', 'history'],
   options,
   on: [
@@ -45,6 +45,7 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
       name: 'push',
       queryName,
       files: { folder: 'files', limitBytes: 16 * 1_024 ** 2 },
+      action: (path) => (trustFileAt(path, context) ? 'admin' : 'push'),
       item: (path) => fileItem(path, { context, files, members, tidy }),
     });
     const { files, rollouts } = plugin;
@@ -68,8 +69,7 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
         if (command.file.isTemplate)
           await renderTemplate(new TextDecoder().decode(content), context);
         const file = await files.add([content]);
-        const order = { ...command, version: file.sha256.slice(0, 8) };
-        return JSON.stringify(await plugin.order(order, async () => ({ ...command.file, file })));
+        return JSON.stringify(await plugin.order(command, async () => ({ ...command.file, file })));
       },
       async stop() {
         members.stop();

@@ -2,7 +2,7 @@ import { duration } from '@tserf/agent';
 import { z } from 'zod';
 import { serviceShape } from '../rollout/service.js';
 
-const rule = z.strictObject({
+export const ruleSchema = z.strictObject({
   /** An absolute path. `*` stands for any characters except a slash. */
   path: z.string().startsWith('/', 'must be an absolute path'),
   /** Must succeed before the file is replaced. `{}` is the path of the new file. */
@@ -14,11 +14,13 @@ const rule = z.strictObject({
   ...serviceShape,
 });
 
-export type Rule = z.output<typeof rule>;
+export type Rule = z.output<typeof ruleSchema>;
 
 export const options = z.strictObject({
+  /** Carries out the orders of every member, without a signature. */
+  unsigned: z.boolean().default(false),
   /** The files that others may write on this node. */
-  files: z.array(rule).default([]),
+  files: z.array(ruleSchema).default([]),
   /** The folder that paths begin in: where a container sees the files of its host, for example. */
   root: z.string().startsWith('/', 'must be an absolute path').default('/'),
   /** Templates are rendered again when no member has changed for this time. */

@@ -12,7 +12,8 @@ import { ContainerItem } from './container-item.js';
 import { optionsSchema } from './options.js';
 import { ReleaseItem } from './release-item.js';
 
-export type { RolloutCommand, StatusReport } from '../rollout/commands.js';
+export type { RolloutCommand, SigningRule, StatusReport } from '../rollout/commands.js';
+export type { Draft } from '../rollout/intake.js';
 export type { HistoryEntry } from '../rollout/messages.js';
 export type { Progress } from '../rollout/rollout.js';
 export type { DeployCommand } from './commands.js';
@@ -27,6 +28,7 @@ type OrderCommand = Extract<z.output<typeof commandSchema>, { type: 'order' }>;
 const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
   name: 'deploy',
   privileged: true,
+  takesOrders: true,
   reads: ['status', 'progress', 'history'],
   options: optionsSchema,
   on: ['member-join', `query:${queryName}`, `query:${queryName}-file`, `query:${servicesQuery}`],
@@ -64,7 +66,7 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
         own instanceof ContainerItem
           ? await own.resolve(version, signal)
           : await plugin.find(item, version);
-      if (content !== undefined) return content;
+      if (content !== undefined) return withChecksum({ version, content }, sha256);
       const known = (await plugin.status()).map((each) => each.item);
       if (known.includes(item))
         throw new Error(`no node has kept ${item} ${version}: send it with -artifact`);
@@ -84,7 +86,8 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
         const carryOut = () => {
           if (command.type === 'upload')
             return artifacts.upload(command.name, command.offset, content);
-          if (command.type === 'order') return plugin.order(command, () => contentOf(command));
+          if (command.type === 'order')
+            return plugin.order(command, () => contentOf(command), command.sha256 === undefined);
           return plugin.run(command);
         };
         return JSON.stringify((await carryOut()) ?? null);
@@ -94,6 +97,14 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
   },
 });
 export default handler;
+
+/** @throws {Error} when a kept release has another checksum. That of an image is its digest. */
+function withChecksum(found: Version, sha256: string | undefined): Version['content'] {
+  const kept = sha256Of(found);
+  if (sha256 === undefined || sha256 === kept) return found.content;
+  if (kept === undefined) return { digest: `sha256:${sha256}` };
+  throw new Error(`${found.version} has the checksum sha256:${kept}, not sha256:${sha256}`);
+}
 
 /**
  * The apps that may be deployed to this node, by name.

@@ -66,6 +66,8 @@ const defaultSettings = settingsSchema.parse({});
 /** Without any app, the agent can only start deploys. */
 export const optionsSchema = settingsSchema
   .extend({
+    /** Carries out the orders of every member, without a signature. */
+    unsigned: z.boolean().default(false),
     /** Limits for archives, which are checked and unpacked in a thread of their own. */
     unpack: z
       .strictObject({
@@ -86,11 +88,11 @@ export const optionsSchema = settingsSchema
     apps: z.record(nameSchema, appSchema).default({}),
   })
   .refine(
-    ({ root, apps: _, unpack: __, ...settings }) =>
+    ({ root, apps: _, unpack: __, unsigned: ___, ...settings }) =>
       root !== undefined || isDeepStrictEqual(settings, defaultSettings),
     { error: "the options of an app need 'root' beside them, or belong to an app in 'apps'" },
   )
-  .transform(({ root, apps, unpack, ...settings }, context) => {
+  .transform(({ root, apps, unpack, unsigned, ...settings }, context) => {
     const own = root === undefined ? {} : { [basename(root)]: { ...settings, folder: root } };
     const all: Readonly<Record<string, z.output<typeof appSchema>>> = { ...own, ...apps };
     const each = [...Object.values(own), ...Object.values(apps)];
@@ -100,5 +102,5 @@ export const optionsSchema = settingsSchema
       context.addIssue({ code: 'custom', path: ['apps'], message });
     }
     /** `apps` has the one of `root`, too. */
-    return { unpack, apps: all };
+    return { unsigned, unpack, apps: all };
   });

@@ -1,28 +1,41 @@
 import { z } from 'zod';
 import type { ItemState } from './messages.js';
-import { orderSchema } from './order.js';
+import { orderSchema, ordersLimit } from './order.js';
 
 const { item, to, by, plan, version } = orderSchema.shape;
 
+/** Changes nothing, and answers with the drafts of the orders to be signed. */
+const isDraft = z.boolean().optional();
+
 /** The fields of a command that orders a new version. Each kind of item adds its own ones. */
-export const orderCommandShape = { type: z.literal('order'), item, to, by, plan, version };
+export const orderCommandShape = { type: z.literal('order'), item, to, by, plan, version, isDraft };
 
 export type OrderCommand = Readonly<z.output<z.ZodObject<typeof orderCommandShape>>>;
 
 /** What the command line asks a plugin of its agent, as JSON, besides orders. */
 export const commandSchemas = [
-  z.object({ type: z.literal('rollback'), item, by, plan }),
+  z.object({ type: z.literal('rollback'), item, by, plan, isDraft }),
+  /** Answers with a `SigningRule`, or with null if orders need no signature. */
+  z.object({ type: z.literal('signing'), item }),
+  /** One order for a version, or those that end the management of an item. */
+  z.object({ type: z.literal('signed'), orders: z.array(z.string()).max(ordersLimit) }),
   /** Gives the order of a rollout that has failed once more. */
   z.object({ type: z.literal('restart'), item, by, rollout: z.string(), coordinator: z.string() }),
   /** The last rollout of an item that this agent coordinated. */
   z.object({ type: z.literal('progress'), item }),
   z.object({ type: z.literal('status'), item: item.optional() }),
   z.object({ type: z.literal('unlock'), item }),
-  z.object({ type: z.literal('forget'), item, by }),
+  z.object({ type: z.literal('forget'), item, by, isDraft }),
   z.object({ type: z.literal('history'), sinceMs: z.number() }),
 ] as const;
 
 export type RolloutCommand = Readonly<z.output<(typeof commandSchemas)[number]>>;
+
+/** How the orders for an item are signed. */
+export interface SigningRule {
+  readonly action: string;
+  readonly signatures: 'require' | 'log';
+}
 
 /** The answer to `status`, sorted by name. */
 export type StatusReport = readonly {

@@ -1,4 +1,5 @@
 import type { HandlerLog } from '@tserf/agent';
+import type { Operators } from '@tserf/agent/orders';
 import type { SerfMember } from '@tserf/core';
 import type { Item } from './item.js';
 import type { Answer, HistoryEntry, Message } from './messages.js';
@@ -9,6 +10,10 @@ export type Member = Pick<SerfMember, 'name' | 'tags' | 'status'>;
 export interface RolloutHost {
   readonly log: HandlerLog;
   readonly self: Member;
+  /** Undefined if orders need no signature. */
+  readonly operators: Operators | undefined;
+  /** What the signed orders for an item must name as their action, such as `deploy`. */
+  action(item: string): string;
   /** All members of any status, this node included. */
   members(): readonly Member[];
   /** The items that the configuration of this node names. There may be others. */

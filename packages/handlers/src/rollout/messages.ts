@@ -1,3 +1,4 @@
+import { signedOrderLimit } from '@tserf/agent/orders';
 import { z } from 'zod';
 import { versionSchema } from './order.js';
 
@@ -7,8 +8,8 @@ const itemSchema = z.string().min(1).max(4_096);
 const nameSchema = z.string().max(256);
 const textSchema = z.string().max(10_000);
 
-/** An order as its coordinator wrote it. */
-const orderTextSchema = z.string().max(16_384);
+/** The `text` of an order. */
+const orderTextSchema = z.string().max(signedOrderLimit);
 
 const lockSchema = z.object({
   item: itemSchema,
@@ -76,7 +77,7 @@ export const messageSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('news'), from: nameSchema, digest: z.string().max(64) }),
   /** Asks for all orders that have succeeded, from the `offset`-th. */
   z.object({ type: z.literal('orders'), offset: z.int().nonnegative() }),
-  /** Asks for the content of a version that the operator has not sent. */
+  /** Asks for the content of a version that the operator has not sent, and for the orders in which it was signed. */
   z.object({ type: z.literal('find'), item: itemSchema, version: versionSchema.shape.version }),
   /** Asks for the order of a rollout that this member has coordinated. */
   z.object({ type: z.literal('tried'), item: itemSchema, rollout: idSchema }),
@@ -87,6 +88,8 @@ export const messageSchema = z.discriminatedUnion('type', [
 export type Message = Readonly<z.output<typeof messageSchema>>;
 
 export type News = Extract<Message, { type: 'news' }>;
+
+export type WorkMessage = Extract<Message, { type: 'work' }>;
 
 export type LockMessage = Extract<Message, { type: 'work' | 'end' }>;
 

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { type MemberSelector, memberSelector } from '@tserf/core/internal';
 import { z } from 'zod';
 import { readJson } from '../shared/json.js';
+import type { Guard } from './guard.js';
 import type { Member, RolloutHost } from './host.js';
 import { admit, compare, type Order, readOrder, remember } from './order.js';
 
@@ -21,23 +22,26 @@ const savedSchema = z.object({
 /** The orders that have succeeded, as this member knows them, by item. All members come to know the same ones. */
 export class OrderBook {
   readonly #host: RolloutHost;
+  readonly #guard: Guard;
   readonly #orders = new Map<string, readonly Order[]>();
   readonly #selectors = new WeakMap<Order, MemberSelector>();
   /** By item: the highest number that counts. It protects from impossible ones. */
   readonly #highest = new Map<string, number>();
   #digest: string | undefined;
 
-  static async open(host: RolloutHost): Promise<OrderBook> {
-    const book = new OrderBook(host);
+  static async open(host: RolloutHost, guard: Guard): Promise<OrderBook> {
+    const book = new OrderBook(host, guard);
     // Without a readable file, the orders come from the other members.
     const saved = readJson(savedSchema, host.saved.get(fileName) ?? '');
     for (const [item, highest] of Object.entries(saved?.highest ?? {}))
       book.#highest.set(item, highest);
-    await book.#add(saved?.orders ?? []);
+    // Orders whose key was revoked stay, so that older ones cannot take their place. No step is done for them.
+    await book.#add(saved?.orders ?? [], async () => true);
     return book;
   }
 
-  private constructor(host: RolloutHost) {
+  private constructor(host: RolloutHost, guard: Guard) {
+    this.#guard = guard;
     this.#host = host;
   }
 
@@ -68,7 +72,7 @@ export class OrderBook {
   /** The number of a new order: higher than that of all known ones and of these. Impossible ones don't count. */
   nextNumber(item: string, others: readonly Order[]): number {
     let highest = this.#highestOf(item);
-    for (const { number } of others) highest = admit(highest, number).highest;
+    for (const { number } of others) highest = admit(highest, number, this.#host.clockMs()).highest;
     return highest + 1;
   }
 
@@ -97,7 +101,7 @@ export class OrderBook {
 
   /** Takes orders of other members, which may be anything. Resolves to whether there was a new one, when it is on the disk. */
   async learn(texts: readonly string[]): Promise<boolean> {
-    if (!(await this.#add(texts))) return false;
+    if (!(await this.#add(texts, (order) => this.#guard.believes(order)))) return false;
     const highest = Object.fromEntries(this.#highest);
     const orders = this.all.map(({ text }) => text);
     await this.#host.write(fileName, JSON.stringify({ highest, orders }));
@@ -108,15 +112,20 @@ export class OrderBook {
     return this.#highest.get(item) ?? 0;
   }
 
-  async #add(texts: readonly string[]): Promise<boolean> {
+  async #add(
+    texts: readonly string[],
+    believes: (order: Order) => Promise<boolean>,
+  ): Promise<boolean> {
     let isNew = false;
     for (const text of texts) {
       const order = readOrder(text);
-      const selector = order && (await memberSelector(order.to).catch(() => undefined));
-      if (order === undefined || selector === undefined) continue;
+      if (order === undefined || !remember(this.of(order.item), order).includes(order)) continue;
+      if (!(await believes(order))) continue;
+      const selector = await memberSelector(order.to).catch(() => undefined);
+      if (selector === undefined) continue;
       const { item, number } = order;
       if (!this.#highest.has(item) && this.#highest.size >= itemsLimit) continue;
-      const { isAdmitted, highest } = admit(this.#highestOf(item), number);
+      const { isAdmitted, highest } = admit(this.#highestOf(item), number, this.#host.clockMs());
       this.#highest.set(item, highest);
       const known = this.of(item);
       const orders = isAdmitted ? remember(known, order) : known;

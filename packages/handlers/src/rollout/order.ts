@@ -1,7 +1,5 @@
+import { signedOrderLimit } from '@tserf/agent/orders';
 import { z } from 'zod';
-
-/** Far more than any order needs. */
-const orderLimit = 16_384;
 
 /** So many orders of one item, for different receivers, are stored: the newest. */
 export const ordersLimit = 100;
@@ -28,9 +26,9 @@ const planSchema = z.object({
 
 export const orderSchema = versionSchema.extend({
   id: z.string().min(1).max(64),
-  /** One more than the highest number that its coordinator knew for this item. */
+  /** One more than the highest number that its coordinator knew for this item. In a signed order, the same as `atMs`. */
   number: z.int().positive(),
-  /** The clock of the coordinator, in milliseconds since the epoch. */
+  /** The clock of the signer or of the coordinator, in milliseconds since the epoch. */
   atMs: z.number(),
   item: z.string().min(1).max(4_096),
   /** Selects the receivers: see `memberSelector`. */
@@ -43,11 +41,16 @@ export const orderSchema = versionSchema.extend({
   /** Where a rollback leads. A rollback has none, so that a second one changes nothing. */
   before: versionSchema.optional(),
   isRollback: z.boolean().optional(),
+  /** The signer did not have the content, and took its hash from the cluster. */
+  isKept: z.boolean().optional(),
 });
 
 /** "The members with these tags shall have this version of this item." */
 export type Order = Readonly<z.output<typeof orderSchema>> & {
-  /** The order as JSON, as its coordinator wrote it. Members store and pass on these characters, so unknown fields survive. */
+  /**
+   * The order as a line of JSON. A line with its signature may follow, and then the earlier signed orders that it is based on. Members store
+   * and pass on these characters, so unknown fields survive.
+   */
   readonly text: string;
 };
 
@@ -60,13 +63,24 @@ export function writeOrder(fields: OrderFields): Order {
 
 /** Undefined if the text, which may come from another member, is no order, or if there is none. */
 export function readOrder(text: string | undefined): Order | undefined {
-  if (text === undefined || text.length > orderLimit) return undefined;
+  if (text === undefined || text.length > signedOrderLimit) return undefined;
   try {
-    const { data } = orderSchema.safeParse(JSON.parse(text));
+    const { data } = orderSchema.safeParse(JSON.parse(text.split('\n', 1).join()));
     return data && { ...data, text };
   } catch {
     return undefined;
   }
+}
+
+/** The earlier orders that come with this one: two at most. Their signatures are not checked. */
+export function basisOf({ text }: Order): readonly Order[] {
+  const lines = text.split('\n', 6);
+  return [2, 4].flatMap((start) => readOrder(lines.slice(start, start + 2).join('\n')) ?? []);
+}
+
+export function withoutBasis({ text }: Order): string {
+  const [json, signature = ''] = text.split('\n', 2);
+  return `${json}\n${signature}`;
 }
 
 /** Positive if `one` is newer. The clock decides only between orders of the same number, which did not know of each other. */
@@ -98,12 +112,16 @@ function canonical(tags: Order['to']): string {
 /** What one message adds to the highest number at most. */
 const numberLimit = 1_000_000;
 
-/** Whether a number is possible. An absurd one is ignored, but a member that was away for a long time catches up in the end. */
+/**
+ * Whether a number is possible. An absurd one is ignored, but a member that was away for a long time catches up in the end. Signed orders
+ * have their time as their number, so all up to `clockMs` are possible.
+ */
 export function admit(
   highest: number,
   number: number,
+  clockMs = 0,
 ): { readonly isAdmitted: boolean; readonly highest: number } {
-  const limit = highest + numberLimit;
+  const limit = Math.max(highest, Math.floor(clockMs)) + numberLimit;
   return number <= limit
     ? { isAdmitted: true, highest: Math.max(highest, number) }
     : { isAdmitted: false, highest: limit };

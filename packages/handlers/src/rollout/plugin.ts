@@ -12,6 +12,7 @@ import { problemText } from '../shared/problem-text.js';
 import { FileTransfer } from '../shared/transfer/file-transfer.js';
 import type { OrderCommand, RolloutCommand, StatusReport } from './commands.js';
 import type { RolloutHost } from './host.js';
+import type { Draft } from './intake.js';
 import {
   type Answer,
   answerSchema,
@@ -20,7 +21,7 @@ import {
   messageSchema,
 } from './messages.js';
 import { type Order, readOrder, type Version } from './order.js';
-import type { Progress } from './rollout.js';
+import type { Progress, Wish } from './rollout.js';
 import { Rollouts } from './rollouts.js';
 import { Store } from './store.js';
 import { viewOf } from './view.js';
@@ -50,6 +51,8 @@ interface Options {
   readonly queryName: string;
   /** The name of the folder for sent files, and the size of the largest one. */
   readonly files: { readonly folder: string; readonly limitBytes: number };
+  /** Default: the name of the plugin. */
+  readonly action?: RolloutHost['action'];
   readonly item: RolloutHost['item'];
   readonly items?: RolloutHost['items'];
 }
@@ -64,7 +67,10 @@ export class RolloutPlugin {
   readonly #services: Services;
 
   /** Call `rollouts.start()` when the items are available. */
-  static async open(context: HandlerContext, options: Options): Promise<RolloutPlugin> {
+  static async open(
+    context: HandlerContext<{ readonly unsigned: boolean }>,
+    options: Options,
+  ): Promise<RolloutPlugin> {
     const store = await Store.open(join(context.folder, 'rollouts'));
     /** The items that keep this node out of the load balancers. */
     const draining = new Set<string>();
@@ -77,9 +83,21 @@ export class RolloutPlugin {
     await watcher.restore();
     const ask = askerOf(context, options.queryName, (message) => rollouts.answer(message));
     const { log, signal } = context;
-    const { item, items = () => [] } = options;
+    const { item, items = () => [], action = () => options.name } = options;
+    // A reload that removes the setting must not open this node before the plugin has stopped.
+    let operators = context.operators;
+    const currentOperators = () => {
+      operators ??= context.operators;
+      if (context.options.unsigned) return undefined;
+      if (operators !== undefined) return operators;
+      throw new Error("the agent needs the setting 'operators', or this plugin 'unsigned: true'");
+    };
+    currentOperators();
     const rollouts = await Rollouts.open({
-      ...{ log, signal, item, items, saved: store.saved },
+      ...{ log, signal, item, items, action, saved: store.saved },
+      get operators() {
+        return currentOperators();
+      },
       get self() {
         return context.self;
       },
@@ -172,12 +190,13 @@ export class RolloutPlugin {
     return versions.flatMap((version) => sha256Of(version) ?? []);
   }
 
-  /** Begins a rollout to a new version. It continues in the background. */
+  /** Begins a rollout to a new version, which continues in the background, or drafts its order. `isKept`: the operator lacks the content. */
   order(
-    { item, to, by, plan, version }: OrderCommand,
+    { item, to, by, plan, version, isDraft }: OrderCommand,
     fetchContent: () => Promise<Order['content']>,
-  ): Progress {
-    return this.rollouts.begin({ item, to, by, plan, version, fetchContent }).progress;
+    isKept = false,
+  ): Promise<Progress | Draft[]> {
+    return this.#give({ item, to, by, plan, version, fetchContent }, { isDraft, isKept });
   }
 
   /** The content of a version, if some node has it. */
@@ -192,11 +211,17 @@ export class RolloutPlugin {
    * @throws {Error} with a message for the operator
    */
   async run(command: RolloutCommand): Promise<unknown> {
+    const { intake } = this.rollouts;
     switch (command.type) {
-      case 'rollback': {
-        const { type: _, ...about } = command;
-        return this.rollouts.rollback(about).progress;
+      case 'signing':
+        return intake.rule(command.item);
+      case 'signed': {
+        const wishes = await Promise.all(command.orders.map((text) => intake.signed(text)));
+        const change = wishes.find(({ signed }) => signed.content !== undefined);
+        return change ? this.rollouts.begin(change).progress : this.rollouts.forget(wishes);
       }
+      case 'rollback':
+        return this.#give(intake.rollback(command), { isDraft: command.isDraft, isKept: true });
       case 'restart':
         return this.#restart(command);
       case 'progress':
@@ -208,8 +233,12 @@ export class RolloutPlugin {
         await this.#ask({ type: 'unlock', item: command.item });
         return before;
       }
-      case 'forget':
-        return this.rollouts.forget(command.item, command.by);
+      case 'forget': {
+        const wishes = intake.forget(command);
+        return command.isDraft
+          ? Promise.all(wishes.map((wish) => intake.draft(wish)))
+          : this.rollouts.forget(wishes);
+      }
       case 'history': {
         const answers = [...(await this.#ask(command)).values()];
         const entries = answers.flatMap(({ history = [] }) => history);
@@ -217,6 +246,15 @@ export class RolloutPlugin {
         return [...byId.values()].sort((one, other) => one.endedMs - other.endedMs);
       }
     }
+  }
+
+  async #give(wish: Wish, { isDraft, isKept }: { isDraft: boolean | undefined; isKept: boolean }) {
+    if (!isDraft) return this.rollouts.begin(wish).progress;
+    const askOthers = async () => {
+      const answers = await this.#ask({ type: 'find', item: wish.item, version: wish.version });
+      return [...answers.values()].flatMap(({ orders = [] }) => orders);
+    };
+    return [await this.rollouts.intake.draft(wish, isKept ? askOthers : undefined)];
   }
 
   async #restart(command: Extract<RolloutCommand, { type: 'restart' }>): Promise<Progress> {
@@ -236,6 +274,10 @@ export class RolloutPlugin {
    */
   async status(item?: string): Promise<StatusReport> {
     const answers = await this.#ask({ type: 'status', item });
+    const refusals = new Map<Order | undefined, string | undefined>();
+    for (const order of this.rollouts.orders)
+      if (order.item === (item ?? order.item))
+        refusals.set(order, (await this.rollouts.guard.verify(order)).refusal);
     const stateOf = (name: string, member: SerfMember): StatusReport[number]['nodes'] => {
       const order = this.rollouts.wantedBy(member, name);
       const wanted = order?.content && order.version;
@@ -246,7 +288,8 @@ export class RolloutPlugin {
           : [];
       const { item: _, ...state } = answer;
       const isCurrent = state.isCurrent && (wanted ?? state.version) === state.version;
-      return [{ name: member.name, ...state, wanted: wanted ?? state.wanted, isCurrent }];
+      const problem = state.problem ?? (isCurrent ? undefined : refusals.get(order));
+      return [{ name: member.name, ...state, wanted: wanted ?? state.wanted, isCurrent, problem }];
     };
     const names = [...answers.values()].flatMap(({ items = [] }) => items.map((each) => each.item));
     const members = this.#context.members().toSorted((a, b) => byCodePoint(a.name, b.name));
@@ -266,8 +309,8 @@ async function mayRead(
 ): Promise<boolean> {
   const member = members().find((each) => each.name === name);
   if (member === undefined) return false;
-  for (const { text, to } of orders)
-    if (text.includes(sha256) && (await memberSelector(to))(member)) return true;
+  for (const order of orders)
+    if (sha256Of(order) === sha256 && (await memberSelector(order.to))(member)) return true;
   return false;
 }
 

@@ -1,9 +1,17 @@
 import { reasonOf } from '@tserf/agent';
+import type { Guard } from './guard.js';
 import type { RolloutHost } from './host.js';
 import { type Health, StepError } from './item.js';
 import { type Attempt, ItemChanger, isSame, type Job } from './item-changer.js';
 import { type Lock, lockAfter, lockNow } from './lock.js';
-import type { ItemState, LockMessage, Report, StepName, StepReport } from './messages.js';
+import type {
+  ItemState,
+  LockMessage,
+  Report,
+  StepName,
+  StepReport,
+  WorkMessage,
+} from './messages.js';
 import { compare, type Order, readOrder } from './order.js';
 import { stepError } from './service.js';
 
@@ -26,17 +34,26 @@ export class Receiver {
   readonly #name: string;
   readonly #host: RolloutHost;
   readonly #wanted: () => Order | undefined;
+  readonly #audit: Pick<Guard, 'record'> | undefined;
   #lock: Lock;
   /** The rollout whose lock an operator has freed. */
   #refused: string | undefined;
   #step: CurrentStep | undefined;
   /** The order of the last step. */
   #order: Order | undefined;
+  /** The rollout that has changed the item last. */
+  #applied: string | undefined;
   #failure: Failure | undefined;
   #last: Promise<void> = Promise.resolve();
 
   /** `wanted` returns the newest order for this node that has succeeded. */
-  constructor(name: string, host: RolloutHost, wanted: () => Order | undefined) {
+  constructor(
+    name: string,
+    host: RolloutHost,
+    wanted: () => Order | undefined,
+    audit?: Pick<Guard, 'record'>,
+  ) {
+    this.#audit = audit;
     this.#name = name;
     this.#host = host;
     this.#wanted = wanted;
@@ -81,20 +98,24 @@ export class Receiver {
     this.#failure = undefined;
   }
 
-  /** Takes or renews the lock and starts the step of a message, or frees the lock. Returns whether the sender has, or had, the lock. */
-  take(message: LockMessage): boolean {
+  /**
+   * Takes or renews the lock and starts the step of a message, or frees the lock. Returns whether the sender has, or had, the lock. With a
+   * `refusal` of the order, the step fails at once.
+   */
+  take(message: LockMessage, refusal?: string): boolean {
     if (message.rollout === this.#refused) return false;
     const [nowMs, newToken] = [this.#host.nowMs(), this.#host.newId()];
     const { isMine, lock } = lockAfter(this.#lock, message, { nowMs, newToken });
     this.#lock = isMine && message.type === 'end' ? { token: newToken } : lock;
-    if (isMine && message.type === 'work') this.#work(message);
+    if (isMine && message.type === 'work') this.#work(message, refusal);
     return isMine;
   }
 
-  /** Frees the lock. Its owner does not get it again. */
-  unlock(): void {
+  /** Frees the lock. Returns the rollout that had it, which does not get it again. */
+  unlock(): string | undefined {
     this.#refused = this.#lock.owner?.rollout;
     this.#lock = { token: this.#host.newId() };
+    return this.#refused;
   }
 
   /** The item is no longer managed. What is here stays as it is. */
@@ -170,26 +191,38 @@ export class Receiver {
     return this.#lock;
   }
 
-  #work({ rollout, step, order: text, sources }: Extract<LockMessage, { type: 'work' }>): void {
+  #work({ rollout, step, order: text, sources }: WorkMessage, refusal?: string): void {
     const order = readOrder(text);
     const key = `${rollout} ${step}`;
     if (step === undefined || order === undefined) return;
     if (this.#step?.key === key || this.#step?.result === 'running') return;
-    this.#begin(key, (job) => this.#carryOut(step, order, job), order, sources);
+    // No member can take back what has succeeded. Only a catch-up that has just brought it checks it once more.
+    const goesBack = step === 'undo' || (step === 'check' && this.#applied !== rollout);
+    if (refusal !== undefined) this.#step = { key, phase: '', result: 'failed', reason: refusal };
+    else if (goesBack && isSame(this.changer.has, this.#wanted()))
+      this.#step = { key, phase: '', result: 'done' };
+    else this.#begin(key, (job) => this.#carryOut(step, order, job, rollout), order, sources);
   }
 
-  async #carryOut(step: StepName, order: Order, job: Job): Promise<void> {
+  async #carryOut(step: StepName, order: Order, job: Job, rollout: string): Promise<void> {
     const refusal = await job.item.refuses(order);
     if (refusal !== undefined) throw new StepError(refusal);
     const wanted = this.#wanted();
-    if (step === 'prepare') return job.item.prepare(order, job);
     if (step === 'check') return this.changer.check(job);
-    if (step === 'undo') return this.changer.undo(order, job);
+    if (step === 'undo') {
+      await this.changer.undo(order, job);
+      return this.#audit?.record(order, 'failed', 'undone, because it has failed on other nodes');
+    }
     if (wanted !== undefined && compare(order, wanted) < 0)
       throw new StepError(`a newer order wants ${wanted.version} here`);
+    if (step === 'prepare') return job.item.prepare(order, job);
     // A restart of the agent may have completed the step, and forgotten that it was told to do it.
     const isDone = isSame(this.changer.has, order) && (await this.#problem()) === undefined;
-    if (!isDone) await this.changer.apply(order, job);
+    if (!isDone) {
+      await this.changer.apply(order, job);
+      this.#applied = rollout;
+    }
+    await this.#audit?.record(order, 'succeeded');
   }
 
   /** Starts work when the step before has ended. */
@@ -202,6 +235,8 @@ export class Receiver {
     const step: CurrentStep = { key, phase: '', result: 'running' };
     this.#step = step;
     this.#order = order;
+    const tried =
+      order ?? this.changer.orders.find(({ id }) => id === this.changer.unfinished?.attempt?.id);
     const attempt = order ? this.#attempt(key, order) : this.changer.unfinished?.attempt;
     const { log, signal } = this.#host;
     const enter = (phase: string) => {
@@ -225,6 +260,7 @@ export class Receiver {
         Object.assign(step, { key: attempt?.key ?? key, result: 'failed', reason, output });
         log.error(`${this.#name}: ${reason}`);
         if (attempt !== undefined) this.#fail(attempt, reason);
+        if (tried !== undefined) await this.#audit?.record(tried, 'failed', reason);
       }
     };
     this.#last = this.#last.then(run);

@@ -29,6 +29,8 @@ const endLimitMs = 4_000;
 export type Wish = Pick<Order, 'item' | 'to' | 'by' | 'plan' | 'version' | 'isRollback'> & {
   /** May take a while. Rejects with a reason for the operator. */
   readonly fetchContent?: () => Promise<Order['content']>;
+  /** The order itself, if an operator has signed it. */
+  readonly signed?: Order;
 };
 
 type Result = HistoryEntry['result'];
@@ -225,12 +227,13 @@ export class Rollout {
   }
 
   async #newOrder(content: Order['content']): Promise<Order> {
-    const { item, isRollback } = this.#wish;
+    const { item, isRollback, signed } = this.#wish;
     const wanted = this.#nodes.flatMap((node) => node.wanted ?? []).sort(compare);
     const known = [...wanted, ...this.#nodes.flatMap(({ has }) => has ?? [])];
     const isNews = await this.#book.learn(wanted.map(({ text }) => text));
-    if (isRollback && isNews)
+    if ((isRollback || signed) && isNews)
       throw new EarlyEnd('failed', 'this agent has just heard of a newer order: try again');
+    if (signed !== undefined) return signed;
     const before = wanted.at(-1);
     return writeOrder({
       ...this.#wish,

@@ -3,11 +3,13 @@ import { resultOf } from '../shared/checks/check.js';
 import type { Service } from '../shared/checks/watcher.js';
 import { CatchUp } from './catch-up.js';
 import { Exchange } from './exchange.js';
+import { Guard } from './guard.js';
 import { History } from './history.js';
 import type { Member, RolloutHost } from './host.js';
+import { Intake } from './intake.js';
 import type { Health } from './item.js';
 import { savedItems } from './item-changer.js';
-import type { Answer, HistoryEntry, ItemState, LockMessage, Message, Report } from './messages.js';
+import type { Answer, HistoryEntry, ItemState, LockMessage, Message } from './messages.js';
 import { hasSameReceivers, type Order, readOrder, writeOrder } from './order.js';
 import { OrderBook } from './order-book.js';
 import { Receiver } from './receiver.js';
@@ -18,6 +20,8 @@ import { Rollout, type Wish } from './rollout.js';
  * rollouts that begin here. It knows nothing of archives or files: see `Item`.
  */
 export class Rollouts {
+  readonly intake: Intake;
+  readonly guard: Guard;
   readonly #host: RolloutHost;
   readonly #book: OrderBook;
   readonly #history: History;
@@ -28,10 +32,13 @@ export class Rollouts {
   readonly #rollouts = new Map<string, Rollout>();
 
   static async open(host: RolloutHost): Promise<Rollouts> {
-    return new Rollouts(host, await OrderBook.open(host));
+    const guard = new Guard(host);
+    return new Rollouts(host, await OrderBook.open(host, guard), guard);
   }
 
-  private constructor(host: RolloutHost, book: OrderBook) {
+  private constructor(host: RolloutHost, book: OrderBook, guard: Guard) {
+    this.intake = new Intake(host, book, guard);
+    this.guard = guard;
     this.#host = host;
     this.#book = book;
     this.#history = new History(host);
@@ -76,7 +83,7 @@ export class Rollouts {
         return this.#obey(message);
       case 'unlock':
         this.#rollouts.get(message.item)?.stop();
-        this.#receivers.get(message.item)?.unlock();
+        await this.guard.close(message.item, this.#receivers.get(message.item)?.unlock());
         return {};
       case 'behind': {
         const order = readOrder(message.order);
@@ -96,8 +103,9 @@ export class Rollouts {
         return { history: [...this.#history.since(message.sinceMs)] };
       case 'find': {
         const item = this.#host.item(message.item);
-        if (typeof item === 'string') return {};
-        return { content: await item.find(message.version).catch(() => undefined) };
+        const orders = this.guard.originals(message.item, message.version);
+        if (typeof item === 'string') return { orders };
+        return { orders, content: await item.find(message.version).catch(() => undefined) };
       }
       case 'status': {
         const names = message.item === undefined ? this.#items() : [message.item];
@@ -145,26 +153,16 @@ export class Rollouts {
   /**
    * Begins a rollout, which goes on when nobody looks at it.
    *
-   * @throws {Error} when this node coordinates another one for the item
+   * @throws {Error} when this node coordinates another one for the item, or needs a signature
    */
   begin(wish: Wish): Rollout {
+    this.#refuseUnsigned(wish);
     const last = this.#rollouts.get(wish.item)?.progress;
     if (last !== undefined && last.end === undefined)
       throw new Error(`${last.coordinator} is busy with another rollout of ${wish.item}`);
     const rollout = new Rollout(this.#host, this.#book, wish);
     this.#inBackground(this.#run(rollout));
     return rollout;
-  }
-
-  /** Goes back from the newest order to the version before it. A second rollback changes nothing. */
-  rollback(about: Pick<Order, 'item' | 'by' | 'plan'>): Rollout {
-    const newest = this.#newest(about.item);
-    const target = newest.isRollback ? newest : newest.before;
-    if (target === undefined)
-      throw new Error(`${about.item} had no version before ${newest.version}`);
-    const { version, content } = target;
-    const fetchContent = async () => content;
-    return this.begin({ ...about, to: newest.to, version, isRollback: true, fetchContent });
   }
 
   /** The newest order for an item and this member. */
@@ -178,13 +176,14 @@ export class Rollouts {
   }
 
   /** Ends the management of an item on all nodes. What they have stays as it is. */
-  async forget(item: string, by: string): Promise<void> {
-    this.#newest(item);
-    const orders = this.#book.of(item).filter(({ content }) => content !== undefined);
-    for (const { to, plan, version } of orders) {
+  async forget(wishes: readonly Wish[]): Promise<void> {
+    for (const wish of wishes) {
+      this.#refuseUnsigned(wish);
       const [id, atMs] = [this.#host.newId(), this.#host.clockMs()];
-      const number = this.#book.nextNumber(item, []);
-      await this.#book.learn([writeOrder({ id, number, atMs, item, to, version, by, plan }).text]);
+      const number = this.#book.nextNumber(wish.item, []);
+      const order = wish.signed ?? writeOrder({ ...wish, id, number, atMs });
+      if (await this.#book.learn([order.text]))
+        await this.guard.record(order, 'succeeded', 'forget');
     }
     this.#exchange.tell();
   }
@@ -194,30 +193,29 @@ export class Rollouts {
     await Promise.all([...this.#receivers.values()].map((receiver) => receiver.idle()));
   }
 
-  /** @throws {Error} when there is no order: probably, the name is misspelt */
-  #newest(item: string): Order {
-    const newest = this.#book.newest(item);
-    if (newest === undefined) throw new Error(`${item} has no version yet`);
-    return newest;
+  #refuseUnsigned({ item, signed }: Wish): void {
+    if (signed === undefined && this.intake.rule(item)?.signatures === 'require')
+      throw new Error('this cluster takes signed orders only: give it on the command line');
   }
 
   async #obey(message: LockMessage): Promise<Answer> {
-    const { item } = message;
-    if (typeof this.#host.item(item) !== 'string') {
-      const isMine = this.#receiver(item).take(message);
-      // An order that ends with its text has succeeded, and so has the one of a catch-up.
-      if (isMine && message.order !== undefined && (message.type === 'end' || message.isCatchUp))
-        await this.#book.learn([message.order]);
-      if (isMine && message.type === 'end' && message.entry !== undefined)
-        await this.#history.add(message.entry);
+    const { item, type } = message;
+    const lack = this.#host.item(item);
+    if (typeof lack === 'string')
+      return { reports: { [item]: { token: '', isOut: false, isLater: false, refuses: lack } } };
+    const order = readOrder(message.order);
+    const refusal = order && type === 'work' ? await this.guard.refusal(message, order) : undefined;
+    const receiver = this.#receiver(item);
+    const isMine = receiver.take(message, refusal);
+    // An order that ends with its text has succeeded, and so has the one of a catch-up.
+    if (isMine && order !== undefined && (type === 'end' || message.isCatchUp))
+      await this.#book.learn([order.text]);
+    if (isMine && type === 'end') {
+      if (order === undefined) await this.guard.close(item, message.rollout);
+      if (message.entry !== undefined) await this.#history.add(message.entry);
     }
-    return { reports: { [item]: await this.#report(item, readOrder(message.order)) } };
-  }
-
-  async #report(name: string, order?: Order): Promise<Report> {
-    const item = this.#host.item(name);
-    if (typeof item !== 'string') return this.#receiver(name).report(order);
-    return { token: '', isOut: false, isLater: false, refuses: item };
+    const report = await receiver.report(refusal === undefined ? order : undefined);
+    return { reports: { [item]: { ...report, refuses: refusal ?? report.refuses } } };
   }
 
   /** Undefined if this node does not have the item, or if it is no longer managed. */
@@ -236,7 +234,7 @@ export class Rollouts {
     const known = this.#receivers.get(item);
     if (known !== undefined) return known;
     const wanted = () => this.#book.wantedBy(this.#host.self, item);
-    const receiver = new Receiver(item, this.#host, wanted);
+    const receiver = new Receiver(item, this.#host, wanted, this.guard);
     this.#receivers.set(item, receiver);
     return receiver;
   }

@@ -124,7 +124,7 @@ class Simulation {
     if (isBad && !isRollback) badVersions.set(version, undefined);
     try {
       const rollout = isRollback
-        ? node.rollouts.rollback(wish)
+        ? node.rollouts.begin(node.rollouts.intake.rollback(wish))
         : node.rollouts.begin({ ...wish, to, version, fetchContent: async () => ({ version }) });
       this.#running.add(rollout);
     } catch {

@@ -213,6 +213,8 @@ export class SimulatedNode {
       },
       log: { debug: log, info: log, warn: log, error: log },
       members: () => world.nodes.map(member),
+      operators: undefined,
+      action: () => 'deploy',
       items: () => [],
       item: () => (this.tags['role'] === 'web' ? shop : 'no such app here'),
       ask: (name, message) => this.#ask(name, message, isAlive),

@@ -1,0 +1,86 @@
+import { orderLifeMs } from '@tserf/agent/orders';
+import type { Draft, SigningRule } from '@tserf/handlers/deploy';
+import type { Patterns } from '../flags.js';
+import { CommandError, printLine, showText } from '../output.js';
+import { askPlugin } from '../plugin-answer.js';
+import type { RpcClient } from '../rpc-client.js';
+import type { SignerContext } from './sign-flags.js';
+import { findSigner, NoKeyError, type Unsigned } from './signer.js';
+
+/** What the user has asked for. The agent cannot change any of it. */
+export interface Request {
+  /** For the plugin, as it is sent where orders need no signature. */
+  readonly command: {
+    readonly type: 'order' | 'rollback' | 'forget';
+    readonly item: string;
+    readonly by: string;
+    readonly plan?: object;
+    readonly to?: Patterns;
+    readonly version?: string;
+  };
+  readonly bytes?: Uint8Array;
+  /**
+   * The content as the user knows it, completed by harmless parts of the one that the agent offers. Undefined if the user does not know it:
+   * then the nodes take it only if an operator has signed it before.
+   */
+  content?(offered: NonNullable<Draft['content']>): Draft['content'];
+}
+
+/** Resolves to the command that gives the signed orders to the plugin. */
+export type SignRequest = (request: Request) => Promise<object>;
+
+const draftSample = [{ version: '', to: {}, 'content?': {}, number: 0, basis: [''] }];
+
+/** Finds the key for the orders about an item. Undefined if they go without a signature. */
+export async function rolloutSigner(
+  context: SignerContext,
+  client: RpcClient,
+  { plugin, command: own }: { readonly plugin: string; readonly command: string },
+  item: string,
+): Promise<SignRequest | undefined> {
+  const asked = { type: 'signing', item };
+  const rule = await askPlugin<SigningRule | null>(client, plugin, asked, null);
+  if (rule === null) return undefined;
+  const action = own === 'push' && rule.action === 'admin' ? 'admin' : own;
+  const tell = (text: string) => printLine(context.io.stderr, showText(text));
+  const sign = await findSigner(context, client, { action, item }).catch((error) => {
+    if (!(error instanceof NoKeyError) || rule.signatures !== 'log') throw error;
+    return void tell(`Warning: with 'signatures: require', this would fail: ${error.message}`);
+  });
+  if (sign === undefined) return undefined;
+  return async (request) => {
+    const command = { ...request.command, isDraft: true };
+    const drafts = await askPlugin<Draft[]>(client, plugin, command, draftSample, request.bytes);
+    const orders: string[] = [];
+    for (const draft of drafts.slice(0, command.type === 'forget' ? 100 : 1)) {
+      const fields = fieldsOf(request, draft);
+      if (fields.isRollback) tell(`Back to ${fields.version} on ${receiversText(fields.to)}`);
+      const text = await sign({ action, item, ...fields } satisfies Unsigned);
+      orders.push([text, ...(fields.isKept || fields.isRollback ? draft.basis : [])].join('\n'));
+    }
+    return { type: 'signed', orders };
+  };
+}
+
+function fieldsOf({ command, content: known }: Request, draft: Draft) {
+  const { type, by, to = draft.to, version = draft.version } = command;
+  const { plan = { canary: 0, batch: '100%', maxFailures: 0 } } = command;
+  // The last order may be from somebody whose clock is ahead.
+  const atMs = Math.max(Date.now(), draft.number);
+  if (atMs - Date.now() > orderLifeMs)
+    throw new CommandError(
+      'the last order is from the future: is the clock of this machine wrong?',
+    );
+  const offered = draft.content ?? {};
+  const content = type === 'forget' ? undefined : (known?.(offered) ?? offered);
+  return {
+    ...{ atMs, number: atMs, version, content, to, by, plan, before: draft.before },
+    isKept: content === offered || undefined,
+    isRollback: type === 'rollback' || undefined,
+  };
+}
+
+function receiversText(to: Patterns): string {
+  const patterns = Object.entries(to).map((pair) => pair.join('='));
+  return patterns.length === 0 ? 'all nodes' : `the nodes with ${patterns.join(' ')}`;
+}
