@@ -2,3 +2,5 @@
 node_name: admin
 handlers:
   - use: "@tserf/handlers/config-push"
+    with:
+      unsigned: true # only for trying it out: every member may give orders

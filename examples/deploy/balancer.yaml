@@ -2,6 +2,8 @@
 node_name: balancer
 handlers:
   - use: "@tserf/handlers/deploy"
+    with:
+      unsigned: true # only for trying it out: every member may give orders
   - use: "@tserf/handlers/load-balancer"
     with:
       select: { role: web }

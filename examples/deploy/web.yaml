@@ -4,6 +4,7 @@ start_join: [10.0.0.5]
 handlers:
   - use: "@tserf/handlers/deploy"
     with:
+      unsigned: true # only for trying it out: every member may give orders
       apps:
         shop:
           folder: /srv/shop # /srv/shop/current is the release that runs

@@ -18,8 +18,9 @@ beforeAll(async () => {
   const outside = await site.ports('outside');
   nat = await Nat.start(outside.gossip, (await site.ports('web-2')).gossip);
   await Promise.all([
-    site.start(['web-1', 'web-3']),
-    site.start(['web-2'], { advertise: `127.0.0.1:${outside.gossip}` }),
+    // These defences work without signatures, too.
+    site.start(['web-1', 'web-3'], { signatures: 'log' }),
+    site.start(['web-2'], { signatures: 'log', advertise: `127.0.0.1:${outside.gossip}` }),
   ]);
   const join = [site.agent('web-1').gossip];
   evil = await Cluster.start({ node: 'evil', bind: '127.0.0.1:0', profile: 'local', join });

@@ -11,6 +11,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'vitest';
+import { TestKey } from '../../packages/agent/test/orders/keys.ts';
 import { Agent, call, lastWords, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { freePort } from '../harness/ports.ts';
@@ -33,6 +34,8 @@ export interface NodeSettings {
   readonly shop?: object;
   /** Rules for pushed files, in addition to the one of all nodes. */
   readonly files?: readonly object[];
+  /** With `log`, the node also carries out orders without a signature. */
+  readonly signatures?: 'log';
   readonly advertise?: string;
   readonly tags?: Readonly<Record<string, string>>;
 }
@@ -40,6 +43,8 @@ export interface NodeSettings {
 /** Web servers that run the app `shop`, which reads the pushed file `/greeting`. Each has an agent and a folder, which survive restarts. */
 export class Site {
   readonly folder = mkdtempSync(join(tmpdir(), 'tserf-site-'));
+  /** Signs all orders, and has all roles in the file `/operators` of each node. */
+  readonly ada = TestKey.make(this.folder, 'ada');
   readonly #agents = new Map<string, Agent>();
   readonly #ports = new Map<string, Ports>();
   readonly #settings = new Map<string, NodeSettings>();
@@ -94,7 +99,9 @@ export class Site {
   /** Runs `deploy` or `push` against an agent. */
   async run(name: string, ...args: readonly string[]) {
     const rpc = `-rpc-addr=${this.agent(name).rpc}`;
-    const { code, stdout, stderr } = await call(tserf, ...args, '-format=json', rpc);
+    const isOrder = /^(deploy|push) (?!status|unlock|.*-identity)/.test(args.join(' '));
+    const identity = isOrder ? [`-identity=${this.ada.path}`] : [];
+    const { code, stdout, stderr } = await call(tserf, ...args, ...identity, '-format=json', rpc);
     return {
       code,
       stderr,
@@ -168,11 +175,14 @@ export class Site {
       files = [],
       advertise,
       tags,
+      signatures,
     } = this.#settings.get(name) ?? {};
     const ports = await this.ports(name);
     const root = join(this.folder, name);
     mkdirSync(root, { recursive: true });
     if (!existsSync(join(root, 'greeting'))) writeFileSync(join(root, 'greeting'), 'hello');
+    const operators = join(root, 'operators');
+    if (!existsSync(operators)) writeFileSync(operators, `ada@example.com ${this.ada.line}\n`);
     const restart = `cd ${root}; kill $(cat pid); ${process.execPath} shop/current/shop.mjs ${ports.shop} greeting > log 2>&1 & echo $! > ${root}/pid`;
     const service = {
       health: `http://127.0.0.1:${ports.shop}/`,
@@ -191,6 +201,7 @@ export class Site {
     const config = {
       profile: 'local',
       data_dir: join(root, 'data'),
+      ...{ operators, orders_for: 'test', signatures },
       retry_join: seeds,
       handlers: [
         { use: '@tserf/handlers/deploy', with: { apps: { shop: app } } },

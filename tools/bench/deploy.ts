@@ -97,7 +97,7 @@ async function measure(line: CommandLine, archive: string, folder: string) {
     const settings = {
       data_dir: join(folder, node),
       retry_join: agents.slice(0, 1).map(({ gossip }) => gossip),
-      handlers: [{ use: '@tserf/handlers/deploy', with: { apps } }],
+      handlers: [{ use: '@tserf/handlers/deploy', with: { apps, unsigned: true } }],
     };
     writeFileSync(config, JSON.stringify(settings));
     // Each member has an address of its own, as on real servers.

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { readJson } from '../shared/json.js';
 import type { RolloutHost } from './host.js';
 import { type Item, type StepContext, StepError } from './item.js';
-import { type Order, readOrder } from './order.js';
+import { type Order, readOrder, type Version } from './order.js';
 import { stepError } from './service.js';
 
 /** Between two health checks. A service that was healthy has failed after two failed checks in a row. */
@@ -65,7 +65,7 @@ export function savedItems({ saved }: Pick<RolloutHost, 'saved'>): readonly stri
 }
 
 /** Whether two orders lead to the same version with the same content. */
-export function isSame(one: Order | undefined, other: Order | undefined): boolean {
+export function isSame(one: Version | undefined, other: Version | undefined): boolean {
   return one?.version === other?.version && isDeepStrictEqual(one?.content, other?.content);
 }
 

@@ -8,7 +8,7 @@ import configPush from '../../src/config-push/index.js';
 test('a template is pushed to a node, and rendered again when a member joins', async () => {
   const root = mkdtempSync(join(tmpdir(), 'tserf-config-push-'));
   const handler = await TestHandler.start(configPush, {
-    options: { root, quiet_period: '20ms', files: [{ path: '/*.conf' }] },
+    options: { root, unsigned: true, quiet_period: '20ms', files: [{ path: '/*.conf' }] },
     members: [testMember({ name: 'web-1' })],
   });
   const ask = async (command: object, content = '') =>
@@ -17,7 +17,7 @@ test('a template is pushed to a node, and rendered again when a member joins', a
 
   await ask(
     {
-      ...{ type: 'order', item: '/a.conf', to: { name: 'self' }, by: 'ada' },
+      ...{ type: 'order', item: '/a.conf', to: { name: 'self' }, by: 'ada', version: '1' },
       plan: { canary: 1, batch: '1', maxFailures: 0 },
       file: { isTemplate: true, overwrites: false },
     },

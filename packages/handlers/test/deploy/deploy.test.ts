@@ -18,7 +18,7 @@ test('a node deploys to itself, reports a dead app, and starts it again when the
   writeFileSync(isAlive, '');
   const health = { command: `test -e ${isAlive}`, every: '100ms', failures: 1 };
   const after = `touch ${isAlive}`;
-  const options = { root: join(folder, 'shop'), after, health, healthy_for: '1ms' };
+  const options = { root: join(folder, 'shop'), after, health, healthy_for: '1ms', unsigned: true };
   const handler = await TestHandler.start(deploy, { options, folder: data });
   const ask = async (command: object, bytes: Uint8Array = new Uint8Array()) => {
     const line = Buffer.from(`${JSON.stringify(command)}\n`);

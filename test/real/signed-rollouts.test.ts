@@ -1,0 +1,153 @@
+import { randomUUID } from 'node:crypto';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { Cluster } from '@tserf/core';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { TestKey } from '../../packages/agent/test/orders/keys.ts';
+import { eventually } from '../harness/eventually.ts';
+import { generous, Site } from './site.ts';
+
+const site = new Site();
+const bob = TestKey.make(site.folder, 'bob');
+const everywhere = ['-to=role=web', '-batch=3', '-canary=0'];
+let evil: Cluster;
+/** The signed orders for 1.0 and 1.1, as any member can get them. */
+let first: string;
+let current: string;
+
+beforeAll(async () => {
+  await site.start(['web-1', 'web-2']);
+  const join = [site.agent('web-1').gossip];
+  evil = await Cluster.start({ node: 'evil', bind: '127.0.0.1:0', profile: 'local', join });
+  await site.deploy('web-1', '1.0', ...everywhere);
+  [first] = (await ask({ type: 'orders', offset: 0 })).orders;
+  await site.deploy('web-1', '1.1', ...everywhere);
+  [current] = (await ask({ type: 'orders', offset: 0 })).orders;
+});
+
+afterAll(async () => {
+  await evil?.shutdown();
+  await site.end();
+});
+
+async function ask(message: object) {
+  const options = { filterNodes: ['web-2'], isDirect: true, timeoutMs: 30_000 };
+  const query = await evil.query('_serf_tserf_deploy', JSON.stringify(message), options);
+  for await (const { text } of query.responses()) return JSON.parse(text);
+}
+
+/** Acts as a coordinator: has web-2 do a step, and claims that the order has succeeded. Resolves to the reason why the step failed. */
+async function force(order: string, step: string, isCatchUp: boolean) {
+  const lock = { item: 'shop', rollout: randomUUID(), coordinator: 'evil', isCatchUp };
+  let [seq, token] = [0, ''];
+  const send = async (fields: object) => {
+    seq += 1;
+    const report = (await ask({ ...lock, seq, token, ...fields })).reports.shop;
+    token = report.token;
+    return report;
+  };
+  let reason: string | undefined;
+  await eventually(async () => {
+    const { step: done } = await send({ type: 'work', order, step });
+    expect(done).toMatchObject({ key: `${lock.rollout} ${step}` });
+    expect(done.result).not.toBe('running');
+    reason = done.reason;
+  }, generous);
+  await send({ type: 'end', order });
+  return reason;
+}
+
+/** The fields of a new order for 1.0. */
+function backTo(fields: object = {}, atMs = Date.now()) {
+  const time = { atMs, number: atMs, expiresMs: atMs + 300_000 };
+  return { ...JSON.parse(first.split('\n')[0] ?? ''), id: randomUUID(), ...time, ...fields };
+}
+
+const byAda = (fields: object, atMs?: number) => () => site.ada.order(backTo(fields, atMs));
+const otherFile = { content: { file: { sha256: 'e'.repeat(64) } }, isKept: true };
+
+test.for<[string, () => string]>([
+  ['is not signed', () => JSON.stringify(backTo())],
+  ['is not in the operators file', () => bob.order(backTo())],
+  ['does not match', () => byAda({})().replace('"1.0"', '"1.1"')],
+  ["for the cluster 'staging'", byAda({ cluster: 'staging' })],
+  ['for something else', byAda({ action: 'event' })],
+  ['for something else', byAda({ item: 'blog' })],
+  ['not for this node', byAda({ to: { role: 'db' } }, Date.now())],
+  ['in the future', byAda({}, Date.now() + 3_600_000)],
+  ['is not its time', byAda({ number: Date.now() + 900_000 })],
+  ['has signed the content', () => `${byAda(otherFile)()}\n${first}`],
+  ['for these nodes', () => `${byAda({ isRollback: true, to: {} })()}\n${first}`],
+])('a member cannot have a node carry out an order: %s', async ([reason, order]) => {
+  for (const isCatchUp of [false, true])
+    expect(await force(order(), 'apply', isCatchUp)).toContain(reason);
+
+  expect((await ask({ type: 'status', item: 'shop' })).items).toMatchObject([
+    { version: '1.1', wanted: '1.1' },
+  ]);
+});
+
+test('a member cannot use real orders to bring an old release back, also after a restart', async () => {
+  const late = site.ada.order(backTo({}, Date.now() - 3_600_000));
+  await site.agent('web-2').kill();
+  await site.start(['web-2']);
+  await eventually(async () => expect(await ask({ type: 'status' })).toBeDefined(), generous);
+
+  expect(await force(late, 'apply', false)).toContain('expired');
+  expect(await force(first, 'apply', false)).toMatch(/used before|expired/);
+  expect(await force(first, 'apply', true)).toContain('a newer order wants 1.1');
+  expect(await force(current, 'undo', false)).toMatch(/used before|expired/);
+  expect(await force(current, 'undo', true)).toContain('undoes nothing');
+  await site.serves('1.1 hello', 'web-1', 'web-2');
+});
+
+test('an order that has failed stays failed, whatever a member says', async () => {
+  const broken = join(site.folder, 'broken.tar.gz');
+  writeFileSync(broken, readFileSync(site.pack('1.2')).subarray(0, 100));
+  const { result } = await site.run(
+    'web-1',
+    'deploy',
+    'shop',
+    '1.2',
+    `-artifact=${broken}`,
+    ...everywhere,
+  );
+
+  expect(result.end.result).toBe('failed');
+  expect(await force(result.order.text, 'apply', true)).toBe('the order has failed before');
+});
+
+test('a new node gets a rollback, and records who has signed it', async () => {
+  for (const _ of ['rollback', 'the same again'])
+    expect(await site.run('web-2', 'deploy', 'rollback', 'shop')).toMatchObject({ code: 0 });
+  await site.start(['web-3']);
+
+  await site.serves('1.0 hello', 'web-1', 'web-2', 'web-3');
+  await eventually(() => {
+    const log = readFileSync(join(site.folder, 'web-3/data/web-3/audit.jsonl'), 'utf8');
+    expect(log).toMatch(/ada@example.com.*"accepted".*\n.*ada@example.com.*"succeeded"/);
+  }, generous);
+});
+
+test('only an admin changes the operators, and cannot lock herself out', async () => {
+  const file = join(site.folder, 'new-operators');
+  const asBob = `-identity=${bob.path}`;
+  const push = (...args: string[]) =>
+    site.run('web-1', 'push', file, '-path=/operators', ...everywhere, ...args);
+  const bobs = `bob namespaces="deploy.shop@tserf,push.*@tserf" ${bob.line}\n`;
+
+  writeFileSync(file, bobs);
+  expect((await push()).result.end.reason).toContain('would lock you out');
+  writeFileSync(file, `ada ${site.ada.line}\n${bobs}`);
+  expect(await push()).toMatchObject({ code: 0 });
+
+  expect((await push(asBob)).result).toContain('bob does not have the role admin@tserf');
+  expect(await site.run('web-3', 'deploy', 'shop', '1.1', asBob, ...everywhere)).toMatchObject({
+    code: 0,
+    result: { by: 'bob' },
+  });
+  expect(await site.run('web-3', 'deploy', 'forget', 'shop', asBob)).toMatchObject({ code: 0 });
+  await eventually(async () => {
+    expect((await site.run('web-1', 'deploy', 'status', 'shop')).result).toEqual([]);
+  }, generous);
+});
