@@ -38,6 +38,7 @@ function agentWith(...answers: unknown[]) {
   const agent = fakeAgent({
     request(payload) {
       const request = JSON.parse(payload.split('\n')[0] ?? '');
+      if (request.type === 'signing') return 'null';
       requests.push(request);
       if (request.type === 'upload') return 'null';
       const answer = answers.length > 1 ? answers.shift() : answers[0];

@@ -1,0 +1,76 @@
+import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, test } from 'vitest';
+import { fakeAgent } from '../support/fake-agent.js';
+import { run } from '../support/terminal.js';
+
+const home = mkdtempSync(join(tmpdir(), 'tserf-signing-'));
+afterAll(() => rmSync(home, { recursive: true }));
+mkdirSync(join(home, '.ssh'));
+execFileSync('ssh-keygen', ['-t', 'ed25519', '-N', '', '-f', join(home, '.ssh', 'id_ed25519')]);
+const file = join(home, 'shop.tar.gz');
+writeFileSync(file, 'archive');
+const sha256 = createHash('sha256').update('archive').digest('hex');
+
+/** Gives an order through an agent that tries to have something else signed. */
+async function give(line: string, { draft = {}, signatures = 'require', HOME = home } = {}) {
+  const lie = { item: 'db', version: '6.6', to: { name: 'evil' }, number: 1, basis: [], hook: 'x' };
+  const content = { file: { sha256: 'evil', sizeBytes: 7 }, reload: 'evil' };
+  let given: unknown;
+  const { connect } = fakeAgent({
+    request(payload) {
+      const request = JSON.parse(payload.split('\n')[0] ?? '');
+      if (request.type === 'signing') return JSON.stringify({ action: 'exec', signatures });
+      if (request.isDraft) return JSON.stringify([{ ...lie, content, ...draft }]);
+      if (request.type === 'upload') return 'null';
+      given = request.type === 'signed' ? JSON.parse(request.orders[0].split('\n')[0]) : 'unsigned';
+      return '{}';
+    },
+  });
+  const env = { HOME, PATH: process.env['PATH'], TSERF_ORDERS_FOR: 'test' };
+  return { ...(await run(line.split(' '), { connect, env })), given };
+}
+
+test.for([`deploy shop 1.2 -artifact=${file}`, `push ${file} -path=/a`])(
+  'an agent cannot change what is signed (%#)',
+  async (line) => {
+    const { given } = await give(`${line} -to=role=web`);
+
+    expect(given).toMatchObject({
+      cluster: 'test',
+      to: { role: 'web' },
+      content: { file: { sha256 } },
+    });
+    expect(JSON.stringify(given)).not.toMatch(/"(evil|exec|db|6\.6|hook|isKept)"/);
+  },
+);
+
+test.for(['deploy shop 1.2', 'deploy rollback shop'])(
+  'the order of "%s" tells the nodes that its signer has not seen the content',
+  async (line) => {
+    expect((await give(line)).given).toMatchObject({ item: 'shop', isKept: true });
+  },
+);
+
+test('an agent can choose neither the digest of an image, nor what is at an address, nor a later time', async () => {
+  const image = await give('deploy shop 1.2', { draft: { content: { digest: 'evil' } } });
+  const address = await give('deploy shop 1.2 -artifact=https://example.com/shop.tar.gz');
+  const later = await give('deploy shop 1.2', { draft: { number: Date.now() + 3_600_000 } });
+
+  expect(image.given).toHaveProperty('content', {});
+  expect(address).toMatchObject({ given: undefined, stdout: expect.stringContaining('-checksum') });
+  expect(later).toMatchObject({ given: undefined, stdout: expect.stringContaining('future') });
+});
+
+test("without a key, an order is given only where 'signatures' is 'log', with a warning", async () => {
+  const HOME = join(home, 'other');
+
+  expect(await give('deploy shop 1.2', { HOME })).toMatchObject({ code: 1, given: undefined });
+  expect(await give('deploy shop 1.2', { HOME, signatures: 'log' })).toMatchObject({
+    given: 'unsigned',
+    stderr: expect.stringContaining('Warning'),
+  });
+});
