@@ -37,6 +37,7 @@ const readings: readonly Reading[] = [
     prints: { '/api/query': /"answers":\[\{"node":"dev-/ },
   },
   { page: 'docs/leader.md' },
+  { page: 'docs/orders.md', left: { 'cert-authority,': 'an operators file without real keys' } },
   { page: 'docs/performance.md' },
   {
     page: 'docs/uptime.md',
@@ -129,6 +130,7 @@ const readElsewhere = {
   'docs/architecture.md': 'has a diagram only',
   'docs/differences.md': 'has no blocks',
   'docs/glossary.md': 'has no blocks',
+  'docs/security.md': 'has no blocks',
   'docs/errors.md': 'has no blocks',
   'docs/metrics.md': 'has no blocks',
   'docs/service.md': 'needs systemd',
