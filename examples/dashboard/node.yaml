@@ -10,6 +10,7 @@ handlers:
         ROLE: tcp://127.0.0.1:9000
   - use: "@tserf/handlers/deploy"
     with:
+      unsigned: true # only for trying it out: every member may give orders
       apps:
         shop:
           folder: /srv/shop
