@@ -24,8 +24,8 @@ bind: 127.0.0.1
 # handlers:
 #   - { name: log, script: 'echo "$SERF_EVENT"', on: "member-join,member-failed" }
 
-# All users of this server can control the agent, unless they need a token. Commands read it from TSERF_RPC_AUTH.
-# rpc_auth: ""
+# Root and the group tserf control the agent by its socket. Other users only read, unless they have a token: tserf token new
+rpc_anonymous: read
 
 # With these two, the node returns to its cluster after a restart.
 snapshot_path: /var/lib/tserf/snapshot

@@ -53,6 +53,16 @@ test('a new server runs an agent that no other machine reaches', async () => {
   expect(inside(one, 'systemctl is-enabled tserf')).toBe('enabled');
 });
 
+test('the group tserf controls the agent, and other users only read', () => {
+  const asNobody = (group: string, command: string) =>
+    inside(one, `runuser -u nobody -g ${group} -- tserf ${command} 2>&1 || true`);
+
+  expect(inside(one, "stat -c '%a %G' /run/tserf/rpc.sock")).toBe('660 tserf');
+  expect(asNobody('tserf', 'event hello')).toContain('dispatched');
+  expect(asNobody('nogroup', 'members')).toContain('alive');
+  expect(asNobody('nogroup', 'event hello')).toContain("lacks the right 'event:hello'");
+});
+
 test('members notice nothing of an upgrade, which keeps the configuration', async () => {
   inside(other, install);
   for (const each of [one, other]) {

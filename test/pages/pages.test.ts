@@ -38,6 +38,14 @@ const readings: readonly Reading[] = [
   },
   { page: 'docs/leader.md' },
   { page: 'docs/orders.md', left: { 'cert-authority,': 'an operators file without real keys' } },
+  {
+    page: 'docs/access.md',
+    left: {
+      'sudo usermod': 'needs the service; tested in test/packages/debian.test.ts',
+      'SERF_RPC_AUTH=': 'needs Serf; tested in test/interop/access.test.ts',
+      'ssh -fN': 'needs a server with sshd',
+    },
+  },
   { page: 'docs/performance.md' },
   {
     page: 'docs/uptime.md',

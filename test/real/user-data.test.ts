@@ -89,7 +89,7 @@ async function startMetadata(values: Readonly<Record<string, string>>) {
 }
 
 /**
- * Runs the script as a new machine does. It sees copies of `/etc`, and empty folders in place of `/usr/local` and `/var/lib`, where
+ * Runs the script as a new machine does. It sees copies of `/etc`, and empty folders in place of `/usr/local`, `/run` and `/var/lib`, where
  * it may change what it likes.
  */
 function boot(userData: string, environment: NodeJS.ProcessEnv): Running {
@@ -99,13 +99,15 @@ function boot(userData: string, environment: NodeJS.ProcessEnv): Running {
   writeFileSync(join(machine, 'systemctl'), systemctl, { mode: 0o755 });
   const script = `
     cd "$1"
-    mkdir lib local local/bin
+    mkdir lib run local local/bin
     cp -a /etc etc
+    cp --remove-destination /etc/resolv.conf etc || true
     mkdir -p etc/systemd/system
     mv systemctl local/bin
     mount --bind etc /etc
     mount --bind local /usr/local
     mount --bind lib /var/lib
+    mount --bind run /run
     exec bash user-data`;
   // npm gives its settings to all programs that it starts, such as these tests.
   const ofNpm = Object.keys(process.env).filter((name) => name.toLowerCase().startsWith('npm_'));
@@ -130,6 +132,7 @@ set -eu
 test "$*" = 'enable --now tserf'
 unit=/etc/systemd/system/tserf.service
 user=$(sed -n 's/^User=//p' "$unit")
+install -d -o "$user" -g "$user" "/run/$(sed -n 's/^RuntimeDirectory=//p' "$unit")"
 unset TMPDIR
 export HOME=/var/lib/tserf STATE_DIRECTORY=/var/lib/tserf
 cd /

@@ -1,3 +1,5 @@
+export { newToken } from './access/access.js';
+export { isRight, unknownRight } from './access/rights.js';
 export type { Agent, AgentEnd } from './agent.js';
 export { type AgentConfig, defaultConfig } from './config/agent-config.js';
 export { checkConfigFiles, type FileReport } from './config/check-files.js';

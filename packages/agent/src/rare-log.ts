@@ -23,3 +23,18 @@ export class RareLog {
     this.#log(level, text);
   }
 }
+
+/** A log that writes at most `limit` lines in a minute, and then `notice`. */
+export function limitedLog(log: Log, limit: number, notice: string): Log {
+  let endMs = 0;
+  let count = 0;
+  return (level, text) => {
+    if (performance.now() >= endMs) {
+      endMs = performance.now() + intervalMs;
+      count = 0;
+    }
+    if (count < limit) log(level, text);
+    else if (count === limit) log('WARN', notice);
+    count++;
+  };
+}

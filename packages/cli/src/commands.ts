@@ -50,6 +50,7 @@ export const commands = commandTable({
   rtt: ['Estimates the round trip time between two nodes', () => import('./commands/rtt.js')],
   simulate: ['Simulates a cluster of any size, to plan it', () => import('./commands/simulate.js')],
   tags: ["Changes the agent's tags", () => import('./commands/tags.js')],
+  token: ['Makes tokens for the clients of an agent', () => import('./commands/token.js')],
   top: ['Shows load, memory and disks of all members live', () => import('./commands/top.js')],
   uptime: ['Shows which services are up on each node', () => import('./commands/uptime.js')],
   version: [

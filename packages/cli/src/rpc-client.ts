@@ -23,8 +23,8 @@ export interface RpcClient
 }
 
 export interface RpcTarget {
-  /** `HOST:PORT` of the agent's RPC. */
-  readonly address: string;
+  /** `HOST:PORT` of the agent's RPC, or the path of its socket. Undefined: the agent of this machine. */
+  readonly address: string | undefined;
   /** Empty for an agent without a token. */
   readonly authKey: string;
   /** Timeout of the connection, handshake and authentication included; 0 is none. */
@@ -38,18 +38,23 @@ export type Connect = (target: RpcTarget) => Promise<RpcClient>;
 export const defaultPort = 7373;
 
 /** Connects over the network. Errors have Serf's words, and a remedy for people. Only commands that talk to an agent load the client. */
-export const connectToAgent: Connect = async ({ address, authKey, timeoutMs, replyTimeoutMs }) => {
-  const { Client, RpcError } = await import('@tserf/client');
+export const connectToAgent: Connect = async (target) => {
+  const { address = `127.0.0.1:${defaultPort}`, authKey, timeoutMs, replyTimeoutMs } = target;
+  const { Client, isSocketPath, RpcError } = await import('@tserf/client');
   let host = '';
   let port = 0;
   try {
     if (address === '') throw new AddressError('missing address');
-    const given = splitHostPort(address);
-    host = given.host;
-    port = parsePort(given.port);
-    return await Client.connect({
+    let checked = address;
+    if (!isSocketPath(address)) {
+      const given = splitHostPort(address);
+      host = given.host;
+      port = parsePort(given.port);
       // In Go, an empty host is this machine.
-      address: joinHostPort(host || '127.0.0.1', port),
+      checked = joinHostPort(host || '127.0.0.1', port);
+    }
+    return await Client.connect({
+      address: target.address === undefined ? undefined : checked,
       authKey,
       connectTimeoutMs: timeoutMs === 0 ? Number.POSITIVE_INFINITY : timeoutMs,
       ...(replyTimeoutMs === 0 ? {} : { replyTimeoutMs }),
@@ -65,6 +70,11 @@ export const connectToAgent: Connect = async ({ address, authKey, timeoutMs, rep
     if (!(error instanceof RpcError)) throw error;
     switch (error.code) {
       case 'CONNECT_FAILED':
+        if (isSocketPath(address))
+          throw withRemedy(
+            new RpcError('CONNECT_FAILED', `dial unix ${address}: ${systemErrorText(error.cause)}`),
+            "The agent must run, and you must be root, the agent's user, or in its group.",
+          );
         throw withRemedy(
           new RpcError('CONNECT_FAILED', `dial tcp${dialText(error.cause, { host, port })}`),
           'Start an agent with "tserf agent", or give its address with -rpc-addr or $TSERF_RPC_ADDR.',
@@ -87,7 +97,7 @@ export const connectToAgent: Connect = async ({ address, authKey, timeoutMs, rep
 };
 
 export const tokenRemedy =
-  'Give the token of the agent (its setting rpc_auth) with -rpc-auth or $TSERF_RPC_AUTH.';
+  'Give a token with -rpc-auth or $TSERF_RPC_AUTH. On a server, root and the group tserf need none, if they leave out -rpc-addr.';
 
 /** Why the connection failed, in Go's words (protocol/command-line §1.4). */
 function dialText(thrown: unknown, target: { readonly host: string; readonly port: number }) {

@@ -10,13 +10,13 @@ import type {
 import { duration, type FlagTable, type FlagValues, text } from './flags.js';
 import type { Io } from './io.js';
 import { CommandError, formatFlag, printFailure, printLine } from './output.js';
-import { defaultPort, type RpcClient, type RpcTarget, tokenRemedy } from './rpc-client.js';
+import { type RpcClient, type RpcTarget, tokenRemedy } from './rpc-client.js';
 
 /** The flags of every command that talks to an agent (protocol/command-line §1.3). */
 export const rpcFlags = {
   'rpc-addr': text(
     'HOST:PORT',
-    "Address of the agent's RPC. Default: $TSERF_RPC_ADDR, else $SERF_RPC_ADDR, else 127.0.0.1:7373.",
+    "Address of the agent's RPC, or the path of its socket. Default: $TSERF_RPC_ADDR, else $SERF_RPC_ADDR, else /run/tserf/rpc.sock, else 127.0.0.1:7373.",
   ),
   'rpc-auth': text(
     'TOKEN',
@@ -38,9 +38,7 @@ const defaultTimeouts = { timeoutMs: 10_000, replyTimeoutMs: 0 } as const;
 export function rpcTarget(flags: FlagValues<typeof rpcFlags>, env: Io['env']): RpcTarget {
   const timeoutMs = givenTimeoutMs(flags['rpc-timeout'], env['TSERF_RPC_TIMEOUT']);
   return {
-    address:
-      flags['rpc-addr'] ??
-      (env['TSERF_RPC_ADDR'] || env['SERF_RPC_ADDR'] || `127.0.0.1:${defaultPort}`),
+    address: flags['rpc-addr'] ?? (env['TSERF_RPC_ADDR'] || env['SERF_RPC_ADDR'] || undefined),
     authKey: flags['rpc-auth'] ?? tokenIn(env),
     timeoutMs: timeoutMs ?? defaultTimeouts.timeoutMs,
     replyTimeoutMs: timeoutMs ?? defaultTimeouts.replyTimeoutMs,
@@ -101,7 +99,9 @@ export async function withAgent(
     const reason = failureText(error);
     const code = printFailure(io, prefix, reason);
     // Only for people: a script reads Serf's text.
-    const remedy = reason === 'Authentication required' ? tokenRemedy : remedyOf(error);
+    const remedy = /^(Authentication required|Permission denied: )/.test(reason)
+      ? tokenRemedy
+      : remedyOf(error);
     if (io.stderr.isTTY === true && remedy !== undefined) printLine(io.stderr, remedy);
     return code;
   };

@@ -23,9 +23,12 @@ import {
 import { KeyError, RpcError } from './rpc-error.js';
 
 export interface ConnectOptions extends CallOptions {
-  /** `host:port` of the agent's RPC. Default: `127.0.0.1:7373`. */
-  readonly address?: string;
-  /** The agent's token; empty for none. */
+  /**
+   * `host:port` of the agent's RPC, or the path of its socket, beginning with `/` or `./`. Default: `/run/tserf/rpc.sock` if this user
+   * may open it, else `127.0.0.1:7373`. The private socket of an agent that this user has started is found by `host:port`.
+   */
+  readonly address?: string | undefined;
+  /** A token that the agent knows; empty for none. */
   readonly authKey?: string;
   /** Timeout of the connection, handshake and authentication included. Default: 10 s, as in Serf. */
   readonly connectTimeoutMs?: number;
@@ -84,7 +87,7 @@ export class Client implements AsyncDisposable {
 
   /** Connects and authenticates. */
   static async connect(options: ConnectOptions = {}): Promise<Client> {
-    const { address = '127.0.0.1:7373', authKey = '', connectTimeoutMs = 10_000 } = options;
+    const { address, authKey = '', connectTimeoutMs = 10_000 } = options;
     const { replyTimeoutMs, signal, reconnect } = options;
     const open = ({ signal }: CallOptions) =>
       Connection.open({ address, authKey, connectTimeoutMs, replyTimeoutMs, signal });

@@ -4,6 +4,7 @@ import { DecodeError } from '@msgpack/msgpack';
 import { checkRequest } from './check-request.js';
 import { ObjectReader } from './object-reader.js';
 import {
+  commandsWithReply,
   encodeMessage,
   type Fields,
   protocolVersion,
@@ -12,6 +13,7 @@ import {
   unsigned64,
 } from './protocol.js';
 import { clientClosed, RpcError } from './rpc-error.js';
+import { defaultAddress, isSocketPath, socketsFor } from './sockets.js';
 
 /** A member list is one object, with 7 MB for 10,000 members with the longest tags. */
 const objectLimitBytes = 64 * 1024 * 1024;
@@ -30,7 +32,7 @@ export interface CallOptions {
 }
 
 export interface OpenOptions extends CallOptions {
-  readonly address: string;
+  readonly address: string | undefined;
   readonly authKey: string;
   readonly connectTimeoutMs: number;
   readonly replyTimeoutMs: number | undefined;
@@ -93,12 +95,6 @@ interface Expected {
   readonly waiting: Waiting | undefined;
 }
 
-/** The commands whose reply has a body (protocol/rpc §7). */
-const commandsWithReply: ReadonlySet<string> = new Set([
-  ...['join', 'members', 'members-filtered', 'get-coordinate', 'stats', 'token'],
-  ...['install-key', 'use-key', 'remove-key', 'list-keys', 'handler-request', 'handlers'],
-]);
-
 /** These errors have no body for any command. */
 const bodilessRefusals: ReadonlySet<string> = new Set([
   refusals.authRequired,
@@ -142,8 +138,18 @@ export class Connection implements Link {
     );
     let connection: Connection | undefined;
     try {
-      connection = new Connection(await dial(address, attempt.signal), replyTimeoutMs);
-      refuse(await connection.call('handshake', { Version: protocolVersion }, attempt));
+      const greet = async (socket: Socket) => {
+        const before = connection;
+        connection = new Connection(socket, replyTimeoutMs);
+        await before?.close();
+        refuse(await connection.call('handshake', { Version: protocolVersion }, attempt));
+        return connection;
+      };
+      const local = await dialLocal(address, attempt.signal);
+      connection = await greet(local ?? (await dial(address ?? defaultAddress, attempt.signal)));
+      // An agent that starts opens its port first, and its socket before it answers there.
+      const opened = local ? undefined : await dialLocal(address, attempt.signal);
+      if (opened !== undefined) connection = await greet(opened);
       if (authKey !== '') refuse(await connection.call('auth', { AuthKey: authKey }, attempt));
       return connection;
     } catch (error) {
@@ -320,17 +326,18 @@ function refuse({ error }: Answer): void {
 
 const timeout = (message: string) => new RpcError('TIMEOUT', message);
 
-/** Opens a TCP connection to `host:port`. */
+/** Connects to the Unix socket of the agent at this address, if it has one that this user may open. */
+async function dialLocal(address: string | undefined, signal: AbortSignal) {
+  for (const path of socketsFor(address)) {
+    const socket = await dial(path, signal).catch(() => undefined);
+    if (socket !== undefined) return socket;
+  }
+  return undefined;
+}
+
+/** Opens a connection to `host:port`, or to the path of a socket. */
 async function dial(address: string, signal: AbortSignal): Promise<Socket> {
-  const { hostname, port } = parse(address);
-  const socket = connect({
-    host: hostname.replace(/^\[(.*)\]$/, '$1'),
-    port: Number(port || defaultPort),
-    noDelay: true,
-    // A stream may be silent for days, so TCP must detect that the agent is gone.
-    keepAlive: true,
-    keepAliveInitialDelay: 15_000,
-  });
+  const socket = isSocketPath(address) ? connect(address) : connectTcp(parse(address));
   try {
     await once(socket, 'connect', { signal });
     return socket;
@@ -345,6 +352,17 @@ async function dial(address: string, signal: AbortSignal): Promise<Socket> {
       { cause },
     );
   }
+}
+
+function connectTcp({ hostname, port }: URL): Socket {
+  return connect({
+    host: hostname.replace(/^\[(.*)\]$/, '$1'),
+    port: Number(port || defaultPort),
+    noDelay: true,
+    // A stream may be silent for days, so TCP must detect that the agent is gone.
+    keepAlive: true,
+    keepAliveInitialDelay: 15_000,
+  });
 }
 
 function parse(address: string): URL {

@@ -17,3 +17,4 @@ export {
   type UserEventRecord,
 } from './records.js';
 export { KeyError, RpcError, type RpcErrorCode } from './rpc-error.js';
+export { isSocketPath } from './sockets.js';

@@ -72,8 +72,10 @@ export class Access {
   /** Makes a token that is valid until it is revoked. It never allows more than `parent` may do at the time. */
   grant(name: string, may: readonly Action[], parent = this.owner): TemporaryToken {
     const { token, sha256 } = newToken();
-    const rights = new Rights(name, () =>
-      this.#temporary.has(sha256) ? may.filter((right) => parent.may(right)) : [],
+    const rights = new Rights(
+      name,
+      () => (this.#temporary.has(sha256) ? may.filter((right) => parent.may(right)) : []),
+      parent === this.owner ? name : parent.holder,
     );
     this.#temporary.set(sha256, rights);
     const revoke = () => {

@@ -30,16 +30,23 @@ export function unknownRight(text: string): string {
 export class Rights {
   /** Names the client in messages: `token 'ci'`. */
   readonly name: string;
+  /** Clients with the same holder share their limits. A temporary token has the holder of the client that made it. */
+  readonly holder: string;
   readonly #current: () => readonly Action[];
 
-  constructor(name: string, current: () => readonly Action[]) {
+  constructor(name: string, current: () => readonly Action[], holder = name) {
     this.name = name;
+    this.holder = holder;
     this.#current = current;
   }
 
   /** Empty when the client must authenticate first. */
   get list(): readonly Action[] {
     return this.#current();
+  }
+
+  get isReadOnly(): boolean {
+    return this.list.every((right) => right === 'read');
   }
 
   may(action: Action): boolean {

@@ -2,6 +2,7 @@ import { addressProblems, hostProblems } from './check-host.js';
 import { type CheckOptions, settingsProblems, warningsOf } from './check-settings.js';
 import type { ConfigError } from './config-error.js';
 import { readConfigFiles } from './config-files.js';
+import { exposedSecrets } from './exposed-secrets.js';
 import { mergeLayers, originOf } from './layers.js';
 import { joinLists } from './make-config.js';
 import type { Layer } from './origin.js';
@@ -12,7 +13,7 @@ export interface FileReport {
   readonly file: string;
   /** Each is one line, with its place. An agent would not start, or could not use the setting. */
   readonly problems: readonly string[];
-  /** An agent would print them and start. */
+  /** An agent would start nevertheless. */
   readonly warnings: readonly string[];
 }
 
@@ -29,6 +30,8 @@ export async function checkConfigFiles(
   for (const { file, layer, error } of await readConfigFiles(paths)) {
     const problems = layer === undefined ? [] : await problemsOf([layer], options);
     const warnings = layer === undefined ? [] : warningsOf([layer]);
+    if (layer !== undefined && !options.isElsewhere)
+      warnings.push(...(await exposedSecrets(file, layer.settings)));
     reports.push({
       file,
       problems: [...(error?.problems ?? []), ...problems],

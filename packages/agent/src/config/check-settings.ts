@@ -5,6 +5,7 @@ import {
   keyRemedy,
   memberNameProblem,
 } from '@tserf/core/internal';
+import { accessProblems } from '../access/check-settings.js';
 import { discoveryProblems } from '../discovery/check-settings.js';
 import { handlerProblems, repeatedPlugin } from '../handlers/check-settings.js';
 import { httpProblems } from '../http/check-settings.js';
@@ -43,6 +44,7 @@ export async function* settingsProblems(
   yield* syslogProblems(settings);
   yield* httpProblems(settings);
   yield* orderProblems(settings, isElsewhere);
+  yield* accessProblems(settings);
   yield* keyProblems(settings);
   yield* tagProblems(settings, settings.protocol || defaultConfig.protocol);
   yield* limitProblems(settings);

@@ -46,6 +46,7 @@ export function handlerEntry(handler: HandlerConfig): SettingValue {
     ...(on === undefined ? {} : { on }),
     where: handler.where,
     ...(handler.from === undefined ? {} : { from: handler.from }),
+    ...(handler.may === undefined ? {} : { may: handler.may }),
     once: handler.once,
     single: handler.single,
     ...(timeoutMs === undefined ? {} : { timeout: formatGoDuration(timeoutMs) }),

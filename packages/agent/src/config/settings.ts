@@ -105,6 +105,14 @@ const addresses = {
     default: '127.0.0.1:7373',
     about: 'Address for RPC, by which the other commands talk to the agent: HOST:PORT.',
   },
+  rpc_socket: {
+    field: 'rpcSocket',
+    type: 'file',
+    flag: 'rpc-socket=FILE',
+    isOwn: true,
+    about: "Unix socket for RPC, by which the agent's user and group may do everything.",
+    more: 'See [access](access.md#the-socket).',
+  },
   rpc_auth: {
     field: 'rpcAuth',
     type: 'text',
@@ -132,6 +140,7 @@ const addresses = {
     isReloadable: true,
     isOwn: true,
     about: 'Tokens of clients, each with a name, its SHA-256, and the rights that it gives.',
+    more: 'See [access](access.md#tokens).',
   },
 } as const satisfies SettingTable;
 

@@ -1,4 +1,5 @@
 import type { Tags } from '@tserf/core';
+import type { Action } from '../access/rights.js';
 import type { PluginConfig } from '../plugins/load-plugin.js';
 import type { HandlerSettings } from './handler-schema.js';
 
@@ -20,6 +21,8 @@ export interface HandlerConfig {
   readonly once: boolean;
   /** Of the living members that match `where`, the one with the lowest name handles each event. */
   readonly single: boolean;
+  /** The rights of a script's token. Undefined: the default of `scriptTokens`. */
+  readonly may: readonly Action[] | undefined;
   /** Counted from the start of a run. Undefined: no limit. */
   readonly timeoutMs: number | undefined;
   /** How many runs there may be at the same time. With one, events are handled in order. */
@@ -64,6 +67,7 @@ export function handlerConfig(settings: HandlerSettings, folder = process.cwd())
     signed: settings.signed ?? false,
     once: settings.once ?? false,
     single: settings.single ?? false,
+    may: settings.may,
     timeoutMs: timeout || undefined,
     concurrency,
     queueLimit: settings.queue ?? defaults.queueLimit,

@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { rightsSchema } from '../access/token-schema.js';
 import { anyDuration } from '../config/duration-schema.js';
 import { eventForms, keysWithoutEffect, parseEventPattern } from '../events/event-pattern.js';
 
@@ -75,6 +76,11 @@ const entry = z.strictObject({
     .boolean()
     .optional()
     .describe('One of the members that match `where` handles each event; false.'),
+  may: rightsSchema
+    .optional()
+    .describe(
+      'What the token of the script allows, such as event:NAME or tags; read, or all on an open agent.',
+    ),
   timeout: delay
     .optional()
     .describe('A script that runs longer is ended, with its whole process group.'),
@@ -104,6 +110,8 @@ export const handlerSchema = entry.superRefine(({ script, use, on, ...rest }, { 
   for (const key of keysWithoutEffect(rest, [on ?? []].flat()))
     problem(key, "is only for user events and queries, and 'on' names none");
   if (use === undefined && rest.with !== undefined) problem('with', 'only plugins have options');
+  if (use !== undefined && rest.may !== undefined)
+    problem('may', 'only for scripts: a plugin is a part of the agent');
   if (rest.thread && use === undefined)
     problem('thread', 'only for plugins: a script has a process of its own');
 });

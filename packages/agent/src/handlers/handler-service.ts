@@ -1,6 +1,7 @@
 import { eventResultsQuery, handlersQuery, operatorsQuery } from '@tserf/client/protocol';
 import type { Payload } from '@tserf/core';
 import { servicesQuery } from '@tserf/core/internal';
+import { scriptTokens } from '../access/script-tokens.js';
 import type { Agent } from '../agent.js';
 import { dataFolder } from '../data-folder.js';
 import type { Operators } from '../orders/operators.js';
@@ -13,9 +14,14 @@ import { Handlers, type HandlersConfig } from './handlers.js';
 export async function startHandlers(agent: Agent): Promise<Service> {
   const folder = dataFolder(agent.config);
   let operators: Operators | undefined;
+  const tokenFor = scriptTokens(agent.access);
   const handlers = new Handlers({
     localNode: () => agent.local,
-    rpc: () => ({ ...agent.rpcAddress, authKey: agent.config.rpcAuth }),
+    rpc(script) {
+      const address = agent.rpcAddress;
+      const { token, revoke } = tokenFor(script);
+      return { ...address, authKey: token, revoke };
+    },
     self: () => agent.local,
     members: () => agent.members(),
     event: async (name, payload) => agent.event(name, bytesOf(payload), false),

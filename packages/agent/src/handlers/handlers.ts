@@ -301,6 +301,8 @@ export class Handlers {
       outputLimitBytes,
       hasOwnGroup: !isSerfForm || timeoutMs !== undefined,
       waitsForOutput: isSerfForm,
+      isSerfForm,
+      may: config.may,
     };
     void this.#scripts.check('WARN', script);
     const run = (event: ClusterEvent, signal: AbortSignal): Promise<void> => {

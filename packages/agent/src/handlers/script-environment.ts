@@ -9,6 +9,8 @@ export interface RpcAccess {
   readonly port: number;
   /** Empty: the agent asks for none. */
   readonly authKey: string;
+  /** Ends the token. */
+  revoke?(): void;
 }
 
 /**
@@ -48,6 +50,7 @@ export function rpcEnvironment({ host, port, authKey }: RpcAccess): Environment 
     SERF_RPC_AUTH: authKey || undefined,
     TSERF_RPC_ADDR: undefined,
     TSERF_RPC_AUTH: undefined,
+    TSERF_RPC_AUTH_FILE: undefined,
   };
 }
 

@@ -1,6 +1,7 @@
 import { TextDecoder } from 'node:util';
 import type { ClusterEvent, LogLevel, Tags } from '@tserf/core';
 import { after, errorText } from '@tserf/core/internal';
+import type { ScriptRights } from '../access/script-tokens.js';
 import {
   failureText,
   type ProcessEnd,
@@ -32,12 +33,14 @@ const utf8 = new TextDecoder('utf-8', { ignoreBOM: true });
 export interface HandlerHost {
   /** Name and tags as they are now. */
   localNode(): { readonly name: string; readonly tags: Tags };
-  rpc(): RpcAccess;
+  /** For one run. */
+  rpc(script: ScriptRights): RpcAccess;
   log(level: LogLevel, text: string): void;
 }
 
 export interface Script
-  extends Pick<ProcessOptions, 'hasOwnGroup' | 'waitsForOutput' | 'outputLimitBytes'> {
+  extends ScriptRights,
+    Pick<ProcessOptions, 'hasOwnGroup' | 'waitsForOutput' | 'outputLimitBytes'> {
   /** Names it in the log. */
   readonly name: string;
   /** A command for the shell, or a program and its arguments. */
@@ -67,7 +70,7 @@ export class ScriptRunner {
     const { name } = script;
     const program = programOf(script.script);
     const node = this.#host.localNode();
-    const rpc = this.#host.rpc();
+    const rpc = this.#host.rpc(script);
     const environment = {
       ...scriptEnvironment(process.env, node, event),
       ...rpcEnvironment(rpc),
@@ -79,7 +82,7 @@ export class ScriptRunner {
     const result = await runProcess(
       { ...script, program, environment, input: scriptInput(event) },
       signal,
-    );
+    ).finally(rpc.revoke);
     slow.cancel();
 
     let logged = utf8.decode(result.output.subarray(-loggedBytes));

@@ -1,4 +1,3 @@
-import { createHash, timingSafeEqual } from 'node:crypto';
 import { DecodeError } from '@msgpack/msgpack';
 import {
   bool,
@@ -16,10 +15,14 @@ import {
   unsigned64,
 } from '@tserf/client/protocol';
 import { type KeyReport, KeysError, type LogLevel } from '@tserf/core';
-import { errorText, GoRegexError, wireMember } from '@tserf/core/internal';
+import { errorText, GoRegexError, printable, wireMember } from '@tserf/core/internal';
+import { maySee } from '../access/actions.js';
+import type { Rights } from '../access/rights.js';
 import type { Agent } from '../agent.js';
-import { parseEventFilter } from '../events/event-pattern.js';
+import { type EventFilter, parseEventFilter } from '../events/event-pattern.js';
+import type { Log } from '../log-record.js';
 import { filterMembers } from './member-filter.js';
+import { readerLimits } from './reader-budget.js';
 import { queryLimit, type Subscriptions, streamLimit } from './subscriptions.js';
 
 /** The answer to a command. With an error, the reply is sent, too, because clients of Serf wait for it (protocol/rpc §7). */
@@ -37,11 +40,10 @@ export interface Answer {
 export interface Session {
   readonly host: Agent;
   readonly subscriptions: Subscriptions;
-  /** The token; empty when none is configured. */
-  readonly authKey: string;
+  /** For lines that the client can cause at will. */
+  readonly log: Log;
   hasShakenHands: boolean;
-  /** Whether the client has sent the token, or needs none. */
-  isTrusted: boolean;
+  rights: Rights;
 }
 
 /** Throws a DecodeError for a request with invalid fields. */
@@ -56,7 +58,7 @@ export const bodilessCommands: ReadonlySet<string> = new Set([
   ...['members', 'leave', 'list-keys', 'stats', 'handlers'],
 ]);
 
-/** All commands (protocol/rpc §8). The connection has already checked that the client may use them. */
+/** All commands (protocol/rpc §8). The connection has already checked the client's rights: see `needed-rights.ts`. */
 export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
   Object.entries<CommandHandler>({
     handshake({ Version }, session) {
@@ -67,12 +69,16 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
     },
 
     auth({ AuthKey }, session) {
-      // A digest, so that the time does not depend on where the texts differ.
-      const digest = (key: string) => createHash('sha256').update(key).digest();
-      const isRight = timingSafeEqual(digest(text(AuthKey)), digest(session.authKey));
+      const { host, subscriptions, rights: before } = session;
+      const token = text(AuthKey);
+      if (token === '' && before.list.length > 0) return {};
+      const rights = host.access.rightsOf(token);
       // After the right token, a wrong one does not lock the client out.
-      session.isTrusted ||= isRight;
-      return isRight ? {} : { error: refusals.invalidToken };
+      if (rights === undefined) return { error: refusals.invalidToken };
+      // Otherwise a monitor would outlast the token that has opened it.
+      if (!before.list.every((right) => rights.may(right))) subscriptions.stopAll();
+      session.rights = rights;
+      return {};
     },
 
     event({ Name, Payload, Coalesce }, { host }) {
@@ -92,7 +98,7 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
 
     members: (_request, { host }) => ({ reply: { Members: host.members().map(wireMember) } }),
 
-    async 'members-filtered'({ Name, Status, Tags }, { host }) {
+    async 'members-filtered'({ Name, Status, Tags }, { host, log }) {
       const filter = { name: text(Name), status: text(Status), tags: map(Tags, text) };
       try {
         const members = await filterMembers(host.members(), filter);
@@ -102,7 +108,7 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
         // Serf closes the connection instead, and its command line prints "client closed". With a reason and an empty
         // list, the command line can say what is wrong with the pattern.
         const reason = `Failed to compile regex: ${error.message}`;
-        host.log('ERR', `agent.ipc: Failed to evaluate request: ${reason}`);
+        log('ERR', `agent.ipc: Failed to evaluate request: ${printable(reason)}`);
         return { error: reason, reply: { Members: [] } };
       }
     },
@@ -113,14 +119,17 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
         noReply,
       ),
 
-    stream({ Type }, { subscriptions }, seq) {
+    stream({ Type }, session, seq) {
+      const { subscriptions } = session;
       const filter = parseEventFilter(text(Type));
       if (filter === undefined) return { error: refusals.invalidFilter };
       if (subscriptions.hasStream(seq)) return { error: refusals.streamExists };
-      if (subscriptions.hasMaxStreams) {
-        return { error: `More than ${streamLimit} streams on one connection` };
+      const limit = session.rights.isReadOnly ? readerLimits.streams : streamLimit;
+      if (subscriptions.streamCount >= limit) {
+        return { error: `More than ${limit} streams on one connection` };
       }
-      return { whenQueued: () => subscriptions.openStream(seq, filter) };
+      const passes: EventFilter = (event) => maySee(session.rights, event) && filter(event);
+      return { whenQueued: () => subscriptions.openStream(seq, passes) };
     },
 
     monitor({ LogLevel }, { subscriptions }, seq) {
@@ -149,7 +158,8 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
       };
     },
 
-    async query(request, { host, subscriptions }, seq) {
+    async query(request, { host, subscriptions, rights }, seq) {
+      const longestMs = rights.isReadOnly ? readerLimits.queryMs : Number.POSITIVE_INFINITY;
       const name = text(request['Name']);
       const payload = bytes(request['Payload']);
       const options = {
@@ -157,7 +167,7 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
         filterTags: map(request['FilterTags'], text),
         requestAck: bool(request['RequestAck']),
         relayFactor: count(request['RelayFactor'], 0xff),
-        timeoutMs: number(request['Timeout']) / 1e6,
+        timeoutMs: Math.min(number(request['Timeout']) / 1e6, longestMs),
         early: bool(request['Early']),
       };
       if (isReserved(name, payload)) return { error: refusals.reservedQueryName };
@@ -206,9 +216,9 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
         (answer) => ({ Payload: answer }),
       ),
 
-    token: ({ May, TTL }, { host }) =>
+    token: ({ May, TTL }, { host, rights }) =>
       attempt(
-        async () => host.access.issue(host.access.owner, list(May, text), number(TTL) / 1e6),
+        async () => host.access.issue(rights, list(May, text), number(TTL) / 1e6),
         (made) => ({ May: made?.rights.list, Token: made?.token }),
       ),
 

@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import { DecodeError } from '@msgpack/msgpack';
 import {
+  commandsWithReply,
   encodeMessage,
   type Fields,
   fields,
@@ -11,14 +12,19 @@ import {
   unsigned64,
 } from '@tserf/client/protocol';
 import { after, errorText, printable } from '@tserf/core/internal';
+import type { Action, Rights } from '../access/rights.js';
 import type { Agent } from '../agent.js';
+import type { Log } from '../log-record.js';
 import {
   type Answer,
   bodilessCommands,
   commandHandlers,
   type Session,
 } from './command-handlers.js';
+import { InOrder } from './in-order.js';
+import { neededRights } from './needed-rights.js';
 import { Outbox } from './outbox.js';
+import { type ReaderBudget, readerLimits } from './reader-budget.js';
 import { Subscriptions } from './subscriptions.js';
 
 /** All that a client may send until it has authenticated. */
@@ -30,10 +36,16 @@ const requestLimitBytes = 1_024 * 1_024;
 /** A request for a plugin may have a payload of 16 MiB. */
 const pluginRequestLimitBytes = 17 * 1_024 * 1_024;
 
+/** The commands with which a connection begins. */
+const greetings: ReadonlySet<string> = new Set(['handshake', 'auth']);
+
 export interface RpcConnectionOptions {
   readonly host: Agent;
-  readonly authKey: string;
-  /** The client's `ip:port`. */
+  /** Until the client shows a token. */
+  readonly rights: Rights;
+  readonly budgetOf: (rights: Rights) => ReaderBudget;
+  readonly log: Log;
+  /** The client's `ip:port`, or `socket`. */
   readonly client: string;
   /** A client that has not authenticated after this time is disconnected. */
   readonly authTimeoutMs: number;
@@ -67,20 +79,24 @@ export class RpcConnection {
   readonly #events = new InOrder();
   #hasWarned = false;
   #isClosing = false;
+  #isUploadRefused = false;
+  #requestCount = 0;
+  /** The rights at the last request, on which its streams may depend. */
+  #usedRights: readonly Action[] = [];
+  readonly #closed = new AbortController();
 
   constructor(socket: Socket, options: RpcConnectionOptions) {
-    const { host, authKey, client, authTimeoutMs, stallTimeoutMs } = options;
+    const { host, rights, log, client, authTimeoutMs, stallTimeoutMs } = options;
     this.#socket = socket;
     this.#options = options;
     this.#outbox = new Outbox(socket);
     const subscriptions = new Subscriptions(host, this.#outbox, client);
-    const isTrusted = authKey === '';
-    this.#session = { host, subscriptions, authKey, hasShakenHands: false, isTrusted };
+    this.#session = { host, subscriptions, rights, log, hasShakenHands: false };
 
     socket.on('data', (chunk) => {
       // Nothing more is read until this is answered, so a client that sends too much has to wait.
       socket.pause();
-      void this.#receive(chunk).then(() => socket.resume());
+      void this.#receive(chunk).then(() => this.#isUploadRefused || socket.resume());
     });
     socket.on('end', () => void this.#events.settled.then(() => this.close()));
     const authTimer = after(authTimeoutMs, () => {
@@ -88,6 +104,7 @@ export class RpcConnection {
     });
     socket.on('close', () => {
       authTimer.cancel();
+      this.#closed.abort();
       subscriptions.stopAll();
     });
     // The client disconnected; `close` follows.
@@ -103,7 +120,17 @@ export class RpcConnection {
 
   /** Whether the client has authenticated, or shaken hands when no token is configured. */
   get isReady(): boolean {
-    return this.#session.hasShakenHands && this.#session.isTrusted;
+    return this.#session.hasShakenHands && this.rights.list.length > 0;
+  }
+
+  get rights(): Rights {
+    return this.#session.rights;
+  }
+
+  /** Disconnects a client that has lost a right, because its token has ended or the configuration has changed. */
+  checkRights(): void {
+    if (this.#isClosing || this.#usedRights.every((right) => this.rights.may(right))) return;
+    this.disconnect(`${this.rights.name} has lost rights`);
   }
 
   /** Sends pending data, then disconnects. */
@@ -115,8 +142,9 @@ export class RpcConnection {
 
   /** Disconnects at once. */
   disconnect(reason: string): void {
-    const { host, client } = this.#options;
-    host.log('WARN', `agent.ipc: Closing ipc.client: ${client}: ${reason}`);
+    const { log, client } = this.#options;
+    this.#isClosing = true;
+    log('WARN', `agent.ipc: Closing ipc.client: ${client}: ${reason}`);
     this.#socket.destroy();
   }
 
@@ -127,12 +155,15 @@ export class RpcConnection {
         await this.#take(next.object);
       }
     } catch (error) {
+      if (error === this.#closed.signal.reason) return;
+      if (this.isReady && this.#request?.command === 'handler-request' && !this.#mayUsePlugins)
+        return this.#refuseUpload(this.#request);
       const what =
         this.#request === undefined
           ? 'failed to decode request header'
           : 'Failed to evaluate request: decode failed';
       const reason = error instanceof DecodeError ? `${what}: ${error.message}` : errorText(error);
-      this.#options.host.log('ERR', `agent.ipc: ${reason}`);
+      this.#options.log('ERR', `agent.ipc: ${printable(reason)}`);
       await this.#events.settled;
       this.close();
     }
@@ -140,13 +171,22 @@ export class RpcConnection {
 
   #next(): ReturnType<ObjectReader['next']> {
     if (this.#isClosing) return undefined;
-    const isForPlugin = this.#request?.command === 'handler-request';
-    const limitBytes = isForPlugin ? pluginRequestLimitBytes : requestLimitBytes;
-    this.#reader.maxBytes = this.isReady ? limitBytes : strangerLimitBytes;
+    this.#reader.maxBytes = this.#limitBytes;
     const next = this.#reader.next();
     if (!this.isReady) this.#strangerBytes += next?.size ?? 0;
     if (this.#strangerBytes <= strangerLimitBytes) return next;
     throw new DecodeError(`more than ${strangerLimitBytes} bytes without authentication`);
+  }
+
+  get #limitBytes(): number {
+    if (!this.isReady) return strangerLimitBytes;
+    if (this.rights.isReadOnly) return readerLimits.requestBytes;
+    const isForPlugin = this.#request?.command === 'handler-request' && this.#mayUsePlugins;
+    return isForPlugin ? pluginRequestLimitBytes : requestLimitBytes;
+  }
+
+  get #mayUsePlugins(): boolean {
+    return this.rights.list.some((right) => right === 'all' || right.startsWith('plugin'));
   }
 
   async #take(object: unknown): Promise<void> {
@@ -157,18 +197,20 @@ export class RpcConnection {
   }
 
   async #takeHeader(object: unknown): Promise<void> {
-    this.#header = object === null ? {} : { ...this.#header, ...fields(object) };
-    const command = text(this.#header['Command']);
-    const seq = unsigned64(this.#header['Seq']);
+    const { Command, Seq }: Fields = object === null ? {} : { ...this.#header, ...fields(object) };
+    this.#header = { Command, Seq };
+    const command = text(Command);
+    const seq = unsigned64(Seq);
     this.#options.onCommand();
     if (!this.#session.hasShakenHands && command !== 'handshake') {
       return this.#refuseAndClose(seq, refusals.handshakeRequired, refusals.handshakeRequired);
     }
     const hasBody = !bodilessCommands.has(command);
-    if (!this.#session.isTrusted && command !== 'auth' && command !== 'handshake') {
+    if (!this.isReady && !greetings.has(command)) {
       if (hasBody && commandHandlers.has(command))
         this.#request = { command, seq, isRefused: true };
-      return this.#refuseStranger(seq);
+      this.#warnOnce('agent.ipc: Client sending commands before auth');
+      return this.#answer(seq, { error: refusals.authRequired });
     }
     if (!commandHandlers.has(command)) {
       const reason = `command '${printable(command.slice(0, 64))}' not recognized`;
@@ -179,13 +221,45 @@ export class RpcConnection {
   }
 
   async #execute({ command, seq }: Request, body: Fields): Promise<void> {
-    const execute = () => commandHandlers.get(command)?.(body, this.#session, seq) ?? {};
+    const execute = () => this.#executeIfAllowed({ command, seq }, body);
+    // A client that is about to show its token does not wait behind those without one.
+    const isGreeting = this.#requestCount++ < greetings.size && greetings.has(command);
+    if (this.isReady && this.rights.isReadOnly && !isGreeting) {
+      const budget = this.#options.budgetOf(this.rights);
+      return this.#answer(
+        seq,
+        await budget.spend(command, this.#closed.signal, async () => execute()),
+      );
+    }
     if (command !== 'event') {
       await this.#events.settled;
       return this.#answer(seq, await execute());
     }
     this.#events.add(execute(), (answer) => this.#answer(seq, answer));
     if (this.#events.isFull) await this.#events.settled;
+  }
+
+  #executeIfAllowed({ command, seq }: Request, body: Fields): Answer | Promise<Answer> {
+    const needed = this.rights.may('all') ? [] : neededRights(command, body, this.#session);
+    const lacking = needed.find((action) => !this.rights.may(action));
+    if (lacking !== undefined) return this.#denial(command, lacking);
+    const answer = commandHandlers.get(command)?.(body, this.#session, seq) ?? {};
+    this.#usedRights = this.rights.list;
+    return answer;
+  }
+
+  #denial(command: string, lacking: Action): Answer {
+    const error = this.rights.refusal(lacking);
+    this.#warnOnce(`agent.ipc: ${error} (ipc.client: ${this.#options.client})`);
+    return { error, reply: commandsWithReply.has(command) ? {} : undefined };
+  }
+
+  /** The rest of the request stays unread. If the connection were closed at once, the client would not get the reason. */
+  async #refuseUpload({ command, seq }: Request): Promise<void> {
+    this.#isUploadRefused = true;
+    const timer = after(this.#options.authTimeoutMs, () => this.#socket.destroy());
+    this.#socket.once('close', () => timer.cancel());
+    await this.#answer(seq, this.#denial(command, 'plugin'));
   }
 
   async #answer(seq: Unsigned64, { error = '', reply, whenQueued, whenSent }: Answer) {
@@ -197,47 +271,14 @@ export class RpcConnection {
   }
 
   async #refuseAndClose(seq: Unsigned64, refusal: string, reason: string): Promise<void> {
-    this.#options.host.log('ERR', `agent.ipc: Failed to evaluate request: ${reason}`);
+    this.#options.log('ERR', `agent.ipc: Failed to evaluate request: ${reason}`);
     await this.#events.settled;
     await this.#answer(seq, { error: refusal });
     this.close();
   }
 
-  async #refuseStranger(seq: Unsigned64): Promise<void> {
-    // Only once, so that a client without the token cannot fill the log.
-    const warning = 'agent.ipc: Client sending commands before auth';
-    if (!this.#hasWarned) this.#options.host.log('WARN', warning);
+  #warnOnce(warning: string): void {
+    if (!this.#hasWarned) this.#options.log('WARN', warning);
     this.#hasWarned = true;
-    await this.#answer(seq, { error: refusals.authRequired });
-  }
-}
-
-/** How many operations of one client may run at once. Above it, the client waits. */
-const overlapLimit = 256;
-
-/** Runs operations at the same time and finishes them in the order in which they were added. */
-class InOrder {
-  #last: Promise<void> = Promise.resolve();
-  #count = 0;
-
-  get isFull(): boolean {
-    return this.#count >= overlapLimit;
-  }
-
-  /** Resolves when everything added so far is finished. */
-  get settled(): Promise<void> {
-    return this.#last;
-  }
-
-  /** `finish` is called when `work` is done and everything before it is finished. */
-  add<T>(work: T | Promise<T>, finish: (result: T) => Promise<void>): void {
-    this.#count++;
-    const before = this.#last;
-    this.#last = (async () => {
-      const result = await work;
-      await before;
-      await finish(result);
-      this.#count--;
-    })();
   }
 }

@@ -1,14 +1,16 @@
-import type { Socket } from 'node:net';
+import type { Server, Socket } from 'node:net';
 import { after, errorText, isLoopback, joinHostPort } from '@tserf/core/internal';
+import type { Rights } from '../access/rights.js';
 import type { Agent } from '../agent.js';
-import { RareLog } from '../rare-log.js';
+import type { Log } from '../log-record.js';
+import { limitedLog, RareLog } from '../rare-log.js';
 import { AgentStartError } from '../start-error.js';
+import { ReaderBudget } from './reader-budget.js';
 import { RpcConnection } from './rpc-connection.js';
 import type { RpcListener } from './rpc-listener.js';
+import { RpcSocket } from './rpc-socket.js';
 
 export interface RpcServerOptions {
-  /** The token that clients must send. Default: empty, no token. */
-  readonly authKey?: string;
   /** Called for each client and for each command. */
   readonly count?: (what: 'accept' | 'command') => void;
   /** See `RpcConnectionOptions`. Default: 10 s. */
@@ -17,90 +19,156 @@ export interface RpcServerOptions {
   readonly stallTimeoutMs?: number;
 }
 
-/**
- * How many clients may be connected that have not authenticated. Above it, the oldest one is disconnected, so that idle
- * connections cannot keep others out.
- */
-const strangerLimit = 256;
+/** How many clients without all rights may be connected: half of the connections. */
+const guestLimit = 512;
+
+/** Log lines in a minute about these clients. A flood would make journald drop the agent's other lines, too. */
+const guestLogLimit = 300;
 
 /** When the agent ends, clients have this long to read the last answer. */
 const closeTimeoutMs = 1_000;
 
-/** Starts the RPC service of an agent on the agent's RPC port. */
+/** Starts the RPC service of an agent on its port and its socket. */
 export async function startRpc(agent: Agent): Promise<RpcServer> {
-  const { config, rpcListener, telemetry } = agent;
+  const { access, rpcListener, telemetry } = agent;
+  const server = new RpcServer(rpcListener, agent, {
+    count: (what) => telemetry.metrics.add(`agent.ipc.${what}`),
+  });
   try {
-    await rpcListener.ready;
+    await server.ready;
   } catch (cause) {
-    const reason = errorText(cause);
-    const message = `Error starting RPC listener: ${reason}`;
+    const message = `Error starting RPC listener: ${errorText(cause)}`;
     throw new AgentStartError('RPC_FAILED', message, { cause });
   }
   const { host, port } = rpcListener.address;
-  if (config.rpcAuth === '' && !isLoopback(host)) {
-    const risk = 'anyone who can connect to it controls this agent';
+  if (access.anonymous.may('read') && !isLoopback(host)) {
+    const what = access.anonymous.may('all') ? 'controls' : 'can read the state of';
+    const risk = `anyone who can connect to it ${what} this agent`;
     agent.log(
       'WARN',
       `agent.ipc: RPC at ${joinHostPort(host, port)} needs no token: ${risk} (set 'rpc_auth', or listen on 127.0.0.1)`,
     );
   }
-  return new RpcServer(rpcListener, agent, {
-    authKey: config.rpcAuth,
-    count: (what) => telemetry.metrics.add(`agent.ipc.${what}`),
-  });
+  return server;
 }
 
 /** Serves RPC clients (protocol/rpc), such as the command lines of Serf and tserf. */
 export class RpcServer {
+  /** Resolves when clients are served. Rejects when the port or the configured socket cannot be opened. */
+  readonly ready: Promise<void>;
   readonly #listener: RpcListener;
   readonly #host: Agent;
   readonly #options: RpcServerOptions;
   readonly #connections = new Map<Socket, RpcConnection>();
+  /** By holder. */
+  readonly #budgets = new Map<string, ReaderBudget>();
+  readonly #guestLog: Log;
+  #socket: Promise<RpcSocket | undefined> | undefined;
+  #stopWatching = () => {};
 
   constructor(listener: RpcListener, host: Agent, options: RpcServerOptions = {}) {
     this.#listener = listener;
     this.#host = host;
     this.#options = options;
-    const failed = 'agent.ipc: Failed to accept client';
-    listener.server.on('error', ({ message }) => host.log('ERR', `${failed}: ${message}`));
-    const troubles = new RareLog(host.log);
-    listener.server.on('drop', () => {
-      const limit = listener.server.maxConnections;
-      troubles.write('WARN', `${failed}: the limit of ${limit} clients is reached`);
-    });
-    listener.serve((socket) => this.#accept(socket));
+    const notice = 'agent.ipc: Too many lines about clients; further ones are dropped for a minute';
+    this.#guestLog = limitedLog(host.log, guestLogLimit, notice);
+    this.ready = this.#start();
   }
 
   /** Sends pending answers, then disconnects all clients. Safe to call twice. */
   async stop(): Promise<void> {
+    this.#stopWatching();
     for (const connection of this.#connections.values()) connection.close();
     const timeout = after(closeTimeoutMs, () => {
       for (const socket of this.#connections.keys()) socket.destroy();
     });
-    await this.#listener.close();
+    await Promise.all([this.#socket?.then((socket) => socket?.close()), this.#listener.close()]);
     timeout.cancel();
   }
 
-  #accept(socket: Socket): void {
-    const { authKey = '', authTimeoutMs = 10_000, stallTimeoutMs = 60_000 } = this.#options;
-    const { count = () => {} } = this.#options;
+  async #start(): Promise<void> {
+    const { access } = this.#host;
+    await this.#listener.ready;
+    // Clients look for the socket once more when the port has answered.
+    await this.#openSocket();
+    this.#stopWatching = access.onChange(() => {
+      void this.#openSocket();
+      for (const connection of this.#connections.values()) connection.checkRights();
+    });
+    this.#logFailures(this.#listener.server);
+    this.#listener.serve((socket) =>
+      this.#accept(socket, access.anonymous, formatPeer(socket.remoteAddress, socket.remotePort)),
+    );
+  }
+
+  /** Opens `rpc_socket`. Without one, opens a private socket when the agent's own user has no other way to get all rights. */
+  async #openSocket(): Promise<void> {
+    if (this.#socket !== undefined) return;
+    const { config, access, log } = this.#host;
+    const accept = (socket: Socket) => this.#accept(socket, access.owner, 'socket');
+    if (config.rpcSocket !== undefined) this.#socket = RpcSocket.open(config.rpcSocket, accept);
+    else if (config.rpcAuth === '' && !access.anonymous.may('all'))
+      this.#socket = RpcSocket.openPrivate(this.#listener.address, accept).catch((error) => {
+        const remedy = "set 'rpc_socket', or use a token";
+        log('WARN', `agent.ipc: Cannot open a socket: ${errorText(error)} (${remedy})`);
+        return undefined;
+      });
+    const socket = await this.#socket;
+    if (socket === undefined) return;
+    this.#logFailures(socket.server);
+    const [right = 'none'] = access.anonymous.list;
+    log(
+      'INFO',
+      `agent.ipc: Listening on ${socket.path}; rights over TCP without a token: ${right}`,
+    );
+  }
+
+  #logFailures(server: Server): void {
+    const failed = 'agent.ipc: Failed to accept client';
+    const troubles = new RareLog(this.#host.log);
+    server.on('error', ({ message }) => troubles.write('ERR', `${failed}: ${message}`));
+    server.on('drop', () =>
+      troubles.write('WARN', `${failed}: the limit of ${server.maxConnections} clients is reached`),
+    );
+  }
+
+  #accept(socket: Socket, rights: Rights, client: string): void {
+    const { authTimeoutMs = 10_000, stallTimeoutMs = 60_000, count = () => {} } = this.#options;
     count('accept');
-    const strangers = [...this.#connections.values()].filter(({ isReady }) => !isReady);
-    if (strangers.length >= strangerLimit) {
-      strangers[0]?.disconnect(`more than ${strangerLimit} clients have not authenticated`);
-    }
-    const client = formatPeer(socket.remoteAddress, socket.remotePort);
+    this.#makeRoom();
+    const log = rights.may('all') ? this.#host.log : this.#guestLog;
     const connection = new RpcConnection(socket, {
-      host: this.#host,
-      authKey,
-      client,
-      authTimeoutMs,
-      stallTimeoutMs,
+      ...{ host: this.#host, rights, log, client, authTimeoutMs, stallTimeoutMs },
+      budgetOf: ({ holder }) => this.#budgetOf(holder),
       onCommand: () => count('command'),
     });
     this.#connections.set(socket, connection);
     socket.once('close', () => this.#connections.delete(socket));
-    this.#host.log('INFO', `agent.ipc: Accepted client: ${client}`);
+    log('INFO', `agent.ipc: Accepted client: ${client}`);
+  }
+
+  /** At the limit, the holder with the most connections loses its oldest one. So a flood only displaces its own kind. */
+  #makeRoom(): void {
+    if (this.#connections.size < guestLimit) return;
+    const byHolder = new Map<string, RpcConnection[]>();
+    let count = 0;
+    for (const [socket, connection] of this.#connections) {
+      const { isReady, rights } = connection;
+      if (socket.destroyed || (isReady && rights.may('all'))) continue;
+      const held = byHolder.get(rights.holder) ?? [];
+      held.push(connection);
+      byHolder.set(rights.holder, held);
+      count++;
+    }
+    if (count < guestLimit) return;
+    const [most] = [...byHolder.values()].sort((one, other) => other.length - one.length);
+    most?.[0]?.disconnect(`more than ${guestLimit} clients without all rights are connected`);
+  }
+
+  #budgetOf(holder: string): ReaderBudget {
+    const budget = this.#budgets.get(holder) ?? new ReaderBudget();
+    this.#budgets.set(holder, budget);
+    return budget;
   }
 }
 

@@ -61,8 +61,8 @@ export class Subscriptions {
     return this.#streams.has(seq);
   }
 
-  get hasMaxStreams(): boolean {
-    return this.#streams.size >= streamLimit;
+  get streamCount(): number {
+    return this.#streams.size;
   }
 
   get hasMaxQueries(): boolean {

@@ -1,4 +1,4 @@
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
@@ -256,4 +256,32 @@ test('mistakes in the use of a plugin are reported at their places', async () =>
     `${several}:6:5: 'handlers[0].with.more': unknown key`,
     `${none}:2:3: 'handlers[0].with.grace' is missing: it must be a number`,
   ]);
+});
+
+test('secrets that every user can read get a warning, which does not show them', async () => {
+  // The temporary folder of a user may be closed to others.
+  await rm(dir, { recursive: true });
+  dir = await mkdtemp('/tmp/tserf-check-');
+  const keys = await write('keys', '["HvY8ubRZMgafUOWvrOadwOckVa1wN3QWAo46FVKbVN8="]');
+  const file = await write('agent.yaml', `rpc_auth: hidden\nkeyring_file: ${keys}`);
+  const warnings = async (folderMode: number, mode: number) => {
+    await Promise.all([chmod(dir, folderMode), chmod(file, mode), chmod(keys, mode)]);
+    return (await checkConfigFiles([file]))[0]?.warnings;
+  };
+
+  expect(await warnings(0o755, 0o644)).toEqual([
+    `${file}: Warning: every user of this machine can read 'rpc_auth' (chmod o= ${file})`,
+    `${file}: Warning: every user of this machine can read the keys (chmod o= ${keys})`,
+  ]);
+  expect(await warnings(0o750, 0o644)).toEqual([]);
+  expect(await warnings(0o755, 0o640)).toEqual([]);
+});
+
+test('a token in place of its SHA-256 is refused and not shown, and so is an unknown right', async () => {
+  const file = await write('a.yaml', 'tokens: [{ name: ci, sha256: hidden, may: [write] }]');
+
+  const problems = (await checkConfigFiles([file]))[0]?.problems.join('\n');
+
+  expect(problems).toMatch(/must be the SHA-256.*\n.*unknown right 'write'/);
+  expect(problems).not.toContain('hidden');
 });

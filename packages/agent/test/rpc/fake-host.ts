@@ -14,7 +14,9 @@ import {
   type SerfMember,
   type Tags,
 } from '@tserf/core';
+import { Access } from '../../src/access/access.js';
 import type { Agent } from '../../src/agent.js';
+import { defaultConfig } from '../../src/config/agent-config.js';
 import { logRecord } from '../../src/log-record.js';
 import { LogRing } from '../../src/log-ring.js';
 import { RpcListener } from '../../src/rpc/rpc-listener.js';
@@ -99,6 +101,8 @@ export class FakeQuery implements Pick<Query, 'close' | typeof Symbol.asyncItera
 
 /** An agent without a network. A test sets its state and sees the calls that it received. */
 export class FakeHost {
+  readonly config = { ...defaultConfig };
+  readonly access = new Access(this.config);
   readonly logs = new LogRing();
   readonly lines: string[] = [];
   readonly asked: unknown[][] = [];
@@ -210,12 +214,13 @@ export class FakeHost {
 
 /** Starts a server on a free port of 127.0.0.1. */
 export async function startServer(
-  options: RpcServerOptions & { readonly maxConnections?: number } = {},
+  options: RpcServerOptions & { readonly maxConnections?: number; readonly authKey?: string } = {},
   host = new FakeHost(),
 ) {
   const listener = new RpcListener('127.0.0.1:0', options.maxConnections);
-  await listener.ready;
+  host.config.rpcAuth = options.authKey ?? '';
   const server = new RpcServer(listener, host.agent, options);
+  await server.ready;
   const { port } = listener.address;
   return {
     server,

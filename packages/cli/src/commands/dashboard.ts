@@ -45,8 +45,8 @@ export const command = defineAgentCommand({
 });
 
 /** The address may also be the path of a socket. */
-function hostOf(rpcAddress: string): string {
-  return (!rpcAddress.includes('/') && splitHostPort(rpcAddress).host) || '127.0.0.1';
+function hostOf(rpcAddress: string | undefined): string {
+  return (rpcAddress && !rpcAddress.includes('/') && splitHostPort(rpcAddress).host) || '127.0.0.1';
 }
 
 /** Other users can read the arguments of a program. So the browser gets a private file, which leads to the address. */

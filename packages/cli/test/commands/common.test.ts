@@ -42,11 +42,11 @@ test.each(rpcCommands)(
 );
 
 test.each([
-  [{}, [], '127.0.0.1:7373', ''],
+  [{}, [], undefined, ''],
   [{ SERF_RPC_ADDR: 'a:1', SERF_RPC_AUTH: 't' }, [], 'a:1', 't'],
-  [{ SERF_RPC_ADDR: '', SERF_RPC_AUTH: '' }, [], '127.0.0.1:7373', ''],
+  [{ SERF_RPC_ADDR: '', SERF_RPC_AUTH: '' }, [], undefined, ''],
   [{ SERF_RPC_ADDR: 'a:1', TSERF_RPC_ADDR: 'b:2' }, [], 'b:2', ''],
-  [{ SERF_RPC_AUTH: 's', TSERF_RPC_AUTH: 't' }, [], '127.0.0.1:7373', 't'],
+  [{ SERF_RPC_AUTH: 's', TSERF_RPC_AUTH: 't' }, [], undefined, 't'],
   [{ SERF_RPC_ADDR: 'a:1', SERF_RPC_AUTH: 't' }, ['-rpc-addr=c:3', '--rpc-auth', 'u'], 'c:3', 'u'],
   [{ SERF_RPC_ADDR: 'a:1', SERF_RPC_AUTH: 't' }, ['-rpc-addr=', '-rpc-auth='], '', ''],
 ])(
@@ -104,7 +104,7 @@ describe('on a terminal, a failed connection has a remedy', () => {
     const { connect } = fakeAgent({ refuse: { membersFiltered: 'Authentication required' } });
 
     expect((await run(['members'], { connect, size })).stderr).toMatch(
-      /^Give the token .*-rpc-auth/,
+      /^Give a token .*-rpc-auth/,
     );
   });
 });

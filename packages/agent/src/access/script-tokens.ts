@@ -1,0 +1,23 @@
+import type { Access, TemporaryToken } from './access.js';
+import type { Action } from './rights.js';
+
+/** What decides the rights of a script. */
+export interface ScriptRights {
+  readonly name: string;
+  /** As its entry says. */
+  readonly may: readonly Action[] | undefined;
+  readonly isSerfForm: boolean;
+}
+
+/** Returns the function that gives each run of a script its token, which is empty if none is needed. Call `revoke` after the run. */
+export function scriptTokens(
+  access: Access,
+): (script: ScriptRights) => Pick<TemporaryToken, 'token' | 'revoke'> {
+  // Scripts for Serf cannot name their rights, and may leave processes behind that call the agent later.
+  const forSerfForm = access.grant('a script of event_handlers', ['all']);
+  return ({ name, may, isSerfForm }) => {
+    if (may === undefined && access.anonymous.may('all')) return { token: '', revoke() {} };
+    if (isSerfForm) return { token: forSerfForm.token, revoke() {} };
+    return access.grant(`the 'may' of handler '${name}'`, may ?? ['read']);
+  };
+}

@@ -1,0 +1,29 @@
+/** How many operations of one client may run at once. Above it, the client waits. */
+const overlapLimit = 256;
+
+/** Runs operations at the same time and finishes them in the order in which they were added. */
+export class InOrder {
+  #last: Promise<void> = Promise.resolve();
+  #count = 0;
+
+  get isFull(): boolean {
+    return this.#count >= overlapLimit;
+  }
+
+  /** Resolves when everything added so far is finished. */
+  get settled(): Promise<void> {
+    return this.#last;
+  }
+
+  /** `finish` is called when `work` is done and everything before it is finished. */
+  add<T>(work: T | Promise<T>, finish: (result: T) => Promise<void>): void {
+    this.#count++;
+    const before = this.#last;
+    this.#last = (async () => {
+      const result = await work;
+      await before;
+      await finish(result);
+      this.#count--;
+    })();
+  }
+}

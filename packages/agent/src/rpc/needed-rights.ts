@@ -1,0 +1,66 @@
+import { bytes, type Fields, list, map, number, text } from '@tserf/client/protocol';
+import { queryAction } from '../access/actions.js';
+import type { Action } from '../access/rights.js';
+import { parseEventPattern } from '../events/event-pattern.js';
+import type { Session } from './command-handlers.js';
+
+/** The rights that a request needs. A command that is not named here needs `all`. */
+export function neededRights(
+  command: string,
+  request: Fields,
+  { host, subscriptions, rights }: Session,
+): readonly Action[] {
+  switch (command) {
+    case 'handshake':
+    case 'auth':
+    case 'stop':
+    case 'token':
+      return [];
+    case 'members':
+    case 'members-filtered':
+    case 'get-coordinate':
+    case 'stats':
+    case 'handlers':
+      return ['read'];
+    case 'monitor':
+    case 'join':
+    case 'leave':
+    case 'force-leave':
+      return [command];
+    case 'install-key':
+    case 'use-key':
+    case 'remove-key':
+    case 'list-keys':
+      return ['keys'];
+    case 'event':
+      return [`event:${text(request['Name'])}`];
+    case 'query': {
+      const { Name, Payload, FilterTags, RelayFactor } = request;
+      const options = { filterTags: map(FilterTags, text), relayFactor: number(RelayFactor) };
+      return [queryAction(text(Name), bytes(Payload), options)];
+    }
+    case 'stream':
+      return rights.may('monitor') ? [] : text(request['Type']).split(',').map(streamAction);
+    case 'respond': {
+      const query = subscriptions.pendingQuery(number(request['ID']));
+      return query === undefined ? [] : [`respond:${query.name}`];
+    }
+    case 'tags': {
+      const { Tags, DeleteTags } = request;
+      const names = [...Object.keys(map(Tags, text)), ...list(DeleteTags, text)];
+      // Even an empty change is sent to all members.
+      return names.length === 0 ? ['tags'] : names.map((name) => `tags:${name}` as const);
+    }
+    case 'handler-request':
+      return [host.requestAction(text(request['Handler']), bytes(request['Payload']))];
+    default:
+      return ['all'];
+  }
+}
+
+/** For one element of a filter. `*` stands for the events that the client may see. */
+function streamAction(element: string): Action {
+  const { event, name } = parseEventPattern(element) ?? {};
+  if (event === 'query') return name ? `respond:${name}` : 'respond';
+  return event === 'user' ? 'monitor' : 'read';
+}

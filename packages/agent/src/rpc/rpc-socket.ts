@@ -1,0 +1,94 @@
+import { once } from 'node:events';
+import { rmSync } from 'node:fs';
+import { chmod, lstat, mkdir, mkdtemp, rename, rm, stat } from 'node:fs/promises';
+import { connect, createServer, type Server, type Socket } from 'node:net';
+import { dirname, join, resolve } from 'node:path';
+import { isPrivateFolder, privateFolders, privateSocketName } from '@tserf/client/protocol';
+import { errorCode, errorText, systemErrorText } from '@tserf/core/internal';
+
+/** The limit of macOS; Linux has four more. Node.js cuts off a longer path without an error. */
+const pathLimitBytes = 103;
+
+/** Counted apart from TCP, so that clients there cannot use them up. */
+const maxConnections = 1_024;
+
+type Accept = (socket: Socket) => void;
+
+/** The Unix socket for RPC. The permissions of its file decide who may connect. */
+export class RpcSocket {
+  readonly path: string;
+  readonly server: Server;
+
+  private constructor(path: string, accept: Accept) {
+    this.path = path;
+    this.server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, accept);
+    this.server.maxConnections = maxConnections;
+  }
+
+  /** Opens a socket, by default for the agent's user and group. Replaces one that a crashed agent has left. */
+  static async open(path: string, accept: Accept, mode = 0o660): Promise<RpcSocket> {
+    const socket = new RpcSocket(resolve(path), accept);
+    try {
+      await checkPlace(socket.path);
+      await socket.#listen(mode);
+      return socket;
+    } catch (cause) {
+      socket.server.close();
+      const reason = errorCode(cause) === undefined ? errorText(cause) : systemErrorText(cause);
+      throw new Error(`listen unix ${path}: ${reason}`, { cause });
+    }
+  }
+
+  /** Opens a socket for the agent's user alone, whose clients find it by the agent's TCP address. */
+  static async openPrivate(
+    { host, port }: { readonly host: string; readonly port: number },
+    accept: Accept,
+  ): Promise<RpcSocket> {
+    for (const folder of privateFolders()) {
+      await mkdir(folder, 0o700).catch(() => undefined);
+      if (isPrivateFolder(folder))
+        return RpcSocket.open(join(folder, privateSocketName(host, port)), accept, 0o600);
+    }
+    throw new Error(`no folder belongs to this user alone: ${privateFolders().join(', ')}`);
+  }
+
+  /** Resolves when all clients are gone. Safe to call twice. */
+  async close(): Promise<void> {
+    if (!this.server.listening) return;
+    try {
+      // At once: a moment later, the path may belong to the next agent.
+      rmSync(this.path);
+    } catch {
+      // Clients skip a socket without an agent.
+    }
+    await once(this.server.close(), 'close');
+  }
+
+  /** A new socket has the mode that the umask allows, so it stays in a closed folder until it has its own. */
+  async #listen(mode: number): Promise<void> {
+    const folder = await mkdtemp(`${dirname(this.path)}/.s`);
+    const hidden = join(folder, 's');
+    try {
+      if ([hidden, this.path].some((path) => Buffer.byteLength(path) > pathLimitBytes))
+        throw new Error(`the path is too long for a socket (about ${pathLimitBytes} bytes fit)`);
+      await once(this.server.listen(hidden), 'listening');
+      await chmod(hidden, mode);
+      await rename(hidden, this.path);
+    } finally {
+      await rm(folder, { recursive: true, force: true });
+    }
+  }
+}
+
+async function checkPlace(path: string): Promise<void> {
+  const { mode, uid } = await stat(dirname(path));
+  if (mode & 0o002 || (uid !== 0 && uid !== process.geteuid?.()))
+    throw new Error("other users can write to its folder (choose a folder of the agent's user)");
+  const existing = await lstat(path).catch(() => undefined);
+  if (existing === undefined) return;
+  if (!existing.isSocket()) throw new Error('it exists and is not a socket (choose another path)');
+  const probe = connect(path);
+  const failure = await once(probe, 'connect').then(() => undefined, errorCode);
+  probe.destroy();
+  if (failure !== 'ECONNREFUSED') throw new Error('another agent uses it (choose another path)');
+}

@@ -1,0 +1,82 @@
+import * as fs from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Client } from '@tserf/client';
+import { isPrivateFolder } from '@tserf/client/protocol';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { RpcListener } from '../../src/rpc/rpc-listener.js';
+import { RpcServer } from '../../src/rpc/rpc-server.js';
+import { RpcSocket } from '../../src/rpc/rpc-socket.js';
+import { eventually } from '../running.js';
+import { FakeHost, startServer } from './fake-host.js';
+
+let folder: string;
+let path: string;
+beforeEach(() => {
+  folder = fs.mkdtempSync(join(tmpdir(), 'tserf-socket-'));
+  path = join(folder, 'rpc.sock');
+});
+afterEach(() => fs.rmSync(folder, { recursive: true }));
+
+const open = (at = path) => RpcSocket.open(at, (socket) => socket.destroy());
+
+test('the socket is for user and group, needs no token, and is removed at the end', async () => {
+  const host = new FakeHost();
+  host.config.rpcSocket = path;
+  const { server } = await startServer({ authKey: 'secret' }, host);
+  await using client = await Client.connect({ address: path });
+
+  await client.listKeys();
+  expect(fs.statSync(path).mode & 0o777).toBe(0o660);
+  await server.stop();
+  expect(fs.readdirSync(folder)).toEqual([]);
+});
+
+test('the socket of a crashed agent is replaced, but not that of a running one', async () => {
+  const first = await open();
+  await expect(open()).rejects.toThrow('another agent uses it');
+
+  first.server.close();
+
+  expect(fs.existsSync(path)).toBe(true);
+  await (await open()).close();
+});
+
+test('a file, a long path and a folder that others can write to are refused', async () => {
+  fs.writeFileSync(path, 'data');
+  await expect(open()).rejects.toThrow('is not a socket');
+  await expect(open(path + 'x'.repeat(100))).rejects.toThrow('too long');
+  fs.chmodSync(folder, 0o1777);
+  await expect(open(`${path}2`)).rejects.toThrow('other users can write to its folder');
+});
+
+test('a link, or a folder that is open to others, is not searched for sockets', () => {
+  fs.symlinkSync(folder, path);
+  expect([folder, path].map(isPrivateFolder)).toEqual([true, false]);
+  fs.chmodSync(folder, 0o770);
+  expect(isPrivateFolder(folder)).toBe(false);
+});
+
+test("the agent's user keeps all rights when a reload restricts TCP", async () => {
+  await using rpc = await startServer();
+
+  rpc.host.access.setPrivileged(true);
+
+  await eventually(() => rpc.lines.some((line) => line.includes('Listening on')));
+  await using client = await Client.connect({ address: `localhost:${rpc.port}` });
+  expect((await client.temporaryToken()).may).toEqual(['all']);
+});
+
+test('a client that connects during the start finds the private socket, too', async () => {
+  const listener = new RpcListener(':0');
+  await listener.ready;
+  const connecting = Client.connect({ address: `127.0.0.1:${listener.address.port}` });
+  const host = new FakeHost();
+  host.access.setPrivileged(true);
+
+  const server = new RpcServer(listener, host.agent);
+
+  await using client = await connecting;
+  expect((await client.temporaryToken()).may).toEqual(['all']);
+  await server.stop();
+});

@@ -1,0 +1,73 @@
+import { commandTable, defineCommand, defineCommandGroup } from '../command.js';
+import { duration, list } from '../flags.js';
+import { CommandError, formatFlag, printResult } from '../output.js';
+import { defineAgentCommand } from '../rpc.js';
+
+const mayFlag = list(
+  'RIGHTS',
+  'What the token allows, separated by commas: read (the default), monitor, event[:NAME], query[:NAME], respond[:NAME], tags[:NAME], plugin[:NAME], join, leave, force-leave, keys or all.',
+);
+
+const rightsOf = (given: readonly string[]) =>
+  given.length === 0 ? ['read'] : given.flatMap((each) => each.split(','));
+
+const create = defineCommand({
+  usage: 'token new [options] name',
+  description:
+    "Prints a new token, and its entry for the agent's configuration. The entry contains no secret. The token is not stored anywhere.",
+  flags: { may: mayFlag, ...formatFlag },
+  examples: [['tserf token new -may=read,plugin:deploy ci', 'A token with which CI can deploy.']],
+  async run(context) {
+    const { isRight, newToken, unknownRight } = await import('@tserf/agent');
+    const [name = ''] = context.args;
+    const may = rightsOf(context.flags.may);
+    const unknown = may.find((right) => !isRight(right));
+    if (unknown !== undefined) throw new CommandError(unknownRight(unknown));
+    const { token, sha256 } = newToken();
+    const text = `Give this to the client:
+
+TSERF_RPC_AUTH=${token}
+
+Add this to the agent's configuration, and reload the agent:
+
+tokens:
+  - name: ${JSON.stringify(name)}
+    sha256: ${sha256}
+    may: [${may.map((right) => JSON.stringify(right)).join(', ')}]`;
+    return printResult(context, text, { token, entry: { name, sha256, may } });
+  },
+});
+
+const temporary = defineAgentCommand({
+  usage: 'token temporary [options]',
+  description:
+    'Prints a token that the running agent accepts for a while, or until it ends. It has at most your own rights.',
+  flags: {
+    may: mayFlag,
+    ttl: duration('DURATION', 'How long the token is valid, at most 24h. Default: 1h.'),
+  },
+  examples: [
+    [
+      'SERF_RPC_AUTH=$(tserf token temporary -may=event) serf event restart',
+      "Use Serf's command line, which cannot open the agent's socket.",
+    ],
+  ],
+  failure: 'Error making a token',
+  async run(context, client) {
+    const { may, ttl } = context.flags;
+    const made = await client.temporaryToken({
+      may: rightsOf(may),
+      ...(ttl !== undefined && { ttlMs: ttl }),
+    });
+    return printResult(context, made.token, made);
+  },
+});
+
+export const command = defineCommandGroup({
+  name: 'token',
+  description: 'Makes tokens, which give the clients of an agent certain rights.',
+  commands: commandTable({
+    new: ["Prints a token and its entry for the agent's configuration", async () => create],
+    temporary: ['Asks the running agent for a token that expires', async () => temporary],
+  }),
+});
