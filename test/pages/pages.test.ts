@@ -141,6 +141,7 @@ const readElsewhere = {
   'docs/security.md': 'has no blocks',
   'docs/errors.md': 'has no blocks',
   'docs/metrics.md': 'has no blocks',
+  'docs/operators.md': 'has no commands in blocks',
   'docs/service.md': 'needs systemd',
   'docs/first-deploy.md': 'test/packages/debian.test.ts',
   'docs/aws.md': 'test/real/aws-page.test.ts',

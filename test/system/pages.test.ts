@@ -164,7 +164,7 @@ async function problemOf(line: string): Promise<string | undefined> {
   } while (table.length > 0 && words.length > 0);
 
   const { flags } = await entry.load();
-  while (words[0]?.startsWith('-') === true) {
+  while (words[0]?.startsWith('-') === true && words[0] !== '--') {
     const [, name = '', value] = /^--?([\w-]+)(=.*)?$/.exec(words[0]) ?? [];
     const flag = flags[name];
     if (flag === undefined) return `no flag ${words[0]}`;

@@ -1,5 +1,6 @@
 import { arch, availableParallelism, cpus, platform } from 'node:os';
 import type { HandlerRecord, Stats } from '@tserf/client';
+import { auditQuery, execQuery } from '@tserf/client/protocol';
 import {
   type Cluster,
   ClusterError,
@@ -175,6 +176,9 @@ export class Agent {
 
   /** Sends a query. Resolves when it was sent; the answers come over the returned query. */
   query(name: string, payload: Uint8Array | undefined, options: QueryOptions): Promise<Query> {
+    // These are for one member, and repeat quickly. Neither the other members nor the log should see them.
+    if (name === execQuery || name === auditQuery)
+      return this.#cluster.query(name, payload, { ...options, isDirect: true });
     const text = `${printable(name)}. Payload: ${shown(payload)}`;
     this.log('DEBUG', `agent: Requesting query send: ${text}`);
     const sending = this.#cluster.query(name, payload, options).catch((error) => {

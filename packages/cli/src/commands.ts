@@ -20,12 +20,17 @@ export const commands = commandTable({
   ],
   docker: ['Runs clusters in Docker containers', () => import('./commands/docker.js')],
   event: ['Sends an event to the cluster', () => import('./commands/event.js')],
+  exec: ['Runs a command on many nodes', () => import('./commands/exec.js')],
   'force-leave': ['Marks a failed member as left', () => import('./commands/force-leave.js')],
   handlers: [
     'Shows what the event handlers do, and their errors',
     () => import('./commands/handlers.js'),
   ],
   info: ["Shows the agent's counters, tags and runtime", () => import('./commands/info.js')],
+  init: [
+    'Sets up this machine for a new or an existing cluster',
+    () => import('./commands/init.js'),
+  ],
   join: ['Makes the agent join a cluster', () => import('./commands/join.js')],
   history: ['Shows the deploys and pushes of the cluster', () => import('./commands/history.js')],
   keygen: ['Generates an encryption key', () => import('./commands/keygen.js')],
@@ -34,6 +39,7 @@ export const commands = commandTable({
   members: ['Lists the members of the cluster', () => import('./commands/members.js')],
   monitor: ["Shows the agent's log and events live", () => import('./commands/monitor.js')],
   notify: ['Tests the messages to people', () => import('./commands/notify.js')],
+  operators: ['Shows who may give orders on which nodes', () => import('./commands/operators.js')],
   plugin: ['Writes a new plugin, which handles events', () => import('./commands/plugin.js')],
   push: [
     'Writes a file to many nodes, and reloads its service',

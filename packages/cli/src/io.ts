@@ -3,6 +3,8 @@ import type { Readable } from 'node:stream';
 /** Where text is written: a stream of the process, or a recorder in tests. */
 export interface TextSink {
   write(text: string | Uint8Array): unknown;
+  /** How much has been written that the reader has not taken. */
+  readonly writableLength?: number | undefined;
   readonly isTTY?: boolean | undefined;
   /** Width and height of the terminal in cells; absent when this is no terminal. */
   readonly columns?: number | undefined;

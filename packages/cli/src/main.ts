@@ -12,7 +12,7 @@ const HELP_FLAGS: ReadonlySet<string> = new Set(['-h', '-help', '--help']);
 /** Serf looks for these first, anywhere in the command line, even after `--` (protocol/command-line §2). */
 const VERSION_FLAGS: ReadonlySet<string> = new Set(['-v', '--version']);
 /** Serf does not have these commands. In them, version flags have other meanings. */
-const OWN_GROUPS: ReadonlySet<string> = new Set(['aws', 'docker']);
+const OWN_GROUPS: ReadonlySet<string> = new Set(['aws', 'docker', 'exec']);
 
 export interface MainOptions {
   /** The command table. */

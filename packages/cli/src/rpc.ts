@@ -121,7 +121,7 @@ export async function withAgent(
   }
 }
 
-const agentFlags = { ...formatFlag, ...rpcFlags } satisfies FlagTable;
+export const agentFlags = { ...formatFlag, ...rpcFlags } satisfies FlagTable;
 
 /** What a command of `defineAgentCommand` works with. */
 export type AgentContext<T extends FlagTable = FlagTable> = SharingContext<T, typeof agentFlags>;

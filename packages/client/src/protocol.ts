@@ -43,6 +43,12 @@ export const handlersQuery = '_serf_tserf_handlers';
 /** Asks agents with the setting `operators` who may give them orders. They answer with an `OperatorsReport` as JSON. */
 export const operatorsQuery = '_serf_tserf_operators';
 
+/** Asks one such agent for its audit log, from `{"offset":BYTES}` on. It answers with an `AuditPage` as JSON. */
+export const auditQuery = '_serf_tserf_audit';
+
+/** Starts, reads or stops a command of `tserf exec` on one member. Without the plugin `exec`, the answer is empty. */
+export const execQuery = '_serf_tserf_exec';
+
 /**
  * The query that asks a tserf agent how its handlers do with the next event of a name, which is the payload. The answer is a
  * JSON list, sent when all of them have finished.

@@ -49,6 +49,7 @@ export { remedyOf, textWithRemedy, withRemedy } from './common/remedy.js';
 export { replaceFile } from './common/replace-file.js';
 export { type RetryOptions, retry } from './common/retry.js';
 export { wireEvent, wireMember } from './common/serf-records.js';
+export { shellWord } from './common/shell-word.js';
 export {
   abortable,
   after,

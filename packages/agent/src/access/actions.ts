@@ -1,4 +1,9 @@
-import { eventResultsQuery, handlersQuery, operatorsQuery } from '@tserf/client/protocol';
+import {
+  eventResultsQuery,
+  execQuery,
+  handlersQuery,
+  operatorsQuery,
+} from '@tserf/client/protocol';
 import type { QueryOptions } from '@tserf/core';
 import { carriedEvent, onlyTserf } from '@tserf/core/internal';
 import type { Action, Rights } from './rights.js';
@@ -28,6 +33,7 @@ export function queryAction(
     return isEvent ? `event:${event}` : 'all';
   }
   if (name === eventResultsQuery) return `event:${new TextDecoder().decode(payload)}`;
+  if (name === execQuery) return 'plugin:exec';
   if (!name.startsWith('_serf_')) return `query:${name}`;
   return readingQueries.has(name) && payload === undefined && relayFactor === 0 ? 'read' : 'all';
 }

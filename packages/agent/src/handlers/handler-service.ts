@@ -1,4 +1,10 @@
-import { eventResultsQuery, handlersQuery, operatorsQuery } from '@tserf/client/protocol';
+import {
+  auditQuery,
+  eventResultsQuery,
+  execQuery,
+  handlersQuery,
+  operatorsQuery,
+} from '@tserf/client/protocol';
 import type { Payload } from '@tserf/core';
 import { servicesQuery } from '@tserf/core/internal';
 import { scriptTokens } from '../access/script-tokens.js';
@@ -39,12 +45,17 @@ export async function startHandlers(agent: Agent): Promise<Service> {
       ? collectServices(query, (each) => handlers.answerPlugin(each))
       : void handlers.answerPlugin(query),
   );
+  agent.onQuery(execQuery, async (query) =>
+    (await handlers.answerPlugin(query)) ? undefined : '',
+  );
   agent.subscribe((event) => handlers.take(event));
   // The agent's own queries are not for plugins.
   const answered = new Set([
     handlersQuery,
     eventResultsQuery,
     operatorsQuery,
+    auditQuery,
+    execQuery,
     nodeQuery,
     servicesQuery,
   ]);

@@ -203,13 +203,14 @@ export class Handlers {
     return this.#handlers.flatMap(({ pluginQueries }) => pluginQueries);
   }
 
-  /** Hands a query between the members with a plugin to this plugin only. Resolves when it has been handled. */
-  async answerPlugin(query: QueryEvent): Promise<void> {
+  /** Hands a query between the members with a plugin to this plugin only. Resolves when it has been handled: to false without a plugin. */
+  async answerPlugin(query: QueryEvent): Promise<boolean> {
     const asked = this.#handlers.filter(
       ({ gate, pluginQueries, mismatch }) =>
         pluginQueries.includes(query.name) && mismatch() === undefined && gate.isFromSender(query),
     );
     await Promise.all(asked.map(({ queue }) => queue.add(query)));
+    return asked.length > 0;
   }
 
   /** Hands a request to the plugin that runs under this name, or has it by itself, and resolves to its answer. */

@@ -32,6 +32,9 @@ export type AuditEntry = Omit<AuditRecord, 'time' | 'node' | 'order' | 'signatur
 /** Any member can cause refusals, and must not fill the disk with them. */
 const refusals = { limit: 20, perMs: 60_000, characters: 500 };
 
+/** The `item` of a record. The order has all of a long one. */
+export const recordedItem = (item: string): string => item.slice(0, refusals.characters);
+
 interface Options {
   readonly path: string;
   readonly node: string;
@@ -61,7 +64,7 @@ export class AuditLog {
     const { json, signature } = splitOrder(text);
     const cut = (part: string) => (signer ? part : part.slice(0, refusals.characters));
     const facts = {
-      ...{ action, item: item.slice(0, refusals.characters), signer, key, result, reason },
+      ...{ action, item: recordedItem(item), signer, key, result, reason },
       ...{ order: cut(json), signature: cut(signature.toString('base64')) },
     };
     if (result === 'refused' && !this.#admitsRefusal(JSON.stringify(facts))) return;

@@ -1,6 +1,7 @@
 /** The entry point `@tserf/agent/orders`: the format of signed orders, for programs that give or check them. */
 
-export type { AuditEntry, AuditRecord } from './audit-log.js';
+export { type AuditEntry, type AuditRecord, recordedItem } from './audit-log.js';
+export type { AuditPage } from './audit-page.js';
 export type { OperatorsReport } from './open-operators.js';
 export { type Expected, Operators, type OrderPolicy } from './operators.js';
 export {

@@ -1,5 +1,5 @@
 import { join, resolve } from 'node:path';
-import { operatorsQuery } from '@tserf/client/protocol';
+import { auditQuery, operatorsQuery } from '@tserf/client/protocol';
 import { errorText } from '@tserf/core/internal';
 import type { Agent } from '../agent.js';
 import type { AgentConfig } from '../config/agent-config.js';
@@ -7,6 +7,7 @@ import { createFolder } from '../create-folder.js';
 import { AgentStartError } from '../start-error.js';
 import { Syslog } from '../syslog/syslog.js';
 import { AuditLog } from './audit-log.js';
+import { auditResponder } from './audit-page.js';
 import { Operators, type OrderPolicy } from './operators.js';
 import { readTrustFiles, type TrustFiles } from './trust-files.js';
 import { UsedOrders } from './used-orders.js';
@@ -38,6 +39,7 @@ export async function openOperators(agent: Agent, folder: string): Promise<Opera
       return agent.config.operators ? { orders: { cluster, signatures, audit_log: path } } : {};
     },
   });
+  agent.onQuery(auditQuery, auditResponder(path));
   agent.onQuery(operatorsQuery, async () =>
     agent.config.operators ? JSON.stringify(await reportOf(policy())) : undefined,
   );

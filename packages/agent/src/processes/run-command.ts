@@ -1,7 +1,7 @@
-import { formatGoDuration, isTimeout, withSignal } from '@tserf/core/internal';
-import { failureText, runProcess, shellProgram } from './run-process.js';
+import { formatGoDuration, isTimeout, shellWord, withSignal } from '@tserf/core/internal';
+import { failureText, type ProcessOptions, runProcess, shellProgram } from './run-process.js';
 
-export interface CommandOptions {
+export interface CommandOptions extends Pick<ProcessOptions, 'onOutput'> {
   /** When aborted, the command and everything that it started are ended. */
   readonly signal: AbortSignal;
   /** The command and everything that it started are ended after this time. */
@@ -23,6 +23,8 @@ export class CommandError extends Error {
   readonly summary: string;
   /** The message without the command, which may contain passwords. */
   readonly reason: string;
+  /** How it ended, such as `exit status 1`. */
+  readonly failure: string;
   /** The end of what the command printed. */
   readonly output: string;
 
@@ -31,6 +33,7 @@ export class CommandError extends Error {
     super(`${summary}${quotation(output)}`);
     this.summary = summary;
     this.reason = `${failure}${quotation(output)}`;
+    this.failure = failure;
     this.output = output;
   }
 }
@@ -50,7 +53,7 @@ const quotedCharacters = 1_000;
  */
 export async function runCommand(
   command: string,
-  { signal, timeoutMs, file, folder, environment, leavesGroup }: CommandOptions,
+  { signal, timeoutMs, file, folder, environment, leavesGroup, onOutput }: CommandOptions,
 ): Promise<string> {
   const script = file === undefined ? command : command.replaceAll('{}', () => quoted(file));
   const program = shellProgram(script, folder);
@@ -63,6 +66,7 @@ export async function runCommand(
       hasOwnGroup: true,
       waitsForOutput: false,
       leavesGroup,
+      onOutput,
     };
     const result = await runProcess(options, limited);
     const output = new TextDecoder().decode(result.output);
@@ -76,8 +80,7 @@ export async function runCommand(
 
 /** Simple paths stay as they are, so that a command may have its own quotes around `{}`. */
 function quoted(path: string): string {
-  if (process.platform === 'win32') return `"${path}"`;
-  return /^[\w./@%+=:,-]+$/.test(path) ? path : `'${path.replaceAll("'", `'\\''`)}'`;
+  return process.platform === 'win32' ? `"${path}"` : shellWord(path);
 }
 
 function quotation(output: string): string {

@@ -33,6 +33,8 @@ export interface ProcessOptions {
   readonly waitsForOutput: boolean;
   /** Whether the rest of its group goes on after a success, such as a server that it started. */
   readonly leavesGroup?: boolean | undefined;
+  /** Gets the output as it arrives. While a promise that it returns is pending, no more is read, unless the process has exited. */
+  readonly onOutput?: ((chunk: Uint8Array) => Promise<void> | undefined) | undefined;
 }
 
 /** How a process ended. */
@@ -82,6 +84,7 @@ class ProcessRun {
   readonly #resolve: (result: ProcessResult) => void;
   readonly #tail: OutputTail;
   readonly #streams: (Readable | Writable)[] = [];
+  readonly #paused = new Set<Readable>();
   #child: ChildProcess | undefined;
   #exit: ProcessEnd | undefined;
   #drain: Timer | undefined;
@@ -110,6 +113,7 @@ class ProcessRun {
     this.#child.on('exit', (code, signal) => {
       this.#exit =
         signal === null ? { type: 'exited', code: code ?? 0 } : { type: 'signalled', signal };
+      for (const stream of this.#paused) stream.resume();
       this.#finishIfDone();
       if (!this.#options.waitsForOutput) this.#finishSoon(this.#exit);
     });
@@ -173,7 +177,13 @@ class ProcessRun {
     this.#streams.push(stream);
     this.#openOutputs += 1;
     stream.on('error', () => {});
-    stream.on('data', (chunk: Uint8Array) => this.#tail.add(chunk));
+    stream.on('data', (chunk: Uint8Array) => {
+      this.#tail.add(chunk);
+      const taken = this.#options.onOutput?.(chunk);
+      if (taken === undefined || this.#exit !== undefined) return;
+      this.#paused.add(stream.pause());
+      void taken.then(() => stream.resume());
+    });
     stream.on('close', () => {
       this.#openOutputs -= 1;
       this.#finishIfDone();

@@ -1,9 +1,11 @@
 import { DecodeError } from '@msgpack/msgpack';
 import {
+  auditQuery,
   bool,
   bytes,
   count,
   eventResultsQuery,
+  execQuery,
   type Fields,
   list,
   map,
@@ -281,13 +283,14 @@ function reportOf(error: unknown): KeyReport {
   throw error;
 }
 
+const queriesWithPayload = [eventResultsQuery, execQuery, auditQuery];
+
 /**
  * Clients may not send internal queries. Allowed without a payload are the ping that tests reachability (protocol/rpc §8.11), and what
- * agents and plugins of tserf answer, such as the question for the handlers of all agents. Only the one for the results of an event
- * has a payload.
+ * agents and plugins of tserf answer, such as the question for the handlers of all agents. Only a few may have a payload.
  */
 function isReserved(name: string, payload: Uint8Array | undefined): boolean {
-  if (!name.startsWith('_serf_') || name === eventResultsQuery) return false;
+  if (!name.startsWith('_serf_') || queriesWithPayload.includes(name)) return false;
   const isAllowed = name === '_serf_ping' || name.startsWith('_serf_tserf_');
   return !isAllowed || payload !== undefined;
 }

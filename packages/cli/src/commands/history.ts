@@ -1,12 +1,14 @@
 import type { HistoryEntry } from '@tserf/handlers/deploy';
+import { verifyFlags } from '../audit/verify-flags.js';
+import { defineCommand } from '../command.js';
 import { duration } from '../flags.js';
 import { alignColumns } from '../format/columns.js';
 import type { JsonValue } from '../format/json.js';
-import { printResult, showValue } from '../output.js';
+import { type FormatContext, printResult, showValue } from '../output.js';
 import { askPlugin } from '../plugin-answer.js';
 import { countNodes } from '../rollout-view.js';
 import { deployKind, pushKind, type RolloutKind } from '../rollouts.js';
-import { defineAgentCommand } from '../rpc.js';
+import { agentFlags, withAgent } from '../rpc.js';
 import type { RpcClient } from '../rpc-client.js';
 
 const sample = [
@@ -18,28 +20,54 @@ const sample = [
 
 type Entry = HistoryEntry & { readonly command: string };
 
-export const command = defineAgentCommand({
-  usage: 'history [options]',
-  description:
+const weekMs = 7 * 86_400_000;
+
+export const command = defineCommand({
+  usage: 'history [options] [file ...]',
+  argument: 'file',
+  description: [
     'Shows the deploys and pushes of the cluster: who changed what, when, and with which result. Asks all members; any agent with one of these plugins can answer.',
+    'With -verify, checks that operators have signed what the audit logs say. Files need no agent, and - is standard input. Exits with 1 when a record is invalid or a log cannot be read.',
+  ],
   flags: {
-    since: duration('DURATION', 'Only what ended in this time, such as 24h.', 7 * 86_400_000),
+    since: duration(
+      'DURATION',
+      'Only what ended in this time, such as 24h. Default: a week, and everything for -verify.',
+    ),
+    ...verifyFlags,
+    ...agentFlags,
   },
-  examples: [['tserf history -since 24h', 'Show the last day.']],
-  failure: 'Error asking for the history',
-  async run(context, client) {
-    const sinceMs = Date.now() - context.flags.since;
-    const both = await Promise.allSettled(
-      [deployKind, pushKind].map((kind) => entriesOf(client, kind, sinceMs)),
+  examples: [
+    ['tserf history -since 24h', 'Show the last day.'],
+    ['tserf history -verify -operators operators audit.jsonl', 'Check the copy of an audit log.'],
+  ],
+  check({ flags, args, given }) {
+    if (flags.verify) return undefined;
+    if (args.length > 0) return `unexpected argument "${args[0]}" (files are for -verify)`;
+    const flag = given.find(({ name }) => name !== 'verify' && name in verifyFlags);
+    return flag && `-${flag.name} needs -verify`;
+  },
+  async run(context) {
+    const { verify, since = verify ? Number.POSITIVE_INFINITY : weekMs } = context.flags;
+    const sinceMs = Date.now() - since;
+    if (verify) return (await import('../audit/verify.js')).verifyHistory(context, sinceMs);
+    return withAgent(context, 'Error asking for the history', (client) =>
+      show(context, client, sinceMs),
     );
-    const known = both.flatMap((each) => (each.status === 'fulfilled' ? [each.value] : []));
-    // An agent may have only one of the plugins.
-    if (known.length === 0) throw (both[0] as PromiseRejectedResult).reason;
-    const entries = known.flat().sort((one, other) => one.endedMs - other.endedMs);
-    const text = alignColumns(entries.map(lineOf)) || 'Nothing was changed in this time';
-    return printResult(context, text, entries as unknown as JsonValue);
   },
 });
+
+async function show(context: FormatContext, client: RpcClient, sinceMs: number): Promise<number> {
+  const both = await Promise.allSettled(
+    [deployKind, pushKind].map((kind) => entriesOf(client, kind, sinceMs)),
+  );
+  const known = both.flatMap((each) => (each.status === 'fulfilled' ? [each.value] : []));
+  // An agent may have only one of the plugins.
+  if (known.length === 0) throw (both[0] as PromiseRejectedResult).reason;
+  const entries = known.flat().sort((one, other) => one.endedMs - other.endedMs);
+  const text = alignColumns(entries.map(lineOf)) || 'Nothing was changed in this time';
+  return printResult(context, text, entries as unknown as JsonValue);
+}
 
 async function entriesOf(client: RpcClient, kind: RolloutKind, sinceMs: number): Promise<Entry[]> {
   const request = { type: 'history', sinceMs };

@@ -1,0 +1,17 @@
+import { bool, type FlagTable, text } from '../flags.js';
+
+export const verifyFlags = {
+  verify: bool(
+    'Check the signatures in the audit logs of all members, or in the given files.',
+    false,
+  ),
+  operators: text(
+    'FILE',
+    'For -verify: the operators whom you trust. Default: the file that "tserf init" has written on this machine.',
+  ),
+  'revoked-keys': text(
+    'FILE',
+    'For -verify: all orders of these keys are invalid, whatever their time.',
+  ),
+  'orders-for': text('NAME', 'For -verify: orders for other clusters are invalid.'),
+} satisfies FlagTable;

@@ -1,0 +1,87 @@
+import { createReadStream } from 'node:fs';
+import { join } from 'node:path';
+import { type AuditPage, parseTrust, readTrustFiles } from '@tserf/agent/orders';
+import { auditQuery } from '@tserf/client/protocol';
+import { errorText } from '@tserf/core/internal';
+import { type AskNode, nodeAsker } from '../ask-node.js';
+import { formatTable } from '../format/columns.js';
+import { toJson } from '../format/json.js';
+import { configFolder } from '../init/config-folder.js';
+import { CommandError, printResult, showValue } from '../output.js';
+import { readAnswer } from '../plugin-answer.js';
+import { type AgentContext, withAgent } from '../rpc.js';
+import { askAllOperators, type NodeReport } from '../signing/operator-reports.js';
+import { checkLog, type LogReport } from './check-log.js';
+import type { verifyFlags } from './verify-flags.js';
+
+type Context = AgentContext<typeof verifyFlags>;
+
+/** `tserf history -verify`. Returns the exit code. */
+export async function verifyHistory(context: Context, sinceMs: number): Promise<number> {
+  const { args, flags, io } = context;
+  const operators = flags.operators ?? join(configFolder(io.env), 'operators');
+  const files = { operators, revokedKeys: flags['revoked-keys'] };
+  const trust = await readTrustFiles(files)
+    .then((texts) => parseTrust(texts, files))
+    .catch((error) => {
+      const remedy = flags.operators ? '' : ' (name your own copy with -operators)';
+      throw new CommandError(errorText(error) + remedy);
+    });
+  const rules = { trust, sinceMs, cluster: flags['orders-for'] };
+  const logs: LogReport[] = [];
+  for (const path of args)
+    logs.push(await checkLog(path, path === '-' ? io.input : createReadStream(path), rules));
+  if (args.length > 0) return print(context, logs, []);
+
+  return withAgent(context, 'Error asking for the audit logs', async (client) => {
+    const ask = nodeAsker(client, auditQuery);
+    const members = await askAllOperators(client);
+    const hasLog = ({ report, problem }: NodeReport) => (report ?? problem) !== undefined;
+    if (!members.some(hasLog)) throw new CommandError("no member has the setting 'operators'");
+    const checks = members
+      .filter(hasLog)
+      .map((each) => checkLog(each.node, pagesOf(each, ask), rules));
+    const without = members.filter((each) => !hasLog(each)).map(({ node }) => node);
+    return print(context, await Promise.all(checks), without);
+  });
+}
+
+/** 256 MiB. A member could send pages for ever. */
+const pageLimit = 1_024;
+
+async function* pagesOf({ node, problem }: NodeReport, ask: AskNode): AsyncGenerator<Uint8Array> {
+  if (problem !== undefined) throw new Error(problem);
+  let first: AuditPage | undefined;
+  for (let offset = 0, count = 0; count < pageLimit; count += 1) {
+    const answer = (await ask(node, { offset })) ?? (await ask(node, { offset }));
+    if (answer === undefined) throw new Error('no answer');
+    const page = readAnswer<AuditPage>(answer, { bytes: '', 'inode?': 0, 'problem?': '' });
+    if (page.problem !== undefined) throw new Error(page.problem);
+    first ??= page;
+    if (page.inode !== first.inode) throw new Error('the log was rotated meanwhile (try again)');
+    const bytes = Buffer.from(page.bytes, 'base64');
+    if (bytes.length === 0) return;
+    offset += bytes.length;
+    yield bytes;
+  }
+  throw new Error('the log is too long (copy the file, and give it as an argument)');
+}
+
+function print(context: Context, logs: readonly LogReport[], without: readonly string[]): number {
+  const rows = logs.map(({ source, valid, refused, invalid }) => [source, valid, refused, invalid]);
+  const problems = logs.flatMap(({ source, problems }) =>
+    problems.map(({ line, problem }) => `${source}${line ? `:${line}` : ''}: ${problem}`),
+  );
+  const ok = problems.length === 0;
+  const lines = [
+    ...(without.length > 0 ? [`No audit log on ${without.join(', ')}`] : []),
+    ...(ok ? ['No invalid record'] : problems),
+  ];
+  const table = formatTable(['LOG', 'VALID', 'REFUSED', 'INVALID'], rows);
+  printResult(
+    context,
+    [table, '', ...lines.map(showValue)].join('\n'),
+    toJson({ ok, logs, without }),
+  );
+  return ok ? 0 : 1;
+}

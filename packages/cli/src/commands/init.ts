@@ -1,0 +1,151 @@
+import { randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { text as readAll } from 'node:stream/consumers';
+import type { AgentConfig } from '@tserf/agent';
+import { fingerprintOf, parseTrust, readTrustFiles } from '@tserf/agent/orders';
+import { errorText, joinHostPort, readKeyringFile, shellWord } from '@tserf/core/internal';
+import { defineCommand } from '../command.js';
+import type { CommandContext } from '../command-types.js';
+import { bool, type FlagTable, list, text } from '../flags.js';
+import { configFolder } from '../init/config-folder.js';
+import { firstOperators } from '../init/first-operators.js';
+import { decodeInvitation, encodeInvitation, type Invitation } from '../init/invitation.js';
+import { ownAddress } from '../init/own-address.js';
+import { serviceUser, textOf, writeSetup } from '../init/write-setup.js';
+import { CommandError, formatFlag, printResult, showText } from '../output.js';
+
+const initFlags = {
+  'orders-for': text(
+    'NAME',
+    'The name of the new cluster, such as production. Each of your clusters needs its own. Default: a random one.',
+  ),
+  operator: list(
+    'FILE',
+    'Public SSH keys that get all roles. Default: your keys in ssh-agent and ~/.ssh.',
+  ),
+  join: bool('Join a cluster: read its invitation from standard input.', false),
+  bind: text(
+    'ADDR',
+    'The address at which the other members reach this machine. Default: a private one; with -join, the one that leads to the cluster.',
+  ),
+  'config-dir': text('DIR', 'Where to write. Default: /etc/tserf for root, else ~/.config/tserf.'),
+  ...formatFlag,
+} satisfies FlagTable;
+
+type Context = CommandContext<typeof initFlags>;
+
+export const command = defineCommand({
+  usage: 'init [options]',
+  description: [
+    'Sets up the first machine of a cluster: writes agent.yaml with a new encryption key, and the file "operators" with your SSH keys. Then it prints the command that sets up each further machine.',
+    'It never replaces a file that somebody has changed. On a machine that is set up, it only prints that command again.',
+  ],
+  flags: initFlags,
+  examples: [
+    ['tserf init -orders-for production', 'Begin a cluster.'],
+    ['tserf init -operator ~/.ssh/authorized_keys', 'Let the people who log in here give orders.'],
+  ],
+  check: ({ flags }) =>
+    flags.join && (flags['orders-for'] ?? flags.operator[0]) !== undefined
+      ? 'with -join, the name and the operators come from the invitation'
+      : undefined,
+  run: (context) =>
+    init(context).catch((error) => {
+      throw new CommandError(errorText(error), { cause: error });
+    }),
+});
+
+async function init(context: Context): Promise<number> {
+  const { flags, io } = context;
+  const folder = resolve(flags['config-dir'] || configFolder(io.env));
+  const { resolveConfig } = await import('@tserf/agent');
+  const readConfig = () => resolveConfig({ configPaths: [folder] }, () => {});
+  const invited = flags.join
+    ? decodeInvitation(io.onKey ? '' : await readAll(io.input))
+    : undefined;
+  const before = existsSync(folder) ? await readConfig() : undefined;
+  let written: readonly string[] = [];
+  if (!before?.encryptionKey && !before?.keyringFile) {
+    const wanted = invited ?? (await newCluster(context, folder));
+    const own = flags.bind ? { address: flags.bind } : await ownAddress(wanted.join[0]);
+    // Both throw at mistakes, before anything is written.
+    parseTrust(wanted.trust);
+    await resolveConfig({ bind: own.address }, () => {});
+    written = await writeSetup(folder, wanted, own);
+  }
+  const invitation = await invitationOf(await readConfig(), folder);
+  const { name, key } = invitation;
+  if ((invited?.key ?? key) !== key || (flags['orders-for'] || name) !== name)
+    throw new CommandError(
+      `${folder} is set up for another cluster, '${name}' (to begin again, move its files away)`,
+    );
+  return print(context, folder, written, invitation);
+}
+
+async function newCluster({ flags, io }: Context, folder: string): Promise<Invitation> {
+  const prepared = flags.operator.length > 0 ? undefined : await textOf(join(folder, 'operators'));
+  return {
+    name: flags['orders-for'] || `cluster-${randomBytes(4).toString('hex')}`,
+    key: randomBytes(32).toString('base64'),
+    join: [],
+    trust: {
+      operators: prepared ?? (await firstOperators(flags.operator, io)),
+      revokedKeys: await textOf(join(folder, 'revoked_keys')),
+    },
+  };
+}
+
+/** The invitation follows the files, so it has the operators of today. */
+async function invitationOf(config: AgentConfig, folder: string): Promise<Invitation> {
+  const { operators, revokedKeys, ordersFor: name, keyringFile } = config;
+  const [primary] = keyringFile ? (await readKeyringFile(keyringFile)).keys : [];
+  const key = primary ? Buffer.from(primary).toString('base64') : config.encryptionKey;
+  if (!key || !operators || !name || config.cluster)
+    throw new CommandError(
+      `${folder} was set up by hand: copy its files to further machines (docs/orders.md tells how to add operators)`,
+    );
+  const { host, port } = config.advertise ?? config.bind;
+  const isAny = host === '0.0.0.0' || host === '::';
+  const own = joinHostPort(isAny ? (await ownAddress(undefined)).address : host, port);
+  return {
+    name,
+    key,
+    join: [...new Set([own, ...config.retryJoin])],
+    trust: await readTrustFiles({ operators, revokedKeys }),
+  };
+}
+
+function print(
+  context: Context,
+  folder: string,
+  written: readonly string[],
+  about: Invitation,
+): number {
+  const isService = serviceUser(folder) !== undefined;
+  const start = isService
+    ? 'systemctl restart tserf'
+    : `tserf agent -config-dir=${shellWord(folder)}`;
+  const invitation = encodeInvitation(about);
+  // Other users can read the arguments of a program, but echo is a part of the shell.
+  const next = `echo ${invitation} | tserf init -join${isService ? ` && ${start}` : ''}`;
+  const operators = parseTrust(about.trust).signers.map(({ principals, key }) => ({
+    name: principals,
+    key: fingerprintOf(key),
+  }));
+  const lines = [
+    written.length > 0
+      ? `Wrote ${written.join(', ')} in ${folder}`
+      : `${folder} is set up already; nothing was changed`,
+    `  Cluster:  ${about.name}`,
+    `  Address:  ${about.join[0]}`,
+    ...operators.map(({ name, key }) => `  Operator: ${name} ${key}`),
+    ...(written.length > 0 ? [`\nThis starts the agent with these files:\n  ${start}`] : []),
+  ];
+  if (!context.flags.join)
+    lines.push(
+      `\nRun this${isService ? ' as root' : ''} on each further machine. It contains the key of the cluster, so keep it secret:\n  ${next}`,
+    );
+  const result = { folder, written, operators, invitation, start, next };
+  return printResult(context, showText(lines.join('\n')), result);
+}

@@ -1,0 +1,113 @@
+import { fingerprintOf, parseTrust } from '@tserf/agent/orders';
+import { errorText } from '@tserf/core/internal';
+import { commandTable, defineCommandGroup } from '../command.js';
+import { formatTable } from '../format/columns.js';
+import { toJson } from '../format/json.js';
+import { groupNodes } from '../format/node-groups.js';
+import { isoTime } from '../format/time.js';
+import { printResult, showValue } from '../output.js';
+import { defineAgentCommand } from '../rpc.js';
+import { askAllOperators, type NodeReport } from '../signing/operator-reports.js';
+
+const list = defineAgentCommand({
+  usage: 'operators [options]',
+  description: [
+    'Shows who may give which orders on which nodes, and where the nodes differ. Comments and the order of lines in their files do not count.',
+    'Exits with 1 when a node does not answer, or cannot read its files.',
+  ],
+  examples: [['tserf operators', 'See whether a key is gone from all nodes.']],
+  failure: 'Error asking for the operators',
+  async run(context, client) {
+    const summary = summarize((await askAllOperators(client)).map(read));
+    printResult(context, textOf(summary), toJson(summary));
+    return summary.problems.length > 0 ? 1 : 0;
+  },
+});
+
+export const command = defineCommandGroup({
+  name: 'operators',
+  otherwise: list,
+  description: [],
+  commands: commandTable({}),
+});
+
+function read({ node, report, problem }: NodeReport) {
+  if (!report?.texts) return { node, problem: problem ?? report?.problem };
+  try {
+    const trust = parseTrust(report.texts, report.files);
+    const revoked = new Set(trust.revoked.map(fingerprintOf));
+    const operators = trust.signers.map((signer) => ({
+      name: signer.principals,
+      roles: signer.namespaces.split(',').sort(),
+      key: fingerprintOf(signer.key),
+      isAuthority: signer.isAuthority,
+      isRevoked: revoked.has(fingerprintOf(signer.key)),
+      validAfter: isoTime(signer.validAfterMs),
+      validBefore: isoTime(signer.validBeforeMs),
+    }));
+    return { node, rules: { ...report, operators, revoked: [...revoked] } };
+  } catch (error) {
+    return { node, problem: errorText(error) };
+  }
+}
+
+type Node = ReturnType<typeof read>;
+
+function summarize(all: readonly Node[]) {
+  const collect = <Value extends object>(of: (node: Node) => readonly Value[] | undefined) =>
+    groupNodes(
+      all.flatMap((each) => (of(each) ?? []).map((value) => [each.node, value] as const)),
+    ).map(({ value, nodes }) => ({ ...value, nodes }));
+  const nodes = all.filter(({ rules }) => rules).map(({ node }) => node);
+  const rules = {
+    operators: collect(({ rules }) => rules?.operators),
+    revoked: collect(({ rules }) => rules?.revoked.map((key) => ({ key }))),
+    clusters: collect(({ rules }) => rules && [{ name: rules.cluster }]),
+    signatures: collect(({ rules }) => rules && [{ mode: rules.signatures }]),
+  };
+  const differences = (Object.keys(rules) as (keyof typeof rules)[]).filter((part) =>
+    rules[part].some((row) => row.nodes.length < nodes.length),
+  );
+  return {
+    ...{ nodes, ...rules, differences },
+    without: all.filter(({ rules, problem }) => !rules && !problem).map(({ node }) => node),
+    problems: collect(({ problem }) => (problem ? [{ problem }] : [])),
+  };
+}
+
+const partNames = {
+  operators: 'operators',
+  revoked: 'revoked keys',
+  clusters: "'orders_for'",
+  signatures: "'signatures'",
+};
+
+function textOf(summary: ReturnType<typeof summarize>): string {
+  const { operators, revoked, clusters, signatures, differences, without, problems } = summary;
+  const everybody = [...summary.nodes, ...without, ...problems.flatMap(({ nodes }) => nodes)];
+  const on = (nodes: readonly string[]) => {
+    const others = everybody.filter((node) => !nodes.includes(node));
+    if (others.length === 0) return 'all nodes';
+    return 2 * others.length < nodes.length ? `all except ${others.join(', ')}` : nodes.join(', ');
+  };
+  const rows = operators.map(({ name, roles, key, nodes, validAfter, validBefore, ...line }) => {
+    const may = [
+      roles.join(','),
+      validAfter && `from ${validAfter}`,
+      validBefore && `until ${validBefore}`,
+    ];
+    const what = line.isRevoked ? 'none: revoked' : may.filter(Boolean).join(' ');
+    return [line.isAuthority ? `${name} (certificates)` : name, what, key, on(nodes)];
+  });
+  const differing = differences.map((part) => partNames[part]).join(', ');
+  const lines = [
+    ...revoked.map(({ key, nodes }) => `Revoked: ${key} on ${on(nodes)}`),
+    ...clusters.map(({ name, nodes }) => `Orders for: ${name} on ${on(nodes)}`),
+    ...signatures.map(({ mode, nodes }) => `Signatures: ${mode} on ${on(nodes)}`),
+    differing && `The nodes differ in: ${differing}`,
+    without.length > 0 ? `No setting 'operators' on ${on(without)}` : '',
+    ...problems.map(({ problem, nodes }) => `Problem on ${on(nodes)}: ${problem}`),
+  ];
+  const table = rows.length > 0 ? [formatTable(['NAME', 'ROLES', 'KEY', 'ON'], rows), ''] : [];
+  return [...table, ...lines.filter(Boolean).map(showValue)].join('\n');
+}

@@ -1,0 +1,21 @@
+import { byCodePoint } from '@tserf/core/internal';
+
+/** Nodes that have something in common. */
+export interface NodeGroup<Value> {
+  readonly value: Value;
+  readonly nodes: readonly string[];
+}
+
+/** Groups nodes whose values are equal as JSON, in the order of their names. */
+export function groupNodes<Value>(
+  values: Iterable<readonly [node: string, value: Value]>,
+): readonly NodeGroup<Value>[] {
+  const groups = new Map<string, { value: Value; nodes: string[] }>();
+  for (const [node, value] of [...values].sort(([a], [b]) => byCodePoint(a, b))) {
+    const key = JSON.stringify(value);
+    const group = groups.get(key) ?? { value, nodes: [] };
+    if (group.nodes.at(-1) !== node) group.nodes.push(node);
+    groups.set(key, group);
+  }
+  return [...groups.values()];
+}

@@ -1,0 +1,53 @@
+import { readFile } from 'node:fs/promises';
+import { readKeyLine } from '@tserf/agent/orders';
+import { systemErrorText } from '@tserf/core/internal';
+import type { Io } from '../io.js';
+import { CommandError } from '../output.js';
+import { findIdentities } from '../signing/identities.js';
+
+const heading = `# Who may give orders to this node: NAME namespaces="ROLE,ROLE" KEY. A change needs no restart.
+# Roles: deploy.APP@tserf, push.PATH@tserf, event.NAME@tserf, query.NAME@tserf, exec@tserf, admin@tserf
+`;
+
+const noKey = `orders such as deploys are signed with an SSH key, and neither ssh-agent nor ~/.ssh has one. Either:
+  use the keys with which you log in:  tserf init -operator ~/.ssh/authorized_keys
+  bring the keys of your laptop:       ssh -A THIS-MACHINE, then: sudo --preserve-env=SSH_AUTH_SOCK tserf init
+  or make a key on this machine:       ssh-keygen -t ed25519`;
+
+/**
+ * An operators file that gives all roles to the keys in these files, or without files to the keys of the user.
+ *
+ * @throws {CommandError} when there is no key
+ */
+export async function firstOperators(paths: readonly string[], io: Io): Promise<string> {
+  const found =
+    paths.length > 0
+      ? (await Promise.all(paths.map(operatorsIn))).flat()
+      : (await findIdentities(io)).flatMap(({ line }) => operatorOf(line));
+  if (found.length === 0) throw new CommandError(noKey);
+  const names = new Map(found.map(({ key, name }) => [key, name]));
+  return (
+    heading + [...names].map(([key, name]) => `${name} namespaces="*@tserf" ${key}\n`).join('')
+  );
+}
+
+async function operatorsIn(path: string) {
+  const text = await readFile(path, 'utf8').catch((error) => {
+    throw new CommandError(`cannot read ${path}: ${systemErrorText(error)}`);
+  });
+  const found = text.split('\n').flatMap(operatorOf);
+  if (found.length > 0) return found;
+  throw new CommandError(`${path} has no line with a public SSH key (ssh-ed25519 AAAA…)`);
+}
+
+/** Nothing for a certificate, or for a line of authorized_keys with options: such a key is meant to have limits. */
+function operatorOf(line: string): { readonly name: string; readonly key: string }[] {
+  const [type, encoded, ...comment] = line.trim().split(/\s+/);
+  try {
+    if (readKeyLine(line).type !== type) return [];
+  } catch {
+    return [];
+  }
+  const name = comment.join('-').replace(/[^\p{L}\d_@.+-]/gu, '') || 'operator';
+  return [{ name, key: `${type} ${encoded}` }];
+}

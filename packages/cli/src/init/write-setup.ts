@@ -1,0 +1,103 @@
+import { execFileSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { chmod, chown, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { systemErrorText } from '@tserf/core/internal';
+import { CommandError } from '../output.js';
+import { serviceFolder } from './config-folder.js';
+import type { Invitation } from './invitation.js';
+import type { OwnAddress } from './own-address.js';
+
+/** The packages copy this file into the folder of the service. */
+const packagedConfig = '/usr/lib/tserf/agent.yaml';
+
+/** Undefined if the file cannot be read. */
+export const textOf = (path: string) => readFile(path, 'utf8').catch(() => undefined);
+
+/** The user as which the service runs; undefined if the folder is not that of an installed service. */
+export function serviceUser(folder: string) {
+  if (folder !== serviceFolder) return undefined;
+  try {
+    const id = (flag: string) => Number(execFileSync('id', [flag, 'tserf'], { stdio: 'pipe' }));
+    return { uid: id('-u'), gid: id('-g') };
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * Writes the files of a new member, and returns their names. Writes nothing if it would have to replace what a person has written.
+ *
+ * @throws {CommandError}
+ */
+export async function writeSetup(
+  folder: string,
+  invitation: Invitation,
+  own: OwnAddress,
+): Promise<string[]> {
+  const user = serviceUser(folder);
+  // The key comes last: a folder with it counts as set up.
+  const files = new Map([
+    ['operators', invitation.trust.operators],
+    ['revoked_keys', invitation.trust.revokedKeys ?? ''],
+    ['agent.yaml', agentYaml(invitation, own, folder, user ? '/var/lib/tserf' : folder)],
+  ]);
+  for (const [name, text] of files) {
+    const path = join(folder, name);
+    const before = await textOf(path);
+    if (before === text) files.delete(name);
+    else if (
+      existsSync(path) &&
+      (before === undefined || before !== (await textOf(packagedConfig)))
+    )
+      throw new CommandError(
+        `${path} has contents of its own, so nothing was written (move it away, or write to another folder with -config-dir)`,
+      );
+  }
+  try {
+    const isNew = await mkdir(folder, { recursive: true, mode: 0o700 });
+    if (isNew && user) await share(folder, 0, user.gid, 0o750);
+    for (const [name, text] of files) {
+      const path = join(folder, name);
+      // The old file may be readable for all.
+      await rm(path, { force: true });
+      await writeFile(path, text, { flag: 'wx', mode: 0o600, flush: true });
+      // The agent changes its operators itself, on a signed order.
+      if (user) await share(path, name === 'agent.yaml' ? 0 : user.uid, user.gid, 0o640);
+    }
+  } catch (error) {
+    throw new CommandError(`cannot write to ${folder}: ${systemErrorText(error)}`);
+  }
+  return [...files.keys()];
+}
+
+async function share(path: string, uid: number, gid: number, mode: number): Promise<void> {
+  await chown(path, uid, gid);
+  await chmod(path, mode);
+}
+
+function agentYaml(invitation: Invitation, own: OwnAddress, folder: string, state: string): string {
+  const quote = JSON.stringify;
+  return `# Written by "tserf init". All .yaml files in this folder are read, so tags and handlers can have their own.
+# All options: https://github.com/tserf/tserf/blob/main/docs/agent-options.md
+
+# Where the other members reach this node. Allow port 7946 between them, TCP and UDP.
+${own.name ? `interface: ${quote(own.name)}` : `bind: ${quote(own.address)}`}
+retry_join: ${quote(invitation.join)}
+
+# Every machine with this key can join.
+encrypt_key: ${quote(invitation.key)}
+
+# Who may give orders, such as deploys.
+orders_for: ${quote(invitation.name)}
+operators: ${quote(join(folder, 'operators'))}
+revoked_keys: ${quote(join(folder, 'revoked_keys'))}
+
+# Other users of this machine may look at the cluster, but not change it or see the key.
+rpc_anonymous: read
+
+# With these two, the node returns to its cluster after a restart.
+snapshot_path: ${quote(join(state, 'snapshot'))}
+rejoin_after_leave: true
+`;
+}

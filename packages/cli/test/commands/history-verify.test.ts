@@ -1,0 +1,64 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fingerprintOf, readKeyLine } from '@tserf/agent/orders';
+import { afterAll, expect, test } from 'vitest';
+import { TestKey } from '../../../agent/test/orders/keys.js';
+import { run } from '../support/terminal.js';
+
+const folder = mkdtempSync(join(tmpdir(), 'tserf-verify-'));
+afterAll(() => rmSync(folder, { recursive: true }));
+const [ada, eve] = [TestKey.make(folder, 'ada'), TestKey.make(folder, 'eve')];
+const operators = join(folder, 'operators');
+writeFileSync(operators, `ada namespaces="deploy.shop@tserf" ${ada.line}`);
+
+function signed(text: string) {
+  const [order = '', signature] = text.split('\n');
+  return { order, signature };
+}
+
+const good = {
+  ...{ time: '2020-01-01T00:00:00Z', action: 'deploy', item: 'shop', result: 'accepted' },
+  ...{ signer: 'ada', key: fingerprintOf(readKeyLine(ada.line)) },
+  ...signed(ada.order({ atMs: Date.UTC(2020), version: '1.0' })),
+};
+
+function verify(changes: object, ...args: string[]) {
+  const input = Buffer.from(`${JSON.stringify(good)}\n${JSON.stringify({ ...good, ...changes })}`);
+  return run(['history', '-verify', `-operators=${operators}`, ...args, '-'], { input });
+}
+
+test('old orders are valid, and a refusal needs no signature', async () => {
+  const { code, stdout } = await verify(
+    { result: 'refused', signer: undefined, signature: '' },
+    '-format=json',
+  );
+
+  expect(code).toBe(0);
+  expect(JSON.parse(stdout)).toMatchObject({ ok: true, logs: [{ valid: 1, refused: 1 }] });
+});
+
+test.each([
+  ['the signature does not match', { order: good.order.replace('1.0', '1.1') }],
+  ['is not in the operators file', signed(eve.order())],
+  ['does not have the role', { item: 'blog', ...signed(ada.order({ item: 'blog' })) }],
+  ["the signer is 'bob'", { signer: 'bob' }],
+  ["the signer is 'eve'", { signer: 'eve', result: 'refused' }],
+  ["the action is 'push'", { action: 'push' }],
+  ["the item is '\\x1b'", { item: '\x1b' }],
+  ["for the cluster 'staging'", signed(ada.order({ cluster: 'staging' }))],
+  ['several lines', { order: `${good.order}\n${good.signature}\n{}` }],
+  ['carried out although it expired', { result: 'tolerated', reason: 'it expired' }],
+  ['no audit record', { order: 5 }],
+])('an invalid record is named by its line: %s', async (problem, changes) => {
+  const { code, stdout } = await verify(changes, '-orders-for=test');
+
+  expect(code).toBe(1);
+  expect(/^-:2: .*/m.exec(stdout)?.[0]).toContain(problem);
+});
+
+test('revoked keys and missing files fail the check, and -since skips records', async () => {
+  expect((await verify({}, `-revoked-keys=${ada.path}.pub`)).stdout).toContain('ada is revoked');
+  expect((await verify({}, join(folder, 'missing'))).code).toBe(1);
+  expect((await verify({ signer: 'bob' }, '-since=1h')).code).toBe(0);
+});

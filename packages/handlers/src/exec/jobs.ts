@@ -1,0 +1,99 @@
+import { verify } from 'node:crypto';
+import type { HandlerContext } from '@tserf/agent';
+import { type OrderFields, readOrderFields, splitOrder } from '@tserf/agent/orders';
+import type { z } from 'zod';
+import { Job } from './job.js';
+import { type ExecAnswer, type ExecRequest, termsSchema } from './messages.js';
+import { isAllowed, type optionsSchema } from './options.js';
+
+type Context = HandlerContext<z.output<typeof optionsSchema>>;
+
+/** Without a request for this time, a command is ended and forgotten. */
+const leaseMs = 15_000;
+
+const runningLimit = 32;
+
+/** The commands of this node. */
+export class Jobs {
+  readonly #context: Context;
+  readonly #byTicket = new Map<string, { readonly job: Job; readonly lease: NodeJS.Timeout }>();
+  /** The orders that are being checked, by ticket. A repeated request must not count as a replay. */
+  readonly #starting = new Map<string, Promise<string | undefined>>();
+
+  constructor(context: Context) {
+    this.#context = context;
+  }
+
+  async answer(request: ExecRequest): Promise<ExecAnswer> {
+    const { ticket, order } = request;
+    if (order !== undefined && !this.#byTicket.has(ticket) && !this.#starting.has(ticket))
+      this.#starting.set(
+        ticket,
+        this.#start(ticket, order).finally(() => this.#starting.delete(ticket)),
+      );
+    const refusal = await this.#starting.get(ticket);
+    if (refusal !== undefined) return { output: '', end: { result: 'refused', reason: refusal } };
+    const known = this.#byTicket.get(ticket);
+    known?.lease.refresh();
+    const reason = 'the node does not know the command (its agent has restarted, or lost contact)';
+    return known?.job.answer(request) ?? { output: '', end: { result: 'failed', reason } };
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(this.#starting.values());
+    const tickets = [...this.#byTicket.keys()];
+    await Promise.all(tickets.map((ticket) => this.#forget(ticket, 'the plugin was stopped')));
+  }
+
+  /** Resolves to the reason if the order is refused. */
+  async #start(ticket: string, text: string): Promise<string | undefined> {
+    const { operators, options, count } = this.#context;
+    if (operators === undefined) return "the agent has no setting 'operators'";
+    const subject = { action: 'exec', item: readOrderFields(splitOrder(text).json)?.item ?? '' };
+    const {
+      refusal,
+      order,
+      signer = '',
+      key,
+    } = await operators.accept(text, {
+      ...{ ...subject, isStrict: true },
+      check: (signed) => this.#refusal(signed, ticket),
+    });
+    if (refusal !== undefined) return refusal;
+    const { timeoutMs = options.time_limit } = termsSchema.parse(order);
+    const how = {
+      timeoutMs: Math.min(timeoutMs, options.time_limit),
+      folder: '/',
+      environment: { TSERF_SIGNER: signer, SERF_SELF_NAME: this.#context.self.name },
+    };
+    const job = new Job(subject.item, how, (end) => {
+      count(end.result);
+      return operators.record({ ...subject, text, signer, key, ...end });
+    });
+    const lease = setTimeout(() => this.#forget(ticket, 'the command line is gone'), leaseMs);
+    this.#byTicket.set(ticket, { job, lease });
+    return undefined;
+  }
+
+  #refusal(order: OrderFields, ticket: string): string | undefined {
+    const { options, self } = this.#context;
+    const terms = termsSchema.safeParse(order).data;
+    if (terms === undefined) return 'the order cannot be read';
+    const key = { format: 'jwk', key: { kty: 'OKP', crv: 'Ed25519', x: terms.ticketKey } } as const;
+    if (!verify(null, Buffer.from(self.name), key, Buffer.from(ticket, 'base64url')))
+      return 'the signer has not sent the order to this node';
+    if (!isAllowed(order.item, options.allow)) return "the command is not in the option 'allow'";
+    const running = [...this.#byTicket.values()].filter(({ job }) => job.isRunning);
+    return running.length < runningLimit
+      ? undefined
+      : `${runningLimit} commands are running already`;
+  }
+
+  async #forget(ticket: string, reason: string): Promise<void> {
+    const known = this.#byTicket.get(ticket);
+    known?.job.stop(reason);
+    await known?.job.done;
+    clearTimeout(known?.lease);
+    this.#byTicket.delete(ticket);
+  }
+}

@@ -1,0 +1,188 @@
+import { generateKeyPairSync, sign } from 'node:crypto';
+import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { TestKey } from '../../packages/agent/test/orders/keys.ts';
+import { Agent, call, tserf } from '../harness/agents.ts';
+import { eventually } from '../harness/eventually.ts';
+import { endAll, Running } from '../harness/processes.ts';
+
+/* `tserf operators`, `tserf exec` and `tserf history -verify`, through an agent that has neither operators nor plugins. */
+
+const folder = mkdtempSync(join(tmpdir(), 'tserf-operators-'));
+const [ada, bob] = [TestKey.make(folder, 'ada'), TestKey.make(folder, 'bob')];
+const operators = join(folder, 'operators');
+const auditOf = (node: string) => join(folder, node, 'audit.jsonl');
+const lastRecord = (node: string) => readFileSync(auditOf(node), 'utf8').split('\n').at(-2);
+let laptop: Agent;
+let nodes: Agent[];
+
+function start(node: string, role: string, more = {}, options = {}): Promise<Agent> {
+  const file = join(folder, `${node}.json`);
+  const handlers = [{ use: '@tserf/handlers/exec', with: options }];
+  writeFileSync(
+    file,
+    JSON.stringify({ operators, orders_for: 'test', data_dir: folder, handlers, ...more }),
+  );
+  return Agent.start(tserf, { node, tags: { role }, flags: [`-config-file=${file}`] });
+}
+
+beforeAll(async () => {
+  writeFileSync(operators, `ada ${ada.line}\nbob namespaces="deploy.*@tserf" ${bob.line}`);
+  const limits = { allow: ['sleep *'], time_limit: '1s' };
+  [laptop, ...nodes] = await Promise.all([
+    Agent.start(tserf, { node: 'laptop' }),
+    start('a', 'web', { signatures: 'log' }),
+    start('b', 'web'),
+    start('db', 'db', { revoked_keys: `${bob.path}.pub` }, limits),
+  ]);
+  await laptop.join(...nodes);
+});
+
+afterAll(async () => {
+  await endAll();
+  rmSync(folder, { recursive: true });
+});
+
+const command = (name: string, ...args: string[]) =>
+  call(tserf, name, `-rpc-addr=${laptop.rpc}`, ...args);
+const signer = [`-identity=${ada.path}`, '-orders-for=test'];
+const exec = (...args: string[]) => command('exec', ...signer, ...args);
+const spawnExec = (...args: string[]) =>
+  new Running(tserf.command, [
+    ...tserf.before,
+    'exec',
+    `-rpc-addr=${laptop.rpc}`,
+    ...signer,
+    ...args,
+  ]);
+
+test('operators shows who may do what, and where the nodes differ', async () => {
+  const [text, json] = await Promise.all([
+    command('operators'),
+    command('operators', '-format=json'),
+  ]);
+
+  expect(text.stdout).toMatch(
+    /^bob +deploy\.\*@tserf +SHA256:\S+ +a, b\nbob +none: revoked .* db$/m,
+  );
+  expect(JSON.parse(json.stdout)).toMatchObject({
+    clusters: [{ name: 'test', nodes: ['a', 'b', 'db'] }],
+    differences: ['operators', 'revoked', 'signatures'],
+    without: ['laptop'],
+  });
+});
+
+test('arguments arrive unchanged, and the result is recorded', async () => {
+  const result = await exec('-to=name=a', '--', 'printf', '%s,', '-v', '-h', "it's $HOME");
+
+  expect(result).toMatchObject({ code: 0, stdout: "a | -v,-h,it's $HOME,\n" });
+  expect(lastRecord('a')).toMatch(/"signer":"ada".*"result":"succeeded"/);
+});
+
+test('each node that fails or refuses is named with its reason', async () => {
+  const { code, stderr } = await exec('test $SERF_SELF_NAME = a || exit 3');
+
+  expect(code).toBe(1);
+  expect(stderr.trim().split('\n').slice(1)).toEqual([
+    'b: failed: exit status 3',
+    "db: refused: the command is not in the option 'allow'",
+    'laptop: refused: the plugin @tserf/handlers/exec does not run there',
+    'Succeeded on 1 of 4 nodes',
+  ]);
+});
+
+test('the role is needed with "signatures: log", too', async () => {
+  const { stderr } = await exec(`-identity=${bob.path}`, '-to=role=web', 'id');
+
+  expect(stderr).toContain('a, b: refused: bob does not have the role exec@tserf');
+});
+
+test('the shorter of the time limits counts', async () => {
+  const { stderr } = await exec('-timeout=2s', '-to=name=a|db', 'sleep 100');
+
+  expect(stderr).toContain('a: failed: timed out after 2s\ndb: failed: timed out after 1s');
+});
+
+test('a command waits for a slow reader, and no output is lost', async () => {
+  const running = spawnExec('-to=name=a', '-format=json', 'seq -f €%.0f 400000');
+  await running.printed(/€/);
+  running.child.stdout?.pause();
+  await new Promise((resolve) => setTimeout(resolve, 4_000));
+  expect(lastRecord('a')).toContain('"accepted"');
+  running.child.stdout?.resume();
+
+  expect(await running.exited).toBe(0);
+  const parts = running.stdout
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line).output);
+  const lines = parts.join('').trim().split('\n');
+  expect(lines.filter((line, at) => line === `€${at + 1}`).length).toBe(400_000);
+});
+
+test.each([
+  ['SIGINT', 130, 'interrupted'],
+  ['SIGKILL', 137, 'the command line is gone'],
+] as const)('%s for the command line ends the command everywhere', async (signal, code, reason) => {
+  const running = spawnExec('-to=role=web', 'trap "" TERM; echo $$; sleep 100');
+  const pids = [await running.printed(/a \| (\d+)/), await running.printed(/b \| (\d+)/)];
+
+  running.signal(signal);
+
+  expect(await running.exited).toBe(code);
+  for (const node of ['a', 'b'])
+    await eventually(() => expect(lastRecord(node)).toContain(reason), { withinMs: 40_000 });
+  for (const [, pid] of pids) expect(() => process.kill(Number(pid), 0)).toThrow('ESRCH');
+});
+
+test('what one receiver knows neither starts nor reads the command on another', async () => {
+  const { publicKey, privateKey } = generateKeyPairSync('ed25519');
+  const ticketKey = publicKey.export({ format: 'jwk' }).x;
+  const order = ada.order({ action: 'exec', item: 'printf secret', ticketKey }, 'exec@tserf');
+  const askA = async (owner: string, fields: object) => {
+    const ticket = sign(null, Buffer.from(owner), privateKey).toString('base64url');
+    const request = JSON.stringify({ ticket, offset: 0, action: 'read', ...fields });
+    return (
+      await command('query', '-node=a', '-early', '-timeout=30s', '_serf_tserf_exec', request)
+    ).stdout;
+  };
+
+  expect(await askA('b', { order })).toContain('has not sent the order to this node');
+  await eventually(async () => expect(await askA('a', { order })).toContain(btoa('secret')), {
+    withinMs: 30_000,
+  });
+  expect(await askA('b', { order })).toContain('has not sent the order to this node');
+  expect(await askA('b', {})).toContain('does not know the command');
+});
+
+test('history -verify reads long logs of members, and finds a changed record', async () => {
+  const verify = () => command('history', '-verify', `-operators=${operators}`);
+  await exec('-to=name=b', `echo ${'long'.repeat(1_000)}`);
+  const record = `${lastRecord('b')}\n`;
+  appendFileSync(auditOf('b'), record.repeat(100));
+  expect(await verify()).toMatchObject({ code: 0, stdout: expect.stringMatching(/^b +1\d\d /m) });
+
+  appendFileSync(auditOf('b'), record.replace('"ada"', '"bob"'));
+
+  expect(await verify()).toMatchObject({
+    code: 1,
+    stdout: expect.stringMatching(/^b:1\d\d: the signer is 'bob'/m),
+  });
+});
+
+test('a node that does not answer makes each of the commands fail', async () => {
+  await nodes[1]?.kill();
+
+  const results = await Promise.all([
+    exec('-to=role=web', 'true'),
+    command('operators'),
+    command('history', '-verify', `-operators=${operators}`),
+  ]);
+
+  for (const { code, stdout, stderr } of results) {
+    expect(stdout + stderr).toMatch(/b: (failed: )?(no answer|the node is down)/);
+    expect(code).toBe(1);
+  }
+});
