@@ -65,7 +65,7 @@ main() {
       /usr/lib/tserf/setup.sh configure
       ;;
   esac
-  echo 'tserf is installed. To let this server join others, edit /etc/tserf/agent.yaml. Then: systemctl restart tserf'
+  echo 'tserf is installed. Run "tserf init" on the first server of a cluster: it prints the command for the others.'
 }
 
 main "$@"

@@ -11,7 +11,9 @@ license: Apache-2.0
 section: net
 # For the official Node.js.
 depends: [libc6 (>= 2.28), libstdc++6 (>= 8)]
-overrides: { rpm: { depends: [glibc >= 2.28, libstdc++ >= 8] } }
+# To sign orders.
+recommends: [openssh-client]
+overrides: { rpm: { depends: [glibc >= 2.28, libstdc++ >= 8], recommends: [openssh-clients] } }
 contents:
   - { src: tserf, dst: /usr/lib/tserf, type: tree }
   - { src: ../lib/tserf/tserf, dst: /usr/bin/tserf, type: symlink }

@@ -1,4 +1,4 @@
-# The tserf agent of this server. After a change:
+# The tserf agent of this server. "tserf init" replaces this file, unless you have changed it. After a change:
 #   tserf config check /etc/tserf && systemctl restart tserf
 # All .yaml and .json files in this directory are read, in the order of their names.
 # All options: https://github.com/tserf/tserf/blob/main/docs/agent-options.md

@@ -40,13 +40,13 @@ export function makeSerfImage(): void {
   importImage(serfImage, { '/bin/serf': '/usr/bin/serf' }, ['ENTRYPOINT ["serf"]']);
 }
 
-/** A new Debian with systemd and curl. */
-export const debianImage = 'tserf-test/debian';
+/** A new Debian with systemd and curl. Machines keep the image, so raise its number when its programs change. */
+export const debianImage = 'tserf-test/debian:2';
 
 export function makeDebianImage(): void {
   if (execFileSync('docker', ['image', 'ls', '--quiet', debianImage]).length > 0) return;
   const options =
-    '--variant=minbase --include=systemd-sysv,curl,haproxy,nginx-light --dpkgopt=force-unsafe-io';
+    '--variant=minbase --include=systemd-sysv,curl,haproxy,nginx-light,openssh-client --dpkgopt=force-unsafe-io';
   execFileSync('sh', ['-c', `mmdebstrap ${options} bookworm - | docker import - ${debianImage}`], {
     stdio: 'pipe',
   });

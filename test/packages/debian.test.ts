@@ -1,4 +1,3 @@
-import { randomBytes } from 'node:crypto';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -108,11 +107,10 @@ const places: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** What stands for the internet and for the secrets of the reader. */
-const own: Readonly<Record<string, string>> = {
+const own: Record<string, string> = {
   'https://github.com/tserf/tserf/releases/latest/download': 'file:///dist',
   '| sh\n': '| TSERF_URL=file:///dist sh\n',
   'apt-get update && ': '',
-  'encrypt_key: KEY': `encrypt_key: ${randomBytes(32).toString('base64')}`,
   'topic: TOPIC': 'topic: shop, server: "http://127.0.0.1:9999"',
 };
 
@@ -142,6 +140,7 @@ test('the page leads from empty servers to a deploy, a broken release and a dead
       } catch (error) {
         throw new Error(`docs/first-deploy.md:${line} on ${name}: ${error}`, { cause: error });
       }
+    if (heading === 'Begin the cluster') own['INVITATION'] = /echo (\S+)/.exec(printed)?.[1] ?? '';
     if (heading.startsWith('All machines')) docker('exec', '--detach', balancer, 'sh', '-c', ntfy);
   }
 
@@ -149,6 +148,10 @@ test('the page leads from empty servers to a deploy, a broken release and a dead
   expect(inside(balancer, 'tserf members')).toContain('down=shop');
   inside(machine('web-2'), 'systemctl start nginx');
   await isTold('shop on web-2: up');
+  expect(inside(balancer, 'tserf history -verify')).toMatch(/^web-3 +[1-9]/m);
+  expect(inside(balancer, 'cd /etc/tserf; stat -c "%U:%G %a" agent.yaml operators')).toBe(
+    'root:tserf 640\ntserf:tserf 640',
+  );
 }, 600_000);
 
 const words = (text: string) => text.replace(/\s+/g, ' ');
