@@ -1,0 +1,92 @@
+import { join } from 'node:path';
+import { type App, detailSchema, historySchema, stateSchema } from '@tserf/client/http';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { eventually } from '../harness/eventually.ts';
+import { root } from '../harness/pages.ts';
+import { Running } from '../harness/processes.ts';
+import { generous } from './site.ts';
+
+/* The tests work on the cluster of examples/dashboard, one after another. */
+
+let example: Running;
+let url: URL;
+
+beforeAll(async () => {
+  example = new Running(process.execPath, [
+    join(root, 'examples/dashboard/run.mjs'),
+    'dashboard',
+    '5',
+  ]);
+  await example.printed(/Find all three/, 240_000);
+  url = new URL(/http:\S+/.exec(example.stdout)?.[0] ?? '');
+}, 250_000);
+
+afterAll(async () => {
+  example.signal('SIGINT');
+  await example.exited;
+});
+
+/** Asks db-1, which neither coordinates the rollouts nor takes part in them. */
+const read = async (path: string) =>
+  (await fetch(`${url.origin.replace('.1:', '.4:')}/api/${path}`)).json();
+
+const shop = async () => stateSchema.parse(await read('state')).apps[0] as App;
+
+const shopBecomes = (part: object) =>
+  eventually(async () => expect(await shop()).toMatchObject(part), generous);
+
+async function post(path: string, fields: object, token = url.hash.replace('#token=', '')) {
+  const headers = { 'content-type': 'application/json', authorization: `Bearer ${token}` };
+  const body = JSON.stringify({ app: 'shop', ...fields });
+  const response = await fetch(`${url.origin}/api/${path}`, { method: 'POST', headers, body });
+  return { status: response.status, ...((await response.json()) as { hasChanged?: boolean }) };
+}
+
+test('any agent shows the failed node, the failing check and the broken release', async () => {
+  await eventually(async () => {
+    const { nodes } = stateSchema.parse(await read('state'));
+    const bad = nodes.filter(({ status, problems }) => status !== 'alive' || problems.length > 0);
+    expect(bad.sort((a, b) => a.name.localeCompare(b.name))).toMatchObject([
+      {
+        name: 'db-1',
+        cores: expect.any(Number),
+        problems: [{ name: 'db', reason: 'connection refused' }],
+      },
+      { name: 'worker-1', status: 'failed', since: expect.any(Number) },
+    ]);
+    expect(detailSchema.parse(await read('nodes/db-1')).checks[0]?.minutes).toContain(0);
+    const { entries } = historySchema.parse(await read('history?kind=release'));
+    expect(entries[0]).toMatchObject({ type: 'failed', version: '1.2', nodes: ['web-1'] });
+  }, generous);
+  await shopBecomes({
+    order: { version: '1.1', previous: '1.0' },
+    rollout: { nodes: [{ state: 'failed', output: expect.stringContaining('discounts') }, {}] },
+  });
+  expect(await (await fetch(url)).text()).toContain('page.js');
+}, 240_000);
+
+test('a rollout that has failed can be restarted and stopped', async () => {
+  const rollout = (await shop()).rollout?.id;
+  expect(await post('restart', { rollout }, '')).toMatchObject({ status: 403 });
+
+  expect(await post('restart', { rollout })).toEqual({ status: 200, hasChanged: true });
+  expect(await post('restart', { rollout })).toMatchObject({ status: 409 });
+  await shopBecomes({ rollout: { by: 'dashboard@lb-1', nodes: [{ state: 'working' }, {}] } });
+
+  expect(await post('stop', { rollout: (await shop()).rollout?.id })).toMatchObject({
+    hasChanged: true,
+  });
+  const node = { version: '1.1', state: 'current' };
+  await shopBecomes({ rollout: { end: { result: 'interrupted' } }, nodes: [node, node] });
+}, 240_000);
+
+test('a double click rolls back once', async () => {
+  const order = (await shop()).order?.id;
+  expect(await post('rollback', { order: 'older' })).toMatchObject({ status: 409 });
+
+  const both = await Promise.all([post('rollback', { order }), post('rollback', { order })]);
+
+  expect(both.map(({ hasChanged }) => hasChanged).sort()).toEqual([false, true]);
+  await shopBecomes({ order: { version: '1.0' }, nodes: [{ version: '1.0' }, { version: '1.0' }] });
+  expect(await post('rollback', { order })).toEqual({ status: 200, hasChanged: false });
+}, 240_000);
