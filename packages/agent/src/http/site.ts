@@ -7,6 +7,9 @@ import { HttpError, sendJson } from './exchange.js';
 import { demand, hasLocalHost, refuseOtherSites, rightsOf, securityHeaders } from './guard.js';
 import { pageFiles, sendPageFile } from './page-files.js';
 
+/** A client that stops reading an answer loses its connection after this time. */
+const readingMs = 30_000;
+
 /** Checks each request, and passes it on by its path. */
 export class Site {
   readonly #agent: Agent;
@@ -34,6 +37,7 @@ export class Site {
       if (status === 401) response.setHeader('www-authenticate', 'Bearer');
       sendJson(response, { error: errorText(error) }, status);
     }
+    response.setTimeout(readingMs);
   }
 
   async stop(): Promise<void> {

@@ -80,6 +80,36 @@ test('shows the details of another node, and ignores what it cannot read', async
   expect(stateSchema.parse(await json('/api/state')).apps).toEqual([]);
 });
 
+test('an agent without the plugin shows a rollout whose coordinator is gone', async () => {
+  const { json, request, db } = await pair();
+  const [name, by] = ['/etc/motd', 'ada@laptop'];
+  const order = { id: 'o', number: 1, version: '1', to: { name: '.*' }, by, at: 1 };
+  const report = {
+    items: [{ name, order, here: { version: '1', state: 'current' } }],
+    lastEnded: 'r',
+  };
+  const ended = {
+    ...{ id: 'r', item: name, action: 'order', version: '2', by, coordinator: 'laptop' },
+    ...{ beganMs: 2, endedMs: 3, result: 'failed', reason: 'disk is full', nodes: ['db/1'] },
+  };
+  db.onQuery('_serf_tserf_config-push', ({ text }) =>
+    text === 'view' ? report : { history: [ended] },
+  );
+
+  const app = {
+    kind: 'file',
+    nodes: [{ name: 'web-1', wanted: '1', state: 'unknown' }, { state: 'current' }],
+    rollout: { version: '2', nodes: [{ name: 'db/1', reason: 'disk is full' }] },
+  };
+  await vi.waitFor(
+    async () => expect((await json('/api/state')).apps).toMatchObject([app]),
+    patient,
+  );
+
+  const refusal = await request('/api/rollback', { app: name, order: 'o' });
+  expect(await refusal.text()).toContain('use an agent that has this plugin');
+});
+
 test('a token allows what it allows over RPC, also for the history from before a restart', async () => {
   const options = { tokens, dataDir: temporaryFolder() };
   const { agent, request } = await serve(options);

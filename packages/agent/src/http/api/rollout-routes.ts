@@ -83,7 +83,9 @@ async function change(
     if (command === undefined) return { hasChanged: false };
     const request = Buffer.from(`${JSON.stringify({ ...command, item, by })}\n`);
     await agent.request(plugin, request).catch((error) => {
-      throw new HttpError(409, errorText(error));
+      const problem = errorText(error);
+      const remedy = problem.startsWith('no handler') ? ': use an agent that has this plugin' : '';
+      throw new HttpError(409, problem + remedy);
     });
     await view.refresh(current());
     return { hasChanged: true };
