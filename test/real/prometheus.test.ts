@@ -73,6 +73,10 @@ test('Prometheus reads the agents; the alerts of the example fire, and its dashb
   const alerts = async () => (await ask('alerts')).alerts?.map(({ labels }) => labels['alertname']);
 
   await eventually(async () => expect(await alerts()).toContain('ServiceDown'), generous);
+  await eventually(
+    async () => expect((await ask('query?query=tserf_round_trips_total')).result).toHaveLength(2),
+    generous,
+  );
   await two.agent.kill();
   await eventually(async () => expect(await alerts()).toContain('NodeFailed'), generous);
 
@@ -98,4 +102,27 @@ test('metrics follow the conventions of Prometheus', async () => {
     code: 0,
     stderr: '',
   });
+}, 120_000);
+
+test('the first rollout that fails causes an alert, which ends later', async () => {
+  const series = 'tserf_handler_counts_total{handler="deploy",what="failed"}';
+  const expr = 'count(ALERTS{alertname="RolloutFailed"})';
+  const firing = [{ labels: '{}', value: 1 }];
+  const times = Object.entries({ '4m': [], '6m': firing, '20m': [], '28m': firing });
+  const file = writeConfig('rules-test.yml', {
+    rule_files: [join(example, 'alerts.yml')],
+    tests: [
+      {
+        interval: '1m',
+        input_series: [{ series, values: '_x5 1+0x20 2+0x5' }],
+        promql_expr_test: times.map(([eval_time, exp_samples]) => ({
+          expr,
+          eval_time,
+          exp_samples,
+        })),
+      },
+    ],
+  });
+
+  expect(await run('promtool', ['test', 'rules', file])).toMatchObject({ code: 0, stderr: '' });
 }, 120_000);

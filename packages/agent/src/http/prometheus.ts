@@ -20,7 +20,6 @@ const sent = 'Bytes that were sent to other members.';
 
 /** The metrics of the registry that have another name here. Names follow Prometheus' conventions. */
 const rows: Readonly<Record<string, Row>> = {
-  'memberlist.node.instances': { name: 'members', help: 'Members by state.', label: 'state' },
   'memberlist.health.score': { name: 'health_score', help: 'Above 0, this node is too slow.' },
   'serf.member.join': { name: 'member_changes', help: changes, labels: { change: 'join' } },
   'serf.member.left': { name: 'member_changes', help: changes, labels: { change: 'leave' } },
@@ -39,6 +38,7 @@ const rows: Readonly<Record<string, Row>> = {
   'serf.queue.Event': { name: 'queue', help: queued, labels: { queue: 'event' }, isLevel: true },
   'serf.queue.Query': { name: 'queue', help: queued, labels: { queue: 'query' }, isLevel: true },
   'memberlist.probeNode': { name: 'probe', help: 'Probes: questions whether a member is alive.' },
+  'memberlist.rtt': { name: 'round_trip', help: 'Probes that were answered directly and in time.' },
   'memberlist.pushPullNode': { name: 'state_exchange', help: 'Exchanges of the member list.' },
   'agent.invoke': { name: 'handler_run', help: 'Runs of handlers.', label: 'handler' },
   'memberlist.udp.sent': { name: 'sent_bytes', help: sent, labels: { protocol: 'udp' } },
@@ -65,6 +65,11 @@ export async function metricsText(agent: Agent): Promise<string> {
       runtime.removeSingleMetric(`nodejs_active_${what}_total`);
   }
   const page = new Page();
+  // The gauge of the registry is Serf's, which forgets a failed member after half a minute.
+  for (const state of ['alive', 'leaving', 'left', 'failed']) {
+    const { length } = agent.members().filter(({ status }) => status === state);
+    page.set('members', 'Members by state.', length, { state });
+  }
   for (const metric of await agent.telemetry.read()) addMetric(page, metric);
   for (const handler of agent.handlers()) {
     const labels = { handler: handler.name };

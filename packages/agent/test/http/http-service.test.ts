@@ -1,15 +1,19 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { get } from 'node:http';
 import { connect } from 'node:net';
 import { text as textOf } from 'node:stream/consumers';
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import type { Settings } from '../../src/config/agent-config.js';
 import { httpProblems } from '../../src/http/check-settings.js';
 import { serve, tokens } from './served-agent.js';
 
 vi.setConfig({ testTimeout: 60_000 });
 
-test('shows the metrics in the format of Prometheus', async () => {
+test('shows the metrics in the format of Prometheus, and publishes events for OpenTelemetry', async () => {
+  const published = vi.fn();
+  subscribe('tserf:event', published);
+  onTestFinished(() => void unsubscribe('tserf:event', published));
   const { agent, ask } = await serve();
   await agent.event('deploy', undefined, false);
 
@@ -21,6 +25,10 @@ test('shows the metrics in the format of Prometheus', async () => {
   expect(text).toContain('# TYPE tserf_members gauge\ntserf_members{state="alive"} 1\n');
   expect(text).toContain('tserf_dropped_total{what="sends"} 0');
   expect(text).toContain('nodejs_eventloop_lag_seconds');
+  const event = expect.objectContaining({ name: 'deploy' });
+  await vi.waitFor(() =>
+    expect(published).toHaveBeenCalledWith({ node: 'web-1', event }, 'tserf:event'),
+  );
 });
 
 test('tells whether the agent is a member of its cluster', async () => {

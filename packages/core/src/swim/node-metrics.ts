@@ -24,6 +24,8 @@ export const nodeMetrics = {
   'memberlist.probeNode': 'sample',
   'memberlist.gossip': 'sample',
   'memberlist.pushPullNode': 'sample',
+  /** Milliseconds until the direct answer to a probe. Serf does not have it. */
+  'memberlist.rtt': 'sample',
   dropped_broadcasts: 'counter',
   /** By reason. */
   refused_message: 'counter',
