@@ -62,6 +62,7 @@ test('any agent shows the failed node, the failing check and the broken release'
     order: { version: '1.1', previous: '1.0' },
     rollout: { nodes: [{ state: 'failed', output: expect.stringContaining('discounts') }, {}] },
   });
+  expect(stateSchema.parse(await read('state')).refusals.rollouts).toContain('lacks the right');
   expect(await (await fetch(url)).text()).toContain('page.js');
 }, 240_000);
 

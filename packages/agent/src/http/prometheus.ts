@@ -38,7 +38,7 @@ const rows: Readonly<Record<string, Row>> = {
   'serf.queue.Event': { name: 'queue', help: queued, labels: { queue: 'event' }, isLevel: true },
   'serf.queue.Query': { name: 'queue', help: queued, labels: { queue: 'query' }, isLevel: true },
   'memberlist.probeNode': { name: 'probe', help: 'Probes: questions whether a member is alive.' },
-  'memberlist.rtt': { name: 'round_trip', help: 'Probes that were answered directly and in time.' },
+  'tserf.rtt': { name: 'round_trip', help: 'Probes that were answered directly and in time.' },
   'memberlist.pushPullNode': { name: 'state_exchange', help: 'Exchanges of the member list.' },
   'agent.invoke': { name: 'handler_run', help: 'Runs of handlers.', label: 'handler' },
   'memberlist.udp.sent': { name: 'sent_bytes', help: sent, labels: { protocol: 'udp' } },

@@ -5,7 +5,7 @@ import {
   nodeSchema,
   rolloutSchema,
 } from '@tserf/client/http';
-import { handlersQuery } from '@tserf/client/protocol';
+import { handlersQuery, servicesQuery } from '@tserf/client/protocol';
 import * as z from 'zod';
 import { nodeQuery } from './node-report.js';
 import { rolloutReportSchema } from './rollout-report.js';
@@ -32,7 +32,7 @@ const serviceSchema = checkSchema
 export const questions = {
   machine: { name: '_serf_tserf_machine', schema: nodeSchema.pick({ load: true, cores: true }) },
   checks: {
-    name: '_serf_tserf_uptime',
+    name: servicesQuery,
     schema: z.object({ services: z.array(serviceSchema).max(1_000) }),
   },
   handlers: { name: handlersQuery, schema: z.array(handlerSchema).max(1_000) },

@@ -69,8 +69,8 @@ test('shows the details of another node, and ignores what it cannot read', async
   const { json, db } = await pair();
   db.log('WARN', 'agent: disk is slow');
   db.log('DEBUG', 'agent: a secret');
-  for (const name of ['machine', 'uptime', 'deploy'])
-    db.onQuery(`_serf_tserf_${name}`, () => ({ load: '<b>', services: [null], items: 7 }));
+  for (const name of ['machine', 'deploy'])
+    db.onQuery(`_serf_tserf_${name}`, () => ({ load: '<b>', items: 7 }));
 
   const { log, checks } = detailSchema.parse(await json('/api/nodes/db%2F1'));
 

@@ -59,21 +59,24 @@ test('only programs with the token get an answer', async () => {
   expect((await ask('/metrics', { authorization: 'Bearer reader' })).status).toBe(200);
 });
 
-test.each([
-  [{ origin: 'https://evil.example' }, 403],
-  [{ origin: 'http://127.0.0.1:1' }, 403],
-  [{ origin: 'null' }, 403],
-  [{ 'sec-fetch-site': 'cross-site' }, 403],
-  [{ 'content-type': 'text/plain;application/json' }, 415],
-  [{ 'x-forwarded-for': '203.0.113.7' }, 401],
-])('a request with %j sends no event', async (headers, status) => {
+test('other websites and proxies cannot send an event', async () => {
   const { request } = await serve();
+  const cases: [Record<string, string>, number][] = [
+    [{ origin: 'https://evil.example' }, 403],
+    [{ origin: 'http://127.0.0.1:1' }, 403],
+    [{ origin: 'null' }, 403],
+    [{ 'sec-fetch-site': 'cross-site' }, 403],
+    [{ 'content-type': 'text/plain;application/json' }, 415],
+    [{ 'x-forwarded-for': '203.0.113.7' }, 401],
+  ];
 
-  const response = await request('/api/event', { name: 'restart' }, headers);
+  for (const [headers, status] of cases) {
+    const response = await request('/api/event', { name: 'restart' }, headers);
 
-  expect(response.status).toBe(status);
-  expect(response.headers.get('content-security-policy')).toContain("default-src 'none'");
-  expect(response.headers.has('access-control-allow-origin')).toBe(false);
+    expect(response.status, JSON.stringify(headers)).toBe(status);
+    expect(response.headers.get('content-security-policy')).toContain("default-src 'none'");
+    expect(response.headers.has('access-control-allow-origin')).toBe(false);
+  }
 });
 
 test('a client cannot keep a connection with requests whose answers it does not read', async () => {

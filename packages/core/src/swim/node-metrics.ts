@@ -25,7 +25,7 @@ export const nodeMetrics = {
   'memberlist.gossip': 'sample',
   'memberlist.pushPullNode': 'sample',
   /** Milliseconds until the direct answer to a probe. Serf does not have it. */
-  'memberlist.rtt': 'sample',
+  'tserf.rtt': 'sample',
   dropped_broadcasts: 'counter',
   /** By reason. */
   refused_message: 'counter',

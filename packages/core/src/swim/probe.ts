@@ -81,7 +81,7 @@ export class Prober {
     const rttMs = nowMs - round.sentMs;
     if (!round.isIndirect && rttMs <= options.probeTimeoutMs) {
       const member = members.get(round.target.name) ?? round.target;
-      this.#state.metrics.add('memberlist.rtt', rttMs);
+      this.#state.metrics.add('tserf.rtt', rttMs);
       this.#state.emit({ type: 'pingComplete', member, rttMs, payload });
     }
     this.#succeed(round);

@@ -34,6 +34,8 @@ test.each(['gauge', 'counter', 'sample'] as const)(
 
     // The number of members is a gauge for each state only.
     names.delete('memberlist.node.instances');
+    // Serf has no such metric.
+    names.delete('tserf.rtt');
     expect([...names].filter((name) => name.includes('.')).sort()).toEqual(
       [...serfMetrics[type]].sort(),
     );

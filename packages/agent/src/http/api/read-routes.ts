@@ -6,15 +6,15 @@ import {
   historyRequestSchema,
   historySchema,
   nodeSchema,
-  type State,
   stateSchema,
 } from '@tserf/client/http';
 import { readJson } from '@tserf/core/internal';
-import type { Action, Rights } from '../../access/rights.js';
+import type { Rights } from '../../access/rights.js';
 import { searchHistory } from '../../history/search.js';
 import { nodeDetail } from '../../view/node-detail.js';
 import { closed, HttpError, sendEvent } from '../exchange.js';
-import { type Call, defineRoute } from './route.js';
+import { refusalsOf } from './refusals.js';
+import { defineRoute } from './route.js';
 
 export const readRoutes = {
   state: defineRoute({
@@ -24,7 +24,7 @@ export const readRoutes = {
     output: stateSchema,
     async run(call) {
       await call.viewers.completeView();
-      return stateOf(call);
+      return { ...call.viewers.state(), refusals: await refusalsOf(call) };
     },
   }),
 
@@ -35,12 +35,13 @@ export const readRoutes = {
     events: { state: stateSchema, change: changeSchema },
     async run(call) {
       const { viewers, rights, response } = call;
+      const refusals = await refusalsOf(call);
       const stop = viewers.listen((change) => {
         if (!rights.may('read')) return void response.destroy();
         const entries = change.entries && visible(change.entries, rights);
         sendEvent(response, 'change', { ...change, entries });
       });
-      sendEvent(response, 'state', stateOf(call));
+      sendEvent(response, 'state', { ...viewers.state(), refusals });
       await closed(response);
       stop();
     },
@@ -75,15 +76,6 @@ export const readRoutes = {
     },
   }),
 };
-
-function stateOf({ viewers, rights }: Call): State {
-  const needs = { query: 'query', event: 'event', rollouts: 'plugin', log: 'monitor' } as const;
-  const maySome = (action: Action) =>
-    rights.may(action) || rights.list.some((right) => right.startsWith(`${action}:`));
-  const refused = Object.entries(needs).filter(([, action]) => !maySome(action));
-  const refusals = refused.map(([what, action]) => [what, rights.refusal(action)]);
-  return { ...viewers.state(), refusals: Object.fromEntries(refusals) };
-}
 
 /** Payloads can be secrets. */
 function visible(entries: Entry[], rights: Rights): Entry[] {

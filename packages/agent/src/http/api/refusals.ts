@@ -1,0 +1,36 @@
+import type { State } from '@tserf/client/http';
+import { within } from '@tserf/core/internal';
+import type { Action } from '../../access/rights.js';
+import type { Agent } from '../../agent.js';
+import { rolloutPlugins } from '../../view/questions.js';
+import type { Call } from './route.js';
+
+const needs = { query: 'query', event: 'event', rollouts: 'plugin', log: 'monitor' } as const;
+
+/** A plugin that hangs must not delay the state. */
+const pluginMs = 200;
+
+/** What a client need not try. It is only advice: each action is checked when it is requested. */
+export async function refusalsOf({ agent, rights }: Call): Promise<State['refusals']> {
+  const maySome = (action: Action) =>
+    rights.may(action) || rights.list.some((right) => right.startsWith(`${action}:`));
+  const refused = Object.entries(needs).filter(([, action]) => !maySome(action));
+  const rollouts = await within(pluginMs, rolloutRefusal(agent), undefined);
+  return {
+    ...Object.fromEntries(refused.map(([what, action]) => [what, rights.refusal(action)])),
+    ...(rollouts && { rollouts }),
+  };
+}
+
+async function rolloutRefusal(agent: Agent): Promise<string | undefined> {
+  const request = Buffer.from(JSON.stringify({ type: 'signing', item: 'any' }));
+  const asking = Object.values(rolloutPlugins).map(async (plugin) => {
+    const rule = JSON.parse(new TextDecoder().decode(await agent.request(plugin, request)));
+    return rule?.signatures === 'require';
+  });
+  const answers = (await Promise.allSettled(asking)).filter((each) => each.status === 'fulfilled');
+  if (answers.length === 0) return 'This agent runs neither deploy nor config-push';
+  return answers.every(({ value }) => value)
+    ? 'Orders need the signature of an operator'
+    : undefined;
+}
