@@ -5,7 +5,8 @@ import {
   nodeSchema,
   rolloutSchema,
 } from '@tserf/client/http';
-import { handlersQuery, servicesQuery } from '@tserf/client/protocol';
+import { handlersQuery } from '@tserf/client/protocol';
+import { servicesQuery } from '@tserf/core/internal';
 import * as z from 'zod';
 import { nodeQuery } from './node-report.js';
 import { rolloutReportSchema } from './rollout-report.js';
