@@ -12,7 +12,7 @@ export async function* orderProblems(
 ): AsyncGenerator<ConfigError> {
   const { operators, revoked_keys: revokedKeys, handlers = [] } = settings;
   if (!operators) {
-    for (const key of ['signatures', 'revoked_keys', 'orders_for', 'audit_log'] as const)
+    for (const key of ['revoked_keys', 'orders_for', 'audit_log'] as const)
       if (settings[key]) yield badValue([key], `'${key}' ${needsOperators}`);
     for (const [index, { signed }] of handlers.entries())
       if (signed) yield badValue(['handlers', `${index}`, 'signed'], `'signed' ${needsOperators}`);
