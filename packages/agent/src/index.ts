@@ -6,7 +6,7 @@ export { checkConfigFiles, type FileReport } from './config/check-files.js';
 export { ConfigError, type ConfigErrorCode } from './config/config-error.js';
 export { duration } from './config/duration-schema.js';
 export { configJsonSchema } from './config/json-schema.js';
-export { resolveConfig } from './config/resolve-config.js';
+export { readSettings, resolveConfig } from './config/resolve-config.js';
 export { type ShowOptions, showConfig } from './config/show-config.js';
 export type { TextSink } from './console/console.js';
 export { createFolder } from './create-folder.js';

@@ -37,6 +37,15 @@ export async function resolveLayers(
   });
 }
 
+/**
+ * What the files and flags say, even if an agent could not start with it.
+ *
+ * @throws {ConfigError} when a file cannot be read
+ */
+export async function readSettings(flags: AgentFlags): Promise<Settings> {
+  return mergeLayers(await readLayers(flags));
+}
+
 /** The configuration in use, and the settings that it was made from. */
 export interface ConfigInUse {
   readonly config: AgentConfig;

@@ -59,14 +59,14 @@ export const command = defineCommand({
 async function init(context: Context): Promise<number> {
   const { flags, io } = context;
   const folder = resolve(flags['config-dir'] || configFolder(io.env));
-  const { resolveConfig } = await import('@tserf/agent');
-  const readConfig = () => resolveConfig({ configPaths: [folder] }, () => {});
+  const { readSettings, resolveConfig } = await import('@tserf/agent');
+  const files = { configPaths: [folder] };
   const invited = flags.join
     ? decodeInvitation(io.onKey ? '' : await readAll(io.input))
     : undefined;
-  const before = existsSync(folder) ? await readConfig() : undefined;
+  const before = existsSync(folder) ? await readSettings(files) : undefined;
   let written: readonly string[] = [];
-  if (!before?.encryptionKey && !before?.keyringFile) {
+  if (!before?.encrypt_key && !before?.keyring_file) {
     const wanted = invited ?? (await newCluster(context, folder));
     const own = flags.bind ? { address: flags.bind } : await ownAddress(wanted.join[0]);
     // Both throw at mistakes, before anything is written.
@@ -74,7 +74,7 @@ async function init(context: Context): Promise<number> {
     await resolveConfig({ bind: own.address }, () => {});
     written = await writeSetup(folder, wanted, own);
   }
-  const invitation = await invitationOf(await readConfig(), folder);
+  const invitation = await invitationOf(await resolveConfig(files, () => {}), folder);
   const { name, key } = invitation;
   if ((invited?.key ?? key) !== key || (flags['orders-for'] || name) !== name)
     throw new CommandError(

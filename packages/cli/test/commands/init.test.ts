@@ -56,6 +56,13 @@ test('a file that somebody has written stays, and no other is added', async () =
   expect(fs.readdirSync(join(home, 'edited'))).toEqual(['agent.yaml']);
 });
 
+test('handlers that need operators may be there before', async () => {
+  fs.mkdirSync(join(home, 'web'));
+  fs.writeFileSync(join(home, 'web/web.yaml'), 'handlers: [{ script: id, on: user, signed: true }]');
+
+  expect((await init('web')).stdout).toContain('Wrote operators');
+});
+
 test('mistakes are explained, and leave no files', async () => {
   const cut = (await invitationOf('whole')).slice(0, -3);
 
