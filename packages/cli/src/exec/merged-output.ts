@@ -1,3 +1,4 @@
+import { after, type Timer } from '@tserf/core/internal';
 import { formatJsonLine } from '../format/json.js';
 import { groupNodes } from '../format/node-groups.js';
 import { type FormatContext, printLine, showText, showValue } from '../output.js';
@@ -16,7 +17,7 @@ export class MergedOutput {
   readonly #context: FormatContext;
   readonly #running: Set<string>;
   readonly #waiting = new Map<string, string>();
-  #timer: NodeJS.Timeout | undefined;
+  #timer: Timer | undefined;
 
   constructor(context: FormatContext, nodes: readonly string[]) {
     this.#context = context;
@@ -46,11 +47,11 @@ export class MergedOutput {
 
   #schedule(isDue: boolean): void {
     if (isDue) this.#flush();
-    else this.#timer ??= setTimeout(() => this.#flush(), waitMs);
+    else this.#timer ??= after(waitMs, () => this.#flush());
   }
 
   #flush(): void {
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
     this.#timer = undefined;
     const due = new Map<string, string>();
     for (const [node, text] of this.#waiting) {

@@ -1,6 +1,7 @@
 import { verify } from 'node:crypto';
 import type { HandlerContext } from '@tserf/agent';
 import { type OrderFields, readOrderFields, splitOrder } from '@tserf/agent/orders';
+import { after, type Timer } from '@tserf/core/internal';
 import type { z } from 'zod';
 import { Job } from './job.js';
 import { type ExecAnswer, type ExecRequest, termsSchema } from './messages.js';
@@ -10,13 +11,14 @@ type Context = HandlerContext<z.output<typeof optionsSchema>>;
 
 /** Without a request for this time, a command is ended and forgotten. */
 const leaseMs = 15_000;
+const goneReason = 'the command line is gone';
 
 const runningLimit = 32;
 
 /** The commands of this node. */
 export class Jobs {
   readonly #context: Context;
-  readonly #byTicket = new Map<string, { readonly job: Job; readonly lease: NodeJS.Timeout }>();
+  readonly #byTicket = new Map<string, { readonly job: Job; lease?: Timer }>();
   /** The orders that are being checked, by ticket. A repeated request must not count as a replay. */
   readonly #starting = new Map<string, Promise<string | undefined>>();
 
@@ -34,7 +36,8 @@ export class Jobs {
     const refusal = await this.#starting.get(ticket);
     if (refusal !== undefined) return { output: '', end: { result: 'refused', reason: refusal } };
     const known = this.#byTicket.get(ticket);
-    known?.lease.refresh();
+    known?.lease?.cancel();
+    if (known) known.lease = after(leaseMs, () => void this.#forget(ticket, goneReason));
     const reason = 'the node does not know the command (its agent has restarted, or lost contact)';
     return known?.job.answer(request) ?? { output: '', end: { result: 'failed', reason } };
   }
@@ -70,8 +73,7 @@ export class Jobs {
       count(end.result);
       return operators.record({ ...subject, text, signer, key, ...end });
     });
-    const lease = setTimeout(() => this.#forget(ticket, 'the command line is gone'), leaseMs);
-    this.#byTicket.set(ticket, { job, lease });
+    this.#byTicket.set(ticket, { job });
     return undefined;
   }
 
@@ -93,7 +95,7 @@ export class Jobs {
     const known = this.#byTicket.get(ticket);
     known?.job.stop(reason);
     await known?.job.done;
-    clearTimeout(known?.lease);
+    known?.lease?.cancel();
     this.#byTicket.delete(ticket);
   }
 }
