@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import {
   eventResultsQuery,
   execQuery,
@@ -35,7 +36,10 @@ export function queryAction(
   if (name === eventResultsQuery) return `event:${new TextDecoder().decode(payload)}`;
   if (name === execQuery) return 'plugin:exec';
   if (!name.startsWith('_serf_')) return `query:${name}`;
-  return readingQueries.has(name) && payload === undefined && relayFactor === 0 ? 'read' : 'all';
+  // Every member would compile the patterns of other filters, and write invalid ones into its log.
+  const isPlain = [{}, onlyTserf].some((plain) => isDeepStrictEqual(filterTags, plain));
+  const isReading = readingQueries.has(name) && payload === undefined;
+  return isReading && isPlain && relayFactor === 0 ? 'read' : 'all';
 }
 
 /** The right that a request for a plugin needs. `reads` is from the plugin's definition. */

@@ -53,7 +53,7 @@ export type EventFilter = (event: ClusterEvent) => boolean;
  * removed. Returns undefined when an entry is invalid.
  */
 export function parseEventFilter(list: string): EventFilter | undefined {
-  const patterns = (list || '*').split(',').map(parseEventPattern);
+  const patterns = [...new Set((list || '*').split(','))].map(parseEventPattern);
   if (patterns.includes(undefined)) return undefined;
   return (event) => patterns.some((pattern) => pattern && matchesEvent(pattern, event));
 }

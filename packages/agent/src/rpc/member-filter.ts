@@ -6,6 +6,9 @@ import { GoRegexError } from '@tserf/core/internal';
 /** Characters in all patterns of one request. Compiling this many takes about 50 ms. */
 const patternLimit = 4_096;
 
+/** Even a short pattern can take milliseconds to compile. */
+const tagLimit = 32;
+
 /** Filtering pauses after this time, so that it does not block the event loop. */
 const sliceMs = 10;
 
@@ -20,6 +23,9 @@ export async function filterMembers(
   const patterns = [...Object.values(tags), status, name];
   if (patterns.reduce((sum, pattern) => sum + pattern.length, 0) > patternLimit) {
     throw new GoRegexError(`patterns of more than ${patternLimit} characters`);
+  }
+  if (Object.keys(tags).length > tagLimit) {
+    throw new GoRegexError(`patterns for more than ${tagLimit} tags`);
   }
   const tests: ((member: SerfMember) => boolean)[] = [];
   for (const [tag, pattern] of Object.entries(tags)) {

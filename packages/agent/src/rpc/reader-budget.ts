@@ -6,6 +6,9 @@ export const readerLimits = { requestBytes: 8 * 1_024, streams: 4, queryMs: 60_0
 /** Budget that was not used is kept for this long, so occasional requests never wait. */
 const burstMs = 3_000;
 
+/** Gossip has little room, so a larger request for other members takes several turns. */
+const turnBytes = 256;
+
 /** Readers get a fifth of the time of the main thread. */
 const timeShare = 0.2;
 
@@ -14,11 +17,16 @@ export class ReaderBudget {
   readonly #local = new Turns(500);
   readonly #clusterWide = new Turns(10);
 
-  /** Runs the work for a command when it is its turn. Rejects when `signal` is aborted before. */
-  async spend<T>(command: string, signal: AbortSignal, work: () => Promise<T>): Promise<T> {
+  /** Runs the work for a request of `size` bytes when it is its turn. Rejects when `signal` is aborted before. */
+  async spend<T>(
+    { command, size }: { readonly command: string; readonly size: number },
+    signal: AbortSignal,
+    work: () => Promise<T>,
+  ): Promise<T> {
     if (command !== 'query' && command !== 'handler-request') return this.#local.take(signal, work);
     // These wait for other members, which must not delay the next request.
-    await this.#clusterWide.take(signal, async () => {});
+    for (let paid = 0; paid < size; paid += turnBytes)
+      await this.#clusterWide.take(signal, async () => {});
     return work();
   }
 }

@@ -152,7 +152,7 @@ export class RpcConnection {
     try {
       this.#reader.push(chunk);
       for (let next = this.#next(); next !== undefined; next = this.#next()) {
-        await this.#take(next.object);
+        await this.#take(next.object, next.size);
       }
     } catch (error) {
       if (error === this.#closed.signal.reason) return;
@@ -189,10 +189,10 @@ export class RpcConnection {
     return this.rights.list.some((right) => right === 'all' || right.startsWith('plugin'));
   }
 
-  async #take(object: unknown): Promise<void> {
+  async #take(object: unknown, size: number): Promise<void> {
     const request = this.#request;
     if (request === undefined) return this.#takeHeader(object);
-    if (!request.isRefused) await this.#execute(request, fields(object));
+    if (!request.isRefused) await this.#execute(request, fields(object), size);
     this.#request = undefined;
   }
 
@@ -220,7 +220,7 @@ export class RpcConnection {
     else await this.#execute({ command, seq }, {});
   }
 
-  async #execute({ command, seq }: Request, body: Fields): Promise<void> {
+  async #execute({ command, seq }: Request, body: Fields, size = 0): Promise<void> {
     const execute = () => this.#executeIfAllowed({ command, seq }, body);
     // A client that is about to show its token does not wait behind those without one.
     const isGreeting = this.#requestCount++ < greetings.size && greetings.has(command);
@@ -228,7 +228,7 @@ export class RpcConnection {
       const budget = this.#options.budgetOf(this.rights);
       return this.#answer(
         seq,
-        await budget.spend(command, this.#closed.signal, async () => execute()),
+        await budget.spend({ command, size }, this.#closed.signal, async () => execute()),
       );
     }
     if (command !== 'event') {

@@ -46,7 +46,9 @@ describe('a client without a token', () => {
 
     await Promise.all([client.stats(), client.handlers(), client.coordinate('a')]);
     expect(await client.membersFiltered({ name: 'a' })).toHaveLength(1);
-    expect(await next(await client.query(handlersQuery))).toMatchObject({ from: 'a' });
+    expect(
+      await next(await client.query(handlersQuery, undefined, { filterTags: onlyTserf })),
+    ).toMatchObject({ from: 'a' });
     expect((await client.request('power', '{"type":"status"}\n')).text).toBe('done');
   });
 
@@ -69,6 +71,7 @@ describe('a client without a token', () => {
     ['plugin:exec', (client) => client.query('_serf_tserf_exec', '{}')],
     ['all', (client) => client.query('_serf_tserf_uptime', '{}')],
     ['all', (client) => client.query('_serf_ping', undefined, { relayFactor: 255 })],
+    ['all', (client) => client.query('_serf_ping', undefined, { filterTags: { a: '(' } })],
     ['all', (client) => client.temporaryToken({ may: ['all'] })],
     ['plugin:power', (client) => client.request('power', '{"type":"status","type":"order"}')],
     ['plugin:power', (client) => client.request('power', '{"type":"status"}\n{"type":"order"}')],
@@ -77,6 +80,13 @@ describe('a client without a token', () => {
     await using client = await guarded.connect();
 
     await expect(attempt(client)).rejects.toThrow(lacks(right));
+  });
+
+  test('cannot block the agent with many patterns', async () => {
+    await using client = await guarded.connect();
+    const tags = Object.fromEntries(Array.from({ length: 500 }, (_, tag) => [tag, '.{1000}']));
+
+    await expect(client.membersFiltered({ tags })).rejects.toThrow('more than 32 tags');
   });
 
   test('sees only the changes of members in a stream of everything', async () => {
