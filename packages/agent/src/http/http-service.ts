@@ -13,13 +13,15 @@ import { dataFolder } from '../data-folder.js';
 import { Recorder } from '../history/recorder.js';
 import type { Service } from '../service.js';
 import { AgentStartError } from '../start-error.js';
+import { Connections } from './connections.js';
 import type { Site } from './site.js';
 
 /** The dashboard, its interface, and the metrics. All but the recording of the history is loaded by the first request. */
 export async function startHttp(agent: Agent): Promise<Service> {
   const { httpAddr } = agent.config;
   const server = createServer({ requestTimeout: 10_000, connectionsCheckingInterval: 10_000 });
-  server.maxConnections = 100;
+  const connections = new Connections();
+  server.on('connection', (socket) => connections.add(socket));
   try {
     const { host, port } = splitHostPort(httpAddr);
     await once(server.listen({ host: host || undefined, port: parsePort(port) }), 'listening');
@@ -33,7 +35,9 @@ export async function startHttp(agent: Agent): Promise<Service> {
   agent.subscribe((event) => recorder.take(event));
   let site: Promise<Site> | undefined;
   server.on('request', async (request, response) => {
-    site ??= import('./site.js').then(({ Site }) => new Site(agent, recorder, isLoopback(host)));
+    site ??= import('./site.js').then(
+      ({ Site }) => new Site(agent, recorder, connections, isLoopback(host)),
+    );
     await (await site).answer(request, response);
   });
   agent.log('INFO', `agent: HTTP at http://${address}`);

@@ -1,9 +1,12 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { errorText } from '@tserf/core/internal';
+import type { Rights } from '../access/rights.js';
 import type { Agent } from '../agent.js';
 import type { Recorder } from '../history/recorder.js';
+import { ReaderBudget } from '../rpc/reader-budget.js';
 import type { Api } from './api/api.js';
-import { HttpError, sendJson } from './exchange.js';
+import type { Connections } from './connections.js';
+import { closed, HttpError, sendJson } from './exchange.js';
 import { demand, hasLocalHost, refuseOtherSites, rightsOf, securityHeaders } from './guard.js';
 import { pageFiles, sendPageFile } from './page-files.js';
 
@@ -14,12 +17,16 @@ const readingMs = 30_000;
 export class Site {
   readonly #agent: Agent;
   readonly #recorder: Recorder;
+  readonly #connections: Connections;
+  /** By holder. */
+  readonly #budgets = new Map<string, ReaderBudget>();
   readonly #isOnLoopback: boolean;
   #api: Promise<Api> | undefined;
 
-  constructor(agent: Agent, recorder: Recorder, isOnLoopback: boolean) {
+  constructor(agent: Agent, recorder: Recorder, connections: Connections, isOnLoopback: boolean) {
     this.#agent = agent;
     this.#recorder = recorder;
+    this.#connections = connections;
     this.#isOnLoopback = isOnLoopback;
   }
 
@@ -58,6 +65,8 @@ export class Site {
 
     refuseOtherSites(headers);
     const rights = rightsOf(agent.access, headers, isLocal);
+    this.#connections.assign(request.socket, rights.holder);
+    if (rights.isReadOnly && path !== '/healthz') await this.#waitForTurn(rights, response);
     if (isApi) {
       this.#api ??= import('./api/api.js').then(({ Api }) => new Api(agent, this.#recorder));
       return (await this.#api).answer(path, request, response, rights);
@@ -66,6 +75,15 @@ export class Site {
     if (path === '/healthz') return sendHealth(agent, response);
     if (path === '/metrics') return sendMetrics(agent, response);
     throw new HttpError(404, 'no such page: try /, /metrics, /healthz or /api/openapi.json');
+  }
+
+  /** Most requests make other members work, so readers get as many as they get queries over RPC. */
+  #waitForTurn({ holder }: Rights, response: ServerResponse): Promise<void> {
+    const budget = this.#budgets.get(holder) ?? new ReaderBudget();
+    this.#budgets.set(holder, budget);
+    const gone = new AbortController();
+    void closed(response).then(() => gone.abort());
+    return budget.spend('query', gone.signal, async () => {});
   }
 }
 

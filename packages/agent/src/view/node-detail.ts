@@ -1,12 +1,8 @@
 import type { Detail } from '@tserf/client/http';
 import type { SerfMember } from '@tserf/core';
-import { within } from '@tserf/core/internal';
 import type { Agent } from '../agent.js';
 import { questions } from './questions.js';
 import { askNode } from './survey.js';
-
-/** How long to wait for the checks after the other answers. A node without a plugin for checks sends none. */
-const checksMs = 500;
 
 /** Asks any node for its checks and handlers, and for its log if `withLog`. */
 export async function nodeDetail(
@@ -16,13 +12,12 @@ export async function nodeDetail(
 ): Promise<Detail> {
   const nothing = (missing: string) => ({ missing, checks: [], handlers: [], log: [] });
   if (status === 'failed' || status === 'left') return nothing(`${name} has ${status}`);
-  const checking = askNode(agent, questions.checks, name);
-  const [handlers, log = []] = await Promise.all([
+  const [checks, handlers, log = []] = await Promise.all([
+    askNode(agent, questions.checks, name),
     askNode(agent, questions.handlers, name),
     withLog ? askNode(agent, questions.log, name) : [],
   ]);
   if (handlers === undefined)
     return nothing(`${name} does not answer, or is not an agent of tserf`);
-  const checks = (await within(checksMs, checking, undefined))?.services ?? [];
-  return { checks, handlers, log };
+  return { checks: checks?.services ?? [], handlers, log };
 }

@@ -6,7 +6,7 @@ import { text as textOf } from 'node:stream/consumers';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { Settings } from '../../src/config/agent-config.js';
 import { httpProblems } from '../../src/http/check-settings.js';
-import { serve, tokens } from './served-agent.js';
+import { follow, serve, tokens } from './served-agent.js';
 
 vi.setConfig({ testTimeout: 60_000 });
 
@@ -77,6 +77,21 @@ test('other websites and proxies cannot send an event', async () => {
     expect(response.headers.get('content-security-policy')).toContain("default-src 'none'");
     expect(response.headers.has('access-control-allow-origin')).toBe(false);
   }
+});
+
+test('idle connections of strangers keep no client out, and end no stream of another', async () => {
+  const { address, ask, request } = await serve({ tokens });
+  const stream = follow(await request('/api/changes', undefined, { authorization: 'Bearer ci' }));
+
+  for (let count = 0; count < 150; count += 1)
+    await once(
+      connect(Number(new URL(address).port), '127.0.0.1').on('error', () => {}),
+      'connect',
+    );
+
+  expect((await ask('/healthz', { authorization: 'Bearer reader' })).status).toBe(200);
+  stream.events.length = 0;
+  await vi.waitFor(() => expect(stream.events).not.toEqual([]), { timeout: 30_000 });
 });
 
 test('a client cannot keep a connection with requests whose answers it does not read', async () => {

@@ -50,5 +50,5 @@ export function follow<Data>({ body }: Response) {
   const lines = createInterface(input).on('error', () => {});
   lines.on('line', (line) => line.startsWith('data: ') && events.push(JSON.parse(line.slice(6))));
   const ended = new Promise<Data[]>((resolve) => input.on('close', () => resolve(events)));
-  return { events, ended, close: () => input.destroy() };
+  return { events, ended };
 }

@@ -23,13 +23,9 @@ const routes: Readonly<Record<string, Route>> = {
   },
 };
 
-/** Calls that run at the same time. Together they are fewer than the server's connections, so that metrics can always be read. */
-const limits = { streams: 48, others: 32 };
-
 /** Everything below `/api/`. */
 export class Api {
   readonly #parts: Omit<Call, 'rights' | 'by' | 'response'>;
-  readonly #running = { streams: 0, others: 0 };
 
   constructor(agent: Agent, recorder: Recorder) {
     const runs = new Runs(agent, recorder);
@@ -55,20 +51,10 @@ export class Api {
     if (request.method !== route.method) throw new HttpError(405, `use ${route.method}`);
     if (route.method === 'GET') demand(rights, 'read');
     const input = await inputOf(route, path, request);
-    const kind = route.events ? 'streams' : 'others';
-    if (this.#running[kind] >= limits[kind])
-      throw new HttpError(503, `this agent serves ${limits[kind]} such requests: try again later`);
-    this.#running[kind] += 1;
-    try {
-      const output = await route.run(
-        { ...this.#parts, rights, by: this.#nameOf(rights), response },
-        input,
-      );
-      if (route.events) response.end();
-      else sendJson(response, output);
-    } finally {
-      this.#running[kind] -= 1;
-    }
+    const call = { ...this.#parts, rights, by: this.#nameOf(rights), response };
+    const output = await route.run(call, input);
+    if (route.events) response.end();
+    else sendJson(response, output);
   }
 
   stop(): void {

@@ -64,12 +64,14 @@ const outdated = (app: string) =>
 
 /** Gives the command that `decide` returns to the plugin of this agent, as the command line does. */
 async function change(
-  { agent, viewers, rights, by, inTurn }: Call,
+  { agent, viewers, rights, by, inTurn, response }: Call,
   item: string,
   decide: (app: App) => object | undefined,
 ): Promise<Outcome> {
   demand(rights, 'read');
   return inTurn(async () => {
+    // Otherwise, clients that do not wait could fill the queue.
+    if (response.destroyed) return { hasChanged: false };
     const view = await viewers.completeView();
     const current = () => {
       const app = view.apps.find(({ name }) => name === item);

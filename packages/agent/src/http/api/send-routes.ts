@@ -35,9 +35,9 @@ export const sendRoutes = {
   ping: defineRoute({
     ...stream,
     path: '/api/ping',
-    summary: 'Measures how fast a message reaches the nodes. It starts no handler.',
-    input: sendRequestSchema.pick({ to: true }),
-    run: (call, { to }) => send(call, 'ping', { name: 'ping', to }),
+    summary: 'Measures how fast a message reaches all nodes. It starts no handler.',
+    input: sendRequestSchema.pick({}),
+    run: (call) => send(call, 'ping', { name: 'ping' }),
   }),
 };
 
