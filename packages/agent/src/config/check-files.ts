@@ -1,3 +1,4 @@
+import { needsClusterName, needsOperators } from '../orders/check-settings.js';
 import { addressProblems, hostProblems } from './check-host.js';
 import { type CheckOptions, settingsProblems, warningsOf } from './check-settings.js';
 import type { ConfigError } from './config-error.js';
@@ -27,14 +28,18 @@ export async function checkConfigFiles(
 ): Promise<FileReport[]> {
   const reports: FileReport[] = [];
   const layers: Layer[] = [];
-  for (const { file, layer, error } of await readConfigFiles(paths)) {
+  const files = await readConfigFiles(paths);
+  // Another file may have these settings. The check of all files together decides.
+  const isOwn = (problem: string) =>
+    files.length < 2 || ![needsOperators, needsClusterName].some((text) => problem.includes(text));
+  for (const { file, layer, error } of files) {
     const problems = layer === undefined ? [] : await problemsOf([layer], options);
     const warnings = layer === undefined ? [] : warningsOf([layer]);
     if (layer !== undefined && !options.isElsewhere)
       warnings.push(...(await exposedSecrets(file, layer.settings)));
     reports.push({
       file,
-      problems: [...(error?.problems ?? []), ...problems],
+      problems: [...(error?.problems ?? []), ...problems.filter(isOwn)],
       warnings: warnings.map((text) => `${file}: ${text}`),
     });
     if (layer !== undefined) layers.push(layer);

@@ -5,6 +5,8 @@ import { badValue, type ConfigError } from '../config/config-error.js';
 export const needsOperators =
   "needs the setting 'operators', a file with the SSH keys of the people who may give orders ('tserf init' writes one)";
 
+export const needsClusterName = 'needs a name for this cluster';
+
 /** With `isElsewhere`, the files are on another machine and are not read. */
 export async function* orderProblems(
   settings: Settings,
@@ -21,7 +23,7 @@ export async function* orderProblems(
   if (!settings.orders_for && !settings.cluster) {
     const reason =
       'so that orders for other clusters are refused (example: orders_for: production)';
-    yield badValue(['operators'], `'operators' needs a name for this cluster, ${reason}`);
+    yield badValue(['operators'], `'operators' ${needsClusterName}, ${reason}`);
   }
   if (isElsewhere) return;
   const { parseTrust, readTrustFiles } = await import('./trust-files.js');

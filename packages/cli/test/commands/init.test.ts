@@ -56,11 +56,13 @@ test('a file that somebody has written stays, and no other is added', async () =
   expect(fs.readdirSync(join(home, 'edited'))).toEqual(['agent.yaml']);
 });
 
-test('handlers that need operators may be there before', async () => {
+test('handlers that need operators may be in another file, also before', async () => {
   fs.mkdirSync(join(home, 'web'));
-  fs.writeFileSync(join(home, 'web/web.yaml'), 'handlers: [{ script: id, on: user, signed: true }]');
+  const handlers = 'handlers: [{ script: id, on: user, signed: true }]';
+  fs.writeFileSync(join(home, 'web/web.yaml'), handlers);
 
   expect((await init('web')).stdout).toContain('Wrote operators');
+  expect(await run(['config', 'check', join(home, 'web')])).toMatchObject({ code: 0 });
 });
 
 test('mistakes are explained, and leave no files', async () => {
