@@ -43,7 +43,8 @@ const readings: readonly Reading[] = [
     left: {
       'sudo usermod': 'needs the service; tested in test/packages/debian.test.ts',
       'SERF_RPC_AUTH=': 'needs Serf; tested in test/interop/access.test.ts',
-      'ssh -fN': 'needs a server with sshd',
+      'ada@balancer': 'needs a server with sshd',
+      'ci@balancer': 'needs a server with sshd',
     },
   },
   { page: 'docs/performance.md' },

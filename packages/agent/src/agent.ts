@@ -319,6 +319,7 @@ export class Agent {
       this.rpcListener.close(),
       this.#cluster.shutdown(),
     ]);
+    this.access.revokeIssued();
     this.log('INFO', 'agent: shutdown complete');
   }
 

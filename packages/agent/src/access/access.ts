@@ -1,4 +1,5 @@
 import { createHash, randomBytes } from 'node:crypto';
+import { after } from '@tserf/core/internal';
 import type { AgentConfig } from '../config/agent-config.js';
 import { type Action, isRight, Rights, unknownRight } from './rights.js';
 
@@ -104,15 +105,20 @@ export class Access {
     const granted = this.grant(`a temporary token of ${caller.name}`, may, caller);
     const issued = this.#issued.get(caller.name) ?? new Set();
     const revoke = () => {
-      clearTimeout(expiry);
+      expiry.cancel();
       issued.delete(revoke);
       granted.revoke();
     };
-    const expiry = setTimeout(revoke, ttlMs).unref();
+    const expiry = after(ttlMs, revoke);
     this.#issued.set(caller.name, issued.add(revoke));
     const [revokeOldest] = issued;
     if (issued.size > limits.perCaller) revokeOldest?.();
     return { ...granted, revoke };
+  }
+
+  /** Ends the tokens of `issue`, whose timers would keep the process running. */
+  revokeIssued(): void {
+    for (const issued of this.#issued.values()) for (const revoke of issued) revoke();
   }
 
   #anonymousRights(): readonly Action[] {

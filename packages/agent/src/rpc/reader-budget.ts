@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from 'node:timers/promises';
+import { pause } from '@tserf/core/internal';
 
 /** What clients that may only read can ask for on one connection. */
 export const readerLimits = { requestBytes: 8 * 1_024, streams: 4, queryMs: 60_000 } as const;
@@ -69,7 +69,7 @@ class Turns {
       const costMs = Math.max(this.#leastCostMs, (nowMs - beganMs) / timeShare);
       // The upper bound is for work that seems long because the process was suspended.
       this.#nextMs = Math.max(this.#nextMs, beganMs - burstMs) + Math.min(costMs, 2 * burstMs);
-      if (this.#nextMs > nowMs) await sleep(this.#nextMs - nowMs, undefined, { ref: false });
+      if (this.#nextMs > nowMs) await pause(this.#nextMs - nowMs);
     }
     this.#isRunning = false;
   }
