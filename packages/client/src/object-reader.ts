@@ -3,6 +3,9 @@ import { DecodeError, Decoder, type DecoderOptions } from '@msgpack/msgpack';
 /** Messages of the protocol nest at most five levels. */
 const maxDepth = 32;
 
+/** An object of this size does not share its buffer with others, so that its receiver can free it. */
+const largeBytes = 16 * 1_024;
+
 const zeros = (count: number) => new Array<number>(count).fill(0);
 
 /** For the bytes c0 to df, with which a value can begin: how many bytes hold its length. */
@@ -62,8 +65,11 @@ export class ObjectReader {
   #at = 0;
   /** How many values each open list and map still needs, outermost first. */
   readonly #open: number[] = [];
+  readonly #onCopied: ((chunk: Buffer) => void) | undefined;
 
-  constructor(maxBytes: number) {
+  /** `onCopied` gets chunks whose whole buffer is no longer needed. */
+  constructor(maxBytes: number, onCopied?: (chunk: Buffer) => void) {
+    this.#onCopied = onCopied;
     this.maxBytes = maxBytes;
   }
 
@@ -75,19 +81,28 @@ export class ObjectReader {
   /** The next object and its size; `undefined` until it has arrived. */
   next(): { readonly object: unknown; readonly size: number } | undefined {
     // A large payload arrives in many chunks, which are joined once.
-    if (this.#receivedBytes < this.#at) return undefined;
-    if (this.#chunks.length !== 1) this.#chunks = [Buffer.concat(this.#chunks)];
+    if (this.#receivedBytes < Math.max(1, this.#at)) return undefined;
+    if (this.#chunks.length !== 1) this.#join();
     const received = this.#chunks[0] as Buffer;
     while (this.#at === 0 || this.#open.length > 0) {
       if (!this.#passValue(received)) return undefined;
     }
     const size = this.#at;
     if (size > received.length) return undefined;
-    const object = this.#decoder.decode(received.subarray(0, size));
-    this.#chunks = [received.subarray(size)];
+    const bytes = received.subarray(0, size);
+    const mustCopy = size >= largeBytes && size < bytes.buffer.byteLength;
+    const object = this.#decoder.decode(mustCopy ? Buffer.from(bytes) : bytes);
+    this.#chunks = size === received.length ? [] : [received.subarray(size)];
     this.#receivedBytes -= size;
     this.#at = 0;
     return { object, size };
+  }
+
+  #join(): void {
+    const chunks = this.#chunks;
+    this.#chunks = [Buffer.concat(chunks)];
+    for (const chunk of chunks)
+      if (chunk.length === chunk.buffer.byteLength) this.#onCopied?.(chunk);
   }
 
   /** Moves behind the next value, or into a list or map. Returns false when its length has not arrived. */

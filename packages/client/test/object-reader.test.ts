@@ -84,3 +84,27 @@ test('arbitrary bytes are objects or cause a DecodeError', () => {
     }),
   );
 });
+
+test.each([1_000, 65_536, 1_000_000])(
+  'large objects and copied chunks can be freed without harm to others (chunks of %i bytes)',
+  (size) => {
+    const free = ({ buffer }: Uint8Array) =>
+      structuredClone(0, { transfer: [buffer as ArrayBuffer] });
+    const sent = [10, 200_000, 40_000, 10, 100_000].map((length) =>
+      Buffer.alloc(length, `${length}`),
+    );
+    const reader = new ObjectReader(1_000_000, free);
+    const received: Uint8Array[] = [];
+
+    for (const chunk of split(Buffer.concat(sent.map((each) => encode(each))), size)) {
+      reader.push(Buffer.alloc(chunk.length, chunk));
+      for (let next = reader.next(); next !== undefined; next = reader.next()) {
+        const bytes = next.object as Uint8Array;
+        received.push(bytes.length > 10 ? Buffer.from(bytes) : bytes);
+        if (bytes.length > 10) free(bytes);
+      }
+    }
+
+    expect(Buffer.concat(received).equals(Buffer.concat(sent))).toBe(true);
+  },
+);

@@ -43,10 +43,13 @@ export async function runJob<Job extends (input: never) => unknown = (input: unk
   clearTimeout(idle);
   openJobs += 1;
   pool ??= openPool();
-  const threads = pool;
+  const opening = pool;
   return withSignal([signal], timeoutMs, async (limited) => {
     try {
-      return await (await threads).run(input, { filename: module.href, name, signal: limited });
+      const threads = await opening;
+      // Piscina replaces the thread of an aborted job only up to the minimum. With a lower one, waiting jobs could wait for ever.
+      threads.options.minThreads = Math.min(openJobs, maxThreads);
+      return await threads.run(input, { filename: module.href, name, signal: limited });
     } catch (error) {
       if (isTimeout(limited)) throw new Error(`timed out after ${formatGoDuration(timeoutMs)}`);
       signal.throwIfAborted();
@@ -62,8 +65,8 @@ async function openPool(): Promise<Piscina> {
   // Loaded on first use: most agents have no such jobs.
   const { Piscina } = await import('piscina');
   const opened = new Piscina({
-    // Piscina replaces the thread of an aborted job only up to the minimum. With a lower one, waiting jobs could wait for ever.
-    minThreads: maxThreads,
+    // Each thread needs 10 MB, so the second one starts with a second job.
+    minThreads: 1,
     maxThreads,
     maxQueue,
     resourceLimits: { maxOldGenerationSizeMb: memoryLimitMb, maxYoungGenerationSizeMb: youngMb },

@@ -17,6 +17,7 @@ import {
   unsigned64,
 } from '@tserf/client/protocol';
 import { type KeyReport, KeysError, type LogLevel } from '@tserf/core';
+import { freeBytes } from '@tserf/core/free-bytes';
 import { errorText, GoRegexError, printable, wireMember } from '@tserf/core/internal';
 import { maySee } from '../access/actions.js';
 import type { Rights } from '../access/rights.js';
@@ -214,7 +215,12 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
 
     'handler-request': ({ Handler, Payload }, { host }) =>
       attempt(
-        () => host.request(text(Handler), bytes(Payload)),
+        () => {
+          const request = [text(Handler), bytes(Payload)] as const;
+          // Plugins get whole files in this way, as a copy.
+          if (Payload instanceof Uint8Array) freeBytes(Payload);
+          return host.request(...request);
+        },
         (answer) => ({ Payload: answer }),
       ),
 

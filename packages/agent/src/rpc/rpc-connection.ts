@@ -11,6 +11,7 @@ import {
   type Unsigned64,
   unsigned64,
 } from '@tserf/client/protocol';
+import { freeBytes } from '@tserf/core/free-bytes';
 import { after, errorText, printable } from '@tserf/core/internal';
 import type { Action, Rights } from '../access/rights.js';
 import type { Agent } from '../agent.js';
@@ -71,7 +72,7 @@ export class RpcConnection {
   readonly #options: RpcConnectionOptions;
   readonly #outbox: Outbox;
   readonly #session: Session;
-  readonly #reader = new ObjectReader(strangerLimitBytes);
+  readonly #reader = new ObjectReader(strangerLimitBytes, freeBytes);
   #strangerBytes = 0;
   /** A field that is missing in a header keeps the value of the header before it. */
   #header: Fields = {};

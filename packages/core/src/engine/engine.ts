@@ -16,6 +16,7 @@ import { statsOf } from '../swim/metrics.js';
 import type { NodeMetrics } from '../swim/node-metrics.js';
 import type { Random } from '../swim/random.js';
 import type { Endpoint } from '../wire/endpoint.js';
+import { freeBytes } from '../wire/free-bytes.js';
 import { Networks } from '../wire/networks.js';
 import { type EngineParts, prepare } from './engine-parts.js';
 import type { Snapshot } from './files/snapshot.js';
@@ -165,9 +166,12 @@ export class Engine {
       case 'userEvent':
       case 'query':
       case 'endQuery':
-      case 'respond':
       case 'keys':
         this.#guard(() => this.#shell.feed(command));
+        break;
+      case 'respond':
+        this.#guard(() => this.#shell.feed(command));
+        freeBytes(command.payload);
         break;
       case 'stats':
         this.#done(command.request, { type: 'stats', stats: this.#stats() });

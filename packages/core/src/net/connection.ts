@@ -39,6 +39,8 @@ export class SocketConnection implements Connection {
   readonly #socket: Socket;
   readonly #name: string;
   readonly #deadline: Timer;
+  /** The socket is paused until these bytes are read. `socket.read` would copy chunks to join them. */
+  #unread: Uint8Array | undefined;
   #isLate = false;
   #failure: unknown;
   #wake: () => void = () => undefined;
@@ -52,7 +54,11 @@ export class SocketConnection implements Connection {
       socket.destroy();
     });
     const wake = (): void => this.#wake();
-    socket.on('readable', wake);
+    socket.on('data', (chunk) => {
+      socket.pause();
+      this.#unread = plainBytes(chunk);
+      wake();
+    });
     socket.on('end', wake);
     socket.on('error', (error) => {
       this.#failure = error;
@@ -66,12 +72,13 @@ export class SocketConnection implements Connection {
   async read(lacking = 0): Promise<Uint8Array | undefined> {
     const most = Math.max(chunkBytes, lacking);
     for (;;) {
-      const bytes = Math.min(this.#socket.readableLength, most);
-      const chunk: Uint8Array | null = this.#socket.read(bytes || undefined);
-      if (chunk !== null) {
+      const chunk = this.#unread;
+      if (chunk !== undefined) {
+        this.#unread = chunk.length > most ? chunk.subarray(most) : undefined;
+        if (this.#unread === undefined) this.#socket.resume();
         // More may follow at once, and packets and timers must not wait for all of it.
-        if (bytes >= chunkBytes) await new Promise((resolve) => setImmediate(resolve));
-        return plainBytes(chunk);
+        if (chunk.length >= chunkBytes) await new Promise((resolve) => setImmediate(resolve));
+        return chunk.subarray(0, most);
       }
       if (this.#isLate || this.#failure !== undefined) throw this.#errorAt('read', this.#failure);
       if (this.#socket.readableEnded || this.#socket.destroyed) return undefined;
@@ -107,7 +114,7 @@ export class SocketConnection implements Connection {
     const linger = after(lingerMs, () => socket.destroy());
     socket.once('close', () => linger.cancel());
     socket.once('end', () => socket.destroySoon());
-    socket.removeAllListeners('readable');
+    socket.removeAllListeners('data');
     socket.resume();
   }
 

@@ -1,5 +1,6 @@
 import { type CipherGCMTypes, createCipheriv, createDecipheriv, randomFillSync } from 'node:crypto';
 import { DecodeError } from './decode-error.js';
+import { freeBytes } from './free-bytes.js';
 import type { Keyring } from './keyring.js';
 
 /* AES-GCM in memberlist's layout (protocol/wire §8): version, nonce, ciphertext, tag. */
@@ -37,7 +38,9 @@ export function sealInto(
   target[at] = 1;
   target.set(nonce, at + 1);
   const contentAt = at + 1 + nonceBytes;
-  target.set(cipher.update(plain), contentAt);
+  const content = cipher.update(plain);
+  target.set(content, contentAt);
+  freeBytes(content);
   cipher.final();
   target.set(cipher.getAuthTag(), contentAt + plain.length);
 }

@@ -1,4 +1,5 @@
 import { DecodeError } from './decode-error.js';
+import { freeBytes } from './free-bytes.js';
 import { extentAt } from './msgpack-reader.js';
 
 const nothing = new Uint8Array(0);
@@ -11,7 +12,7 @@ const chunkLimit = 1_000;
  * each value once, so its work is linear in the received bytes, for any size of the chunks. It only keeps received bytes,
  * and copies those of a long value once, when all of them are here.
  *
- * `next` and `take` return views that stay valid; pushed chunks belong to the scanner. After `undefined`, push more and
+ * `next` and `take` return views that stay valid; pushed chunks belong to the scanner, which may free them. After `undefined`, push more and
  * call the same method again. Raises DecodeError: BAD_BODY for an invalid value, TOO_LARGE as soon as an object announces
  * more than `maxBytes`. The stream cannot be read any further then.
  */
@@ -84,6 +85,11 @@ export class ObjectScanner {
     return this.#pending < length ? undefined : this.#giveOut(this.#start + length);
   }
 
+  /** Frees what the scanner has copied. Neither it nor its views may be used afterwards. */
+  free(): void {
+    freeBytes(this.#store);
+  }
+
   #giveOut(to: number): Uint8Array {
     const { buffer, byteOffset } = this.#received;
     const given = new Uint8Array(buffer, byteOffset + this.#start, to - this.#start);
@@ -113,6 +119,7 @@ export class ObjectScanner {
       for (const chunk of chunks) {
         this.#store.set(chunk, at);
         at += chunk.length;
+        if (chunk.length === chunk.buffer.byteLength) freeBytes(chunk);
       }
       this.#received = this.#store.subarray(0, at);
     }

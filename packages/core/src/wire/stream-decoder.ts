@@ -169,6 +169,7 @@ export class StreamDecoder {
 
   #unwrapTo(content: Uint8Array): void {
     if (content.length === 0) throw new DecodeError('EMPTY', 'empty message');
+    this.#input.free();
     this.#input = new ObjectScanner(maxDecompressedBytes);
     this.#input.push(content);
     this.#whole = true;

@@ -1,4 +1,5 @@
 import { encodeCompressed } from './compression.js';
+import { freeBytes } from './free-bytes.js';
 import { labelHeader } from './label.js';
 import { messageType } from './messages.js';
 import { MsgpackWriter } from './msgpack-writer.js';
@@ -27,6 +28,7 @@ export function sealStream(
   const labelled = new Uint8Array(header.length + stream.length);
   labelled.set(header);
   labelled.set(stream, header.length);
+  if (stream !== message) freeBytes(stream);
   return labelled;
 }
 

@@ -26,7 +26,7 @@ export class FakeConnection implements Connection {
 
   write(bytes: Uint8Array): Promise<void> {
     if (this.writeFailure !== undefined) return Promise.reject(this.writeFailure);
-    this.written.push(bytes);
+    this.written.push(bytes.slice());
     return Promise.resolve();
   }
 

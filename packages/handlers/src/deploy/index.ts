@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { defineHandler, type HandlerDefinition } from '@tserf/agent';
+import { freeBytes } from '@tserf/core/free-bytes';
 import { servicesQuery } from '@tserf/core/internal';
 import type { z } from 'zod';
 import type { Item } from '../rollout/item.js';
@@ -85,7 +86,9 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
         const { command, content } = readCommand(commandSchema, payload);
         const carryOut = () => {
           if (command.type === 'upload')
-            return artifacts.upload(command.name, command.offset, content);
+            return artifacts
+              .upload(command.name, command.offset, content)
+              .then(() => freeBytes(content));
           if (command.type === 'order')
             return plugin.order(command, () => contentOf(command), command.sha256 === undefined);
           return plugin.run(command);

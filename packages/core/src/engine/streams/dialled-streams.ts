@@ -5,8 +5,10 @@ import { type Connection, ConnectionError } from '../../net/connection.js';
 import type { TransportInput } from '../../serf/input.js';
 import { DecodeError, type DecodeErrorCode } from '../../wire/decode-error.js';
 import type { Endpoint } from '../../wire/endpoint.js';
+import { freeBytes } from '../../wire/free-bytes.js';
 import { encodeMessage } from '../../wire/message-codec.js';
 import type { Ping, PushPullState } from '../../wire/messages.js';
+import { serfMessageType } from '../../wire/serf-messages.js';
 import {
   encodeStreamUser,
   StreamDecoder,
@@ -29,6 +31,7 @@ import { UserStreamQueue } from './user-stream-queue.js';
 export interface UserStream {
   readonly to: Endpoint;
   readonly node: string;
+  /** A large response to a query is freed when it is sent. */
   readonly message: Uint8Array;
   /** The message is useless after this time. */
   readonly deadlineMs: number;
@@ -131,12 +134,13 @@ export class DialledStreams {
   /** Sends a message in the background. The result is logged and counted. */
   async sendUser({ to, node, message, deadlineMs }: UserStream): Promise<void> {
     const { metrics, log } = this.#parts;
+    const { length } = message;
     const where = `${printable(node)} (${joinHostPort(to.host, to.port)})`;
     const fail = (reason: string): void => {
-      const text = `serf: Failed to send ${message.length} bytes to ${where} by stream: ${reason}`;
+      const text = `serf: Failed to send ${length} bytes to ${where} by stream: ${reason}`;
       log.write({ level: 'WARN', text, limit: 'user stream' });
     };
-    const turn = this.#userStreams.begin(to.host, message.length);
+    const turn = this.#userStreams.begin(to.host, length);
     if (turn === undefined) {
       metrics.add('dropped_user_streams');
       fail('too many other messages are being sent');
@@ -148,8 +152,9 @@ export class DialledStreams {
       const leftMs = deadlineMs - this.#world.nowMs();
       if (leftMs <= 0) throw new ConnectionError('its deadline has passed');
       connection = await this.#world.dial(to, Math.min(leftMs, longestUserStreamMs));
-      const stream = sealLarge(encodeStreamUser(message), this.#options.seal, 'dialled');
+      const stream = this.#sealUser(message);
       await connection.write(stream);
+      freeBytes(stream);
       connection.finish();
       metrics.add('sent_user_streams');
     } catch (error) {
@@ -158,8 +163,17 @@ export class DialledStreams {
       metrics.add('failed_user_streams');
       fail(error.message);
     } finally {
-      this.#userStreams.end(to.host, message.length);
+      this.#userStreams.end(to.host, length);
     }
+  }
+
+  #sealUser(message: Uint8Array): Uint8Array {
+    const plain = encodeStreamUser(message);
+    // A response has one receiver. The bytes of a query may go to other members, too.
+    if (message[0] === serfMessageType.queryResponse) freeBytes(message);
+    const stream = sealLarge(plain, this.#options.seal, 'dialled');
+    if (stream !== plain) freeBytes(plain);
+    return stream;
   }
 
   async #readAsDialler(connection: Connection): Promise<StreamMessage> {

@@ -1,4 +1,5 @@
 import { parentPort } from 'node:worker_threads';
+import { largeBuffer } from '../../wire/free-bytes.js';
 import type { EngineCommand, EngineNotice } from './protocol.js';
 import { EngineServer } from './serve.js';
 
@@ -6,14 +7,9 @@ import { EngineServer } from './serve.js';
 const port = parentPort;
 if (port === null) throw new Error('engine-thread.js must run in a worker thread');
 
-/** Smaller answers are cheaper to copy. */
-const smallestMoved = 64 * 1_024;
-
 /** The bytes of a large answer to a query move to the other thread: this one does not need them any more. */
 function movedBytes(notice: EngineNotice): ArrayBuffer[] {
-  if (notice.type !== 'queryResponse' || notice.payload === undefined) return [];
-  const { buffer, length } = notice.payload;
-  return length < smallestMoved ? [] : [buffer as ArrayBuffer];
+  return notice.type === 'queryResponse' ? largeBuffer(notice.payload) : [];
 }
 
 const server = new EngineServer({

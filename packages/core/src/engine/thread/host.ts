@@ -1,8 +1,10 @@
+import { largeBuffer } from '../../wire/free-bytes.js';
 import { openThread } from './open-thread.js';
 import type { EngineCommand, EngineNotice } from './protocol.js';
 
 /** The application's side of the engine. */
 export interface EngineHost {
+  /** The payload of `respond` belongs to the engine afterwards. */
   send(command: EngineCommand): void;
   /** Terminates the engine's thread. Resolves when it has ended. */
   stop(): Promise<void>;
@@ -47,7 +49,8 @@ export function workerHost(listener: HostListener): EngineHost {
   });
 
   return {
-    send: (command) => worker.postMessage([command]),
+    send: (command) =>
+      worker.postMessage([command], command.type === 'respond' ? largeBuffer(command.payload) : []),
     stop: async () => {
       await worker.terminate();
       await ended;

@@ -84,7 +84,7 @@ export class Replies {
     return encodeSerfMessage(this.#response(query, 0, payload));
   }
 
-  /** Sends a response; returns why it cannot be sent, in Serf's words. */
+  /** Sends a copy of `payload` as a response; returns why it cannot be sent, in Serf's words. */
   respond(query: ReplyTo, payload: Uint8Array | undefined): string | undefined {
     if (this.#isFromImpostor(query)) return `the query did not come from ${query.sourceNode}`;
     const response = this.#response(query, 0, payload);
@@ -136,7 +136,7 @@ export class Replies {
     if (to === undefined) return;
     const own = this.#parts.members.get(this.#context.self);
     if (own !== undefined && isAt(own, to)) {
-      this.#parts.deliver(response);
+      this.#parts.deliver({ ...response, payload: response.payload?.slice() });
       return;
     }
     const delayMs = this.#delayMs(query);

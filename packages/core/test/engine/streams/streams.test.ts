@@ -283,7 +283,8 @@ test.each([
   }
 });
 
-const large = new Uint8Array(200_000).fill(5);
+/** Begins like a query, whose bytes must stay usable for other members. */
+const large = new Uint8Array(200_000).fill(4);
 const toRemote = { to: remote, node: 'n9', deadlineMs: 9_000 };
 
 test.each([

@@ -1,13 +1,14 @@
 import { createHash } from 'node:crypto';
 import { type FileHandle, open } from 'node:fs/promises';
 import type { HandlerContext } from '@tserf/agent';
+import { freeBytes } from '@tserf/core/free-bytes';
 import { pause } from '@tserf/core/internal';
 import { z } from 'zod';
 import { chunkBytes, type FileRef, fileRefSchema, isChunkOf, isListOf } from './file-ref.js';
 import type { FileStore } from './file-store.js';
 
 /** What the transfer needs of its agent. */
-export type TransferHost = Pick<HandlerContext, 'members' | 'query' | 'self'>;
+export type TransferHost = Pick<HandlerContext, 'count' | 'members' | 'query' | 'self'>;
 
 /** The place of the chunk list, which is fetched before the first chunk. */
 export const listIndex = -1;
@@ -20,7 +21,7 @@ export const requestSchema = z.strictObject({
   bytes: z.int().positive().max(chunkBytes),
 });
 
-type FileRequest = z.output<typeof requestSchema>;
+export type FileRequest = z.output<typeof requestSchema>;
 
 /** The answer of a member that is fetching the file, and does not have this chunk yet. */
 export const later = Buffer.from('later');
@@ -99,6 +100,7 @@ export class Fetch {
       const { index, bytes } = this.#request(this.#next);
       const chunk = await store.read(ref.sha256, index * chunkBytes, bytes);
       if (chunk === undefined || !this.#accept(chunk)) return;
+      freeBytes(chunk);
     }
   }
 
@@ -148,7 +150,7 @@ export class Fetch {
       const index = this.#next;
       if (this.#accept(answer)) {
         if (index === listIndex) await store.writeList(ref.sha256, answer);
-        else await file.appendFile(answer);
+        else await file.appendFile(answer).finally(() => freeBytes(answer));
         pauseMs = pollMs.first;
         continue;
       }

@@ -1,8 +1,16 @@
-import type { Payload, QueryEvent } from '@tserf/core';
+import type { QueryEvent } from '@tserf/core';
+import { freeBytes } from '@tserf/core/free-bytes';
 import { abortable } from '@tserf/core/internal';
 import { isDiskFull, writingTo } from '../disk-full.js';
 import { readJson } from '../json.js';
-import { Fetch, later, listIndex, requestSchema, type TransferHost } from './fetch.js';
+import {
+  Fetch,
+  type FileRequest,
+  later,
+  listIndex,
+  requestSchema,
+  type TransferHost,
+} from './fetch.js';
 import { chunkBytes, type FileRef, fileRefSchema } from './file-ref.js';
 import { type Draft, FileStore, sizeError } from './file-store.js';
 
@@ -124,18 +132,28 @@ export class FileTransfer {
     return this.#store.path(sha256);
   }
 
-  /** The answer to a query with the name `queryName`. */
-  async answer({ text, from }: QueryEvent): Promise<Payload> {
-    const request = readJson(requestSchema, text);
-    if (request === undefined) return undefined;
-    const { sha256, index, bytes } = request;
+  /** Responds to a query with the name `queryName`. */
+  async answer(query: QueryEvent): Promise<undefined> {
+    const request = readJson(requestSchema, query.text);
+    if (request === undefined) return;
+    const part = await this.#read(request, query.from);
+    // If it is too late, the member asks again.
+    await query.respond(part ?? '').catch(() => undefined);
+    freeBytes(part);
+  }
+
+  async #read(
+    { sha256, index, bytes }: FileRequest,
+    from: string,
+  ): Promise<Uint8Array | undefined> {
     const isMember = this.#host.members().some(({ name }) => name === from);
-    if (!isMember || !(await this.#options.mayRead(sha256, from))) return '';
+    if (!isMember || !(await this.#options.mayRead(sha256, from))) return undefined;
     const part =
       index === listIndex
         ? await this.#store.readList(sha256)
         : await this.#store.read(sha256, index * chunkBytes, bytes);
-    return part ?? (this.#running.has(sha256) ? later : '');
+    if (part !== undefined && index !== listIndex) this.#host.count('sent_chunks');
+    return part ?? (this.#running.has(sha256) ? later : undefined);
   }
 
   /**

@@ -19,18 +19,22 @@ export class FakeNetwork {
   }
 
   /** What a plugin on this member gets. */
-  host(node: string): Pick<HandlerContext, 'members' | 'query' | 'self'> {
+  host(node: string): Pick<HandlerContext, 'count' | 'members' | 'query' | 'self'> {
     const member = (name: string) =>
       testMember({ name, status: this.#dead.has(name) ? 'failed' : 'alive' });
     return {
+      count: () => {},
       self: member(node),
       members: () => [...this.#answers.keys()].map(member),
       query: async (name, payload, { filterNodes = [...this.#answers.keys()] } = {}) => {
         const answers = filterNodes.map(async (to) => {
           this.asked.push(`${to}: ${payload}`);
-          const query = new QueryEvent({ name, payload, from: node });
-          const answer = this.#dead.has(to) ? undefined : await this.#answers.get(to)?.(query);
-          const sent = typeof answer === 'string' ? Buffer.from(answer) : answer;
+          let sent: Buffer | undefined;
+          const respond = async (answer: Payload) => {
+            if (answer !== undefined) sent = Buffer.from(answer);
+          };
+          const query = new QueryEvent({ name, payload, from: node, respond });
+          if (!this.#dead.has(to)) await respond(await this.#answers.get(to)?.(query));
           this.#sentBytes.set(to, this.sentBytes(to) + (sent?.length ?? 0));
           return { from: to, payload: sent };
         });

@@ -89,9 +89,17 @@ test('a member that may not read a file learns as little as about a file that do
   for (const name of ['db', 'evil']) await member(name);
   const ref = await web.add([randomBytes(1)]);
   const ask = (from: string, sha256: string) =>
-    web.answer(
-      new QueryEvent({ name: 'file', from, payload: `{"sha256":"${sha256}","index":0,"bytes":1}` }),
-    );
+    new Promise((resolve) => {
+      const payload = { sha256, index: 0, bytes: 1 };
+      void web.answer(
+        new QueryEvent({
+          name: 'file',
+          from,
+          payload: JSON.stringify(payload),
+          respond: async (answer) => resolve(answer),
+        }),
+      );
+    });
 
   expect(await ask('db', ref.sha256)).toHaveLength(1);
   expect(await ask('evil', ref.sha256)).toEqual(await ask('db', '0'.repeat(64)));
