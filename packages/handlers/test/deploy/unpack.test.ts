@@ -1,5 +1,7 @@
 import { execFileSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import {
+  appendFileSync,
   chmodSync,
   existsSync,
   linkSync,
@@ -18,6 +20,7 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
+import { Header, type HeaderData } from 'tar';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { unpack } from '../../src/deploy/unpack.js';
 
@@ -160,4 +163,58 @@ test.each([
   pack();
 
   await expect(unpack({ archive, folder: release, limits })).rejects.toThrow(message);
+});
+
+/** An archive of entries without content, which tar would not pack. */
+function craft(...entries: HeaderData[]): void {
+  const tar = Buffer.alloc(512 * (entries.length + 2));
+  for (const [index, entry] of entries.entries())
+    new Header({ size: 0, mode: 0o644, ...entry }).encode(tar, 512 * index);
+  writeFileSync(archive, gzipSync(tar));
+}
+
+test.each<[string, HeaderData]>([
+  ['replaced by a link', { type: 'SymbolicLink', path: 'up/secret', linkpath: 'x' }],
+  ['joined by a folder', { type: 'SymbolicLink', path: 'up/new/link', linkpath: 'x' }],
+  ['linked through a link', { type: 'Link', path: 'copy', linkpath: 'up/secret' }],
+  ['linked', { type: 'Link', path: 'copy', linkpath: '../secret' }],
+])('a file outside of the release is not %s', async (_, entry) => {
+  writeFileSync(join(folder, 'a', 'secret'), 'secret');
+  craft({ type: 'SymbolicLink', path: 'up', linkpath: '..' }, entry);
+
+  await expect(unpack({ archive, folder: release, limits, links: [folder] })).rejects.toThrow();
+
+  expect(readdirSync(join(folder, 'a'))).toEqual(['secret']);
+  expect(readFileSync(join(folder, 'a', 'secret'), 'latin1')).toBe('secret');
+});
+
+test.each<[string, () => void]>([
+  ['pipe is not a file, folder or link', () => craft({ type: 'FIFO', path: 'pipe' })],
+  ['unlink', () => craft({ type: 'SymbolicLink', path: '.', linkpath: '..' })],
+  ['compressed twice', () => rewrite((tar) => gzipSync(tar))],
+  ['damaged (TAR_BAD_ARCHIVE: Truncated', () => rewrite((tar) => tar.subarray(0, 30_000))],
+  ['damaged (TAR_ENTRY_INVALID', () => rewrite((tar) => tar.fill(65, 0, 20))],
+])('refuses an archive, and leaves nothing behind: %s', async (reason, make) => {
+  make();
+
+  await expect(unpack({ archive, folder: release, limits })).rejects.toThrow(reason);
+  expect(existsSync(release)).toBe(false);
+});
+
+function rewrite(change: (tar: Buffer) => Buffer): void {
+  pack();
+  writeFileSync(archive, gzipSync(change(gunzipSync(readFileSync(archive)))));
+}
+
+test('large, empty and repeated files arrive unchanged, also with padding behind the archive', async () => {
+  const contents = [randomBytes(1_500_001), Buffer.alloc(3_000_000, 'text'), Buffer.alloc(0)];
+  for (const [name, content] of contents.entries())
+    writeFileSync(join(folder, 'app', `${name}`), content);
+  pack('./server.js');
+  appendFileSync(archive, Buffer.alloc(1_000_000));
+
+  await unpack({ archive, folder: release, limits: { ...limits, max_mib: 10 } });
+
+  execFileSync('diff', ['-r', join(folder, 'app'), release]);
+  expect(statSync(join(release, '2')).mode).toBe(statSync(join(folder, 'app', '2')).mode);
 });

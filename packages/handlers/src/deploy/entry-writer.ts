@@ -1,0 +1,134 @@
+import {
+  chmodSync,
+  closeSync,
+  existsSync,
+  fchmodSync,
+  futimesSync,
+  linkSync,
+  mkdirSync,
+  openSync,
+  realpathSync,
+  rmSync,
+  symlinkSync,
+  unlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
+import type { ReadEntry } from 'tar';
+
+/**
+ * Writes the entries of an archive into a new folder. Symbolic links come last, when all folders exist. So no path leads through a link,
+ * and its text shows whether it stays inside. The library's own writer has to examine the disk for each entry, which takes much longer.
+ */
+export class EntryWriter {
+  readonly #folder: string;
+  /** The targets of symbolic links, by path. */
+  readonly #links = new Map<string, string>();
+  /** The folder of the last entry. It exists. */
+  #parent = '';
+  #file: number | undefined;
+
+  constructor(folder: string) {
+    this.#folder = folder;
+  }
+
+  /** @throws {Error} for a path out of the folder, and for special files such as devices */
+  write(entry: ReadEntry): void {
+    const { type, mode = 0o644, linkpath = '' } = entry;
+    const path = this.#placeOf(entry.path);
+    switch (type) {
+      case 'File':
+      case 'OldFile':
+      case 'ContiguousFile':
+        this.#makeRoom(path);
+        this.#writeFile(path, mode & 0o777, entry);
+        break;
+      case 'Directory':
+      case 'GNUDumpDir':
+        mkdirSync(path, { recursive: true });
+        // Its owner must be able to delete it later.
+        chmodSync(path, (mode & 0o777) | 0o700);
+        break;
+      case 'Link':
+        // tar packs a file that is named twice as a link to itself.
+        if (this.#placeOf(linkpath) === path) break;
+        this.#makeRoom(path);
+        linkSync(this.#placeOf(linkpath), path);
+        break;
+      case 'SymbolicLink':
+        this.#makeRoom(path);
+        this.#links.set(path, linkpath);
+        break;
+      default:
+        throw new Error(`${entry.path} is not a file, folder or link (${type})`);
+    }
+    entry.resume();
+  }
+
+  /** Creates the symbolic links. Throws if one leads out of the folder, except to the `allowed` paths. */
+  finish(allowed: readonly string[]): void {
+    for (const [path, target] of this.#links) symlinkSync(target, path);
+    const places = [this.#folder, ...allowed].flatMap((place) => [place, realPath(place) ?? place]);
+    for (const [path, target] of this.#links) checkLink(this.#folder, path, target, places);
+  }
+
+  /** Deletes the folder. */
+  discard(): void {
+    this.#closeFile();
+    rmSync(this.#folder, { recursive: true, force: true });
+  }
+
+  #placeOf(path: string): string {
+    if (isAbsolute(path) || path.split('/').includes('..'))
+      throw new Error(`the archive has a path out of its folder: ${path}`);
+    return resolve(this.#folder, path);
+  }
+
+  /** An entry replaces an earlier file with the same path, but never a folder. */
+  #makeRoom(path: string): void {
+    const parent = dirname(path);
+    if (parent !== this.#parent) mkdirSync(parent, { recursive: true });
+    this.#parent = parent;
+    this.#links.delete(path);
+    if (existsSync(path)) unlinkSync(path);
+  }
+
+  #writeFile(path: string, mode: number, entry: ReadEntry): void {
+    const file = openSync(path, 'wx', 0o600);
+    this.#file = file;
+    entry.on('end', () => {
+      // Unlike `open`, this ignores the umask of the agent.
+      fchmodSync(file, mode);
+      if (entry.mtime !== undefined) futimesSync(file, new Date(), entry.mtime);
+      this.#closeFile();
+    });
+    entry.on('data', (bytes) => writeFileSync(file, bytes));
+  }
+
+  #closeFile(): void {
+    const file = this.#file;
+    this.#file = undefined;
+    if (file !== undefined) closeSync(file);
+  }
+}
+
+/** A link may lead through others, so its text alone does not say where it ends. */
+function checkLink(folder: string, link: string, target: string, places: readonly string[]): void {
+  const end = realPath(link);
+  // The target does not exist yet. If its path has `..` behind a folder that may become a link, it cannot be checked.
+  const isUnclear = end === undefined && /[^./][^/]*\/+(\.\/+)*\.\.(\/|$)/.test(target);
+  const place = end ?? resolve(dirname(link), target);
+  if (!isUnclear && places.some((each) => `${place}${sep}`.startsWith(join(each, sep)))) return;
+  const name = relative(folder, link);
+  const remedy = "the option 'links' can allow it";
+  throw new Error(`the archive has a link out of its folder: ${name} → ${target} (${remedy})`);
+}
+
+/** Undefined when a link leads nowhere. */
+function realPath(path: string): string | undefined {
+  try {
+    return realpathSync(path);
+  } catch {
+    return undefined;
+  }
+}
