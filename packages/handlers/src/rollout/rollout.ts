@@ -14,6 +14,9 @@ import { RolloutNode, savedNodeSchema } from './rollout-node.js';
 /** Between two rounds of questions. */
 const roundMs = 500;
 
+/** The same when steps have just begun, because many are short, or have all ended. The pause doubles with each round. */
+const firstRoundMs = 50;
+
 /** How many members are asked at the same time: a thousand answers at once would get lost. */
 const askLimit = 100;
 
@@ -271,7 +274,9 @@ export class Rollout {
     const batch = nodeCount(plan.batch, this.#nodes.length);
     const limits = { ...plan, batch, undoes: !isCatchUp };
     let majorityMs = this.#host.nowMs();
-    for (let renewedMs = Number.NEGATIVE_INFINITY; ; await this.#host.pause(roundMs)) {
+    const isBusy = () => this.#nodes.some(({ step }) => step !== undefined);
+    let pauseMs = firstRoundMs;
+    for (let renewedMs = Number.NEGATIVE_INFINITY; ; await this.#host.pause(pauseMs)) {
       if (this.#isStopped) throw new EarlyEnd('interrupted', 'somebody has stopped it');
       const decision = decide(limits, this.#nodes);
       if (decision.type === 'end') return decision.result;
@@ -291,7 +296,10 @@ export class Rollout {
       await this.#work(
         this.#nodes.filter(({ step, isOut }) => isDue || isOut || step !== undefined),
       );
+      const wasBusy = isBusy();
       for (const node of this.#nodes) this.#follow(node, order);
+      const isNews = starting.length > 0 || (wasBusy && !isBusy());
+      pauseMs = isNews ? firstRoundMs : Math.min(roundMs, 2 * pauseMs);
     }
   }
 
