@@ -60,6 +60,21 @@ test('a command that restarts the agent runs once', async () => {
   expect(readFileSync(join(site.folder, 'web-2', 'agent.yaml.log'), 'utf8')).toBe('reload\n');
 });
 
+test('an agent that has missed a deploy shows the right status as soon as it has started', async () => {
+  await site.start(['web-1', 'web-2']);
+  await site.deploy('web-1', '1.0', '-canary=0', '-batch=2');
+  await site.agent('web-2').kill();
+  await site.deploy('web-1', '1.1');
+
+  await site.start(['web-2']);
+  const { result } = await site.run('web-2', 'deploy', 'status', 'shop');
+
+  expect(result[0].nodes).toMatchObject([
+    { name: 'web-1', version: '1.1', wanted: '1.1', isCurrent: true },
+    { name: 'web-2', wanted: '1.1' },
+  ]);
+});
+
 test('after a partition with a deploy on each side, all nodes run the newer release', async () => {
   const relays: Nat[] = [];
   for (const name of ['web-1', 'web-2']) {

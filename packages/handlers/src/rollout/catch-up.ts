@@ -6,7 +6,7 @@ import type { OrderBook } from './order-book.js';
 import type { Receiver } from './receiver.js';
 
 /** A node that has just started knows neither the members nor the newest orders. */
-const startMs = 5_000;
+export const startMs = 5_000;
 
 /** Between two comparisons of what a node has with what is wanted. */
 const lookMs = 2_000;

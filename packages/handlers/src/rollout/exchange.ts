@@ -68,17 +68,22 @@ export class Exchange {
     return this.#comparing;
   }
 
-  async #compare({ from, digest }: News): Promise<void> {
-    const host = this.#host;
-    if (digest === this.#book.digest || from === host.self.name) return;
-    await host.pause(host.random() * host.members().length * spreadPerMemberMs);
+  /** Learns all orders that a member knows. */
+  async fetchOrders(from: string): Promise<void> {
     for (let offset = 0; offset < ordersLimit; ) {
-      const answer = await host.ask(from, { type: 'orders', offset });
+      const answer = await this.#host.ask(from, { type: 'orders', offset });
       const { orders = [] } = answer ?? {};
       if (orders.length === 0) break;
       await this.#book.learn(orders);
       offset += orders.length;
     }
+  }
+
+  async #compare({ from, digest }: News): Promise<void> {
+    const host = this.#host;
+    if (digest === this.#book.digest || from === host.self.name) return;
+    await host.pause(host.random() * host.members().length * spreadPerMemberMs);
+    await this.fetchOrders(from);
     const pair = `${digest} ${this.#book.digest}`;
     if (digest === this.#book.digest || this.#compared.has(pair)) return;
     this.#compared.add(pair);

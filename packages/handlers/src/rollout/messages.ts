@@ -152,6 +152,8 @@ export const answerSchema = z.object({
   reports: z.record(itemSchema, reportSchema).optional(),
   orders: z.array(orderTextSchema).max(100_000).optional(),
   items: z.array(itemStateSchema).max(100_000).optional(),
+  /** With `items`: stands for the orders that the member knows, as in `news`. */
+  digest: z.string().max(64).optional(),
   content: versionSchema.shape.content,
   history: z.array(entrySchema).max(1_000).optional(),
 });

@@ -2,7 +2,14 @@ import { randomUUID } from 'node:crypto';
 import { basename, join } from 'node:path';
 import { type HandlerContext, reasonOf } from '@tserf/agent';
 import type { Payload, QueryEvent, SerfMember } from '@tserf/core';
-import { byCodePoint, memberSelector, onlyTserf, pause, servicesQuery } from '@tserf/core/internal';
+import {
+  byCodePoint,
+  memberSelector,
+  onlyTserf,
+  pause,
+  servicesQuery,
+  within,
+} from '@tserf/core/internal';
 import { z } from 'zod';
 import { newService } from '../shared/checks/service-state.js';
 import { Services } from '../shared/checks/services.js';
@@ -10,6 +17,7 @@ import type { Service } from '../shared/checks/watcher.js';
 import { readJson } from '../shared/json.js';
 import { problemText } from '../shared/problem-text.js';
 import { FileTransfer } from '../shared/transfer/file-transfer.js';
+import { startMs } from './catch-up.js';
 import type { OrderCommand, RolloutCommand, StatusReport } from './commands.js';
 import type { RolloutHost } from './host.js';
 import type { Draft } from './intake.js';
@@ -64,6 +72,7 @@ export class RolloutPlugin {
   readonly files: FileTransfer;
   readonly #context: HandlerContext;
   readonly #ask: Ask;
+  readonly #openedMs = performance.now();
   readonly #services: Services;
 
   /** Call `rollouts.start()` when the items are available. */
@@ -227,6 +236,7 @@ export class RolloutPlugin {
       case 'progress':
         return this.rollouts.last(command.item)?.progress;
       case 'status':
+        await this.#awaitMembers();
         return this.status(command.item);
       case 'unlock': {
         const before = await this.status(command.item);
@@ -246,6 +256,14 @@ export class RolloutPlugin {
         return [...byId.values()].sort((one, other) => one.endedMs - other.endedMs);
       }
     }
+  }
+
+  /** An agent that has just started is alone, or takes the members of its snapshot for failed ones. */
+  async #awaitMembers(): Promise<void> {
+    const { members, signal } = this.#context;
+    const isAlone = () => members().filter(({ status }) => status === 'alive').length < 2;
+    while (performance.now() - this.#openedMs < startMs && isAlone() && !signal.aborted)
+      await pause(100, signal);
   }
 
   async #give(wish: Wish, { isDraft, isKept }: { isDraft: boolean | undefined; isKept: boolean }) {
@@ -273,7 +291,10 @@ export class RolloutPlugin {
    * knows: one that has failed does not answer, and one that has just returned may not know it.
    */
   async status(item?: string): Promise<StatusReport> {
-    const answers = await this.#ask({ type: 'status', item });
+    let answers = await this.#ask({ type: 'status', item });
+    // This node may be the one that has just returned. A member that hands out orders without end must not hold up the status.
+    if (await within(answerLimitMs, this.rollouts.learnFrom(answers), false))
+      answers = await this.#ask({ type: 'status', item });
     const refusals = new Map<Order | undefined, string | undefined>();
     for (const order of this.rollouts.orders)
       if (order.item === (item ?? order.item))

@@ -110,9 +110,18 @@ export class Rollouts {
       case 'status': {
         const names = message.item === undefined ? this.#items() : [message.item];
         const states = await Promise.all(names.map((name) => this.#stateOf(name)));
-        return { items: states.flatMap((state) => state ?? []) };
+        return { items: states.flatMap((state) => state ?? []), digest: this.#book.digest };
       }
     }
+  }
+
+  /** Gets the orders of members whose answers have another digest. Resolves to whether any order was new. */
+  async learnFrom(answers: ReadonlyMap<string, Answer>): Promise<boolean> {
+    const own = this.#book.digest;
+    const byDigest = new Map([...answers].map(([name, { digest = own }]) => [digest, name]));
+    byDigest.delete(own);
+    await Promise.all([...byDigest.values()].map((name) => this.#exchange.fetchOrders(name)));
+    return this.#book.digest !== own;
   }
 
   /** Some members have joined, and may know older or newer orders. */
