@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -12,7 +12,7 @@ import { peakMiB } from './usage.ts';
 const nodes = 8;
 const runs = 3;
 
-/** A release of 100 MB for eight nodes, compared with copying, hashing and unpacking it eight times, two at a time. */
+/** A release of 100 MB for eight nodes with encryption, compared with copying, hashing and unpacking it eight times, two at a time. */
 export const deploy: Benchmark = async ({ tserf }) => {
   const folder = mkdtempSync(join(tmpdir(), 'tserf-bench-'));
   try {
@@ -48,7 +48,14 @@ export const deploy: Benchmark = async ({ tserf }) => {
         results.map(({ mostMiB }) => mostMiB),
       ),
       figure(
-        'slowest answer of an agent meanwhile',
+        'sent by the first node',
+        'MB',
+        'one copy',
+        results.map(() => statSync(archive).size / 1e6),
+        results.map(({ sentMB }) => sentMB),
+      ),
+      figure(
+        'slowest answer of its plugin meanwhile',
         'ms',
         'idle',
         results.map(({ idleMs }) => idleMs),
@@ -89,6 +96,7 @@ async function copyEightTimes(archive: string, folder: string): Promise<number> 
 
 async function measure(line: CommandLine, archive: string, folder: string) {
   const agents: Agent[] = [];
+  const key = randomBytes(32).toString('base64');
   for (let index = 1; index <= nodes; index += 1) {
     const node = `bench-${index}`;
     mkdirSync(join(folder, node), { recursive: true });
@@ -96,6 +104,7 @@ async function measure(line: CommandLine, archive: string, folder: string) {
     const apps = { shop: { folder: join(folder, node, 'shop') } };
     const settings = {
       data_dir: join(folder, node),
+      encrypt_key: key,
       retry_join: agents.slice(0, 1).map(({ gossip }) => gossip),
       handlers: [{ use: '@tserf/handlers/deploy', with: { apps, unsigned: true } }],
     };
@@ -113,12 +122,19 @@ async function measure(line: CommandLine, archive: string, folder: string) {
   const deployed = succeed(line.command, [...line.before, ...release, `-rpc-addr=${first.rpc}`]);
   const slowestMs = await slowestAnswer(first, deployed);
   const mostMiB = Math.max(...agents.map(peakMiB));
+  const sentMB = await sentChunks(first);
   await Promise.all(agents.map((agent) => agent.kill()));
   rmSync(folder, { recursive: true });
-  return { seconds: await deployed, idleMiB, mostMiB, idleMs, slowestMs };
+  return { seconds: await deployed, idleMiB, mostMiB, sentMB, idleMs, slowestMs };
 }
 
-/** Asks an agent for its members all the time until `end`, and resolves to the longest wait in milliseconds. */
+/** A chunk has one megabyte. */
+async function sentChunks({ rpc }: Agent): Promise<number> {
+  await using client = await Client.connect({ address: rpc });
+  return Number((await client.stats())['handlers']?.['deploy.sent_chunks']);
+}
+
+/** Asks the plugin of an agent all the time until `end`, and resolves to the longest wait in milliseconds. */
 async function slowestAnswer({ rpc }: Agent, end: Promise<unknown>): Promise<number> {
   await using client = await Client.connect({ address: rpc });
   let isOver = false;
@@ -128,7 +144,7 @@ async function slowestAnswer({ rpc }: Agent, end: Promise<unknown>): Promise<num
   let slowestMs = 0;
   while (!isOver) {
     const fromMs = performance.now();
-    await client.members();
+    await client.request('deploy', JSON.stringify({ type: 'progress', item: 'shop' }));
     slowestMs = Math.max(slowestMs, performance.now() - fromMs);
     await sleep(20);
   }
