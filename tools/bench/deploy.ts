@@ -131,7 +131,8 @@ async function measure(line: CommandLine, archive: string, folder: string) {
 /** A chunk has one megabyte. */
 async function sentChunks({ rpc }: Agent): Promise<number> {
   await using client = await Client.connect({ address: rpc });
-  return Number((await client.stats())['handlers']?.['deploy.sent_chunks']);
+  const [handler] = await client.handlers();
+  return handler?.counters['sent_chunks'] ?? Number.NaN;
 }
 
 /** Asks the plugin of an agent all the time until `end`, and resolves to the longest wait in milliseconds. */

@@ -51,8 +51,12 @@ export function neededRights(
       // Even an empty change is sent to all members.
       return names.length === 0 ? ['tags'] : names.map((name) => `tags:${name}` as const);
     }
-    case 'handler-request':
-      return [host.requestAction(text(request['Handler']), bytes(request['Payload']))];
+    case 'handler-request': {
+      const { Handler, Payload } = request;
+      // Without a copy, because it may be a part of a large file.
+      const payload = Payload instanceof Uint8Array ? Payload : bytes(Payload);
+      return [host.requestAction(text(Handler), payload)];
+    }
     default:
       return ['all'];
   }

@@ -76,8 +76,8 @@ export class SocketConnection implements Connection {
       if (chunk !== undefined) {
         this.#unread = chunk.length > most ? chunk.subarray(most) : undefined;
         if (this.#unread === undefined) this.#socket.resume();
-        // More may follow at once, and packets and timers must not wait for all of it.
-        if (chunk.length >= chunkBytes) await new Promise((resolve) => setImmediate(resolve));
+        // More may follow at once, and packets and timers must not wait until all of it is decoded.
+        if (chunk.length >= most) await new Promise((resolve) => setImmediate(resolve));
         return chunk.subarray(0, most);
       }
       if (this.#isLate || this.#failure !== undefined) throw this.#errorAt('read', this.#failure);
