@@ -25,7 +25,7 @@ export class ReaderBudget {
   ): Promise<T> {
     if (command !== 'query' && command !== 'handler-request') return this.#local.take(signal, work);
     // These wait for other members, which must not delay the next request.
-    for (let paid = 0; paid < size; paid += turnBytes)
+    for (let paid = 0; paid <= size; paid += turnBytes)
       await this.#clusterWide.take(signal, async () => {});
     return work();
   }
