@@ -49,7 +49,9 @@ export function healthOf(
         await runCheck(health, { ...options, signal });
       } catch (error) {
         if (error instanceof CommandError) throw stepError(error);
-        throw new StepError(`${health.http ?? health.tcp}: ${reasonOf(error)}`);
+        // Reasons reach chats and phones. The login and the query may be secrets.
+        const { protocol, host, pathname } = new URL(health.http ?? health.tcp ?? '');
+        throw new StepError(`${protocol}//${host}${pathname}: ${reasonOf(error)}`);
       }
     },
     /** What the service printed. */

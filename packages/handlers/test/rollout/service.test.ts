@@ -34,3 +34,12 @@ test('the output of a service comes from its log, or from the command that start
   expect(await open({ health }, 'started\n').output(signal)).toBe('started');
   expect(await open({ health }).output(signal)).toContain("set its option 'log'");
 });
+
+test('the reason has neither the login nor the query of the address', async () => {
+  const health = 'http://ada:secret@127.0.0.1:1/health?key=secret';
+  const service = healthOf(z.strictObject(serviceShape).parse({ health }));
+
+  await expect(service?.check(new AbortController().signal)).rejects.toThrow(
+    'http://127.0.0.1:1/health: connection refused',
+  );
+});
