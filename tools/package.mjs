@@ -31,6 +31,11 @@ const run = (command, ...args) => execFileSync(command, args, { cwd: folder, std
 const { copyInstalledPackages } = await import('@tserf/docker-tools');
 const parts = ['cli', 'docker-tools', 'aws-tools'].map((name) => join(root, 'packages', name));
 await copyInstalledPackages(parts, join(folder, 'tserf'));
+// An optional part that npm has compiled for this machine and its Node.js.
+rmSync(join(folder, 'tserf/node_modules/ssh2/lib/protocol/crypto/build'), {
+  recursive: true,
+  force: true,
+});
 cpSync(join(root, 'packaging'), folder, { recursive: true });
 cpSync(join(root, 'LICENSE'), join(folder, 'tserf/LICENSE'));
 rmSync(dist, { recursive: true, force: true });
