@@ -61,6 +61,7 @@ await build({
     '@tserf/agent',
     '@tserf/aws-tools',
     '@tserf/docker-tools',
+    '@tserf/handlers/config-push/secret',
     '@tserf/simulator',
   ],
   minifyWhitespace: true,

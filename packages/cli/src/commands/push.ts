@@ -4,9 +4,12 @@ import { errorText } from '@tserf/core/internal';
 import type { PushCommand } from '@tserf/handlers/config-push';
 import { defineCommandGroup } from '../command.js';
 import { bool, text } from '../flags.js';
-import { CommandError } from '../output.js';
+import { CommandError, printResult, showValue } from '../output.js';
+import { askPlugin } from '../plugin-answer.js';
 import { orderFlags, orderOf, pushKind, rolloutCommands, startRollout } from '../rollouts.js';
 import { defineAgentCommand } from '../rpc.js';
+import { receiversFlags } from '../secrets/choose-receivers.js';
+import { encrypt, refuseKnownSecret } from '../secrets/encrypt.js';
 import type { Request } from '../signing/rollout-orders.js';
 
 const fileLimitBytes = 16 * 1_024 * 1_024;
@@ -32,6 +35,10 @@ const send = defineAgentCommand({
     ),
     template: bool('The file is a Liquid template that contains the members.', false),
     overwrite: bool('Also replace the file where somebody has changed it by hand.', false),
+    secret: bool(
+      'Encrypt the file for its receivers, whose keys you confirm once. Its default mode is 600.',
+    ),
+    ...receiversFlags,
   },
   argument: 'file',
   examples: [
@@ -39,29 +46,47 @@ const send = defineAgentCommand({
       'tserf push haproxy.cfg -to role=lb -path /etc/haproxy/haproxy.cfg',
       'Update the load balancers.',
     ],
+    ['tserf push -secret db.env -to role=db -path /etc/db.env', 'Send a password.'],
   ],
-  check: ({ flags: { path } }) => (path === undefined ? 'Give the -path on the nodes.' : undefined),
+  check({ flags: { path, secret, template } }) {
+    if (secret && template) return 'A secret cannot be a template.';
+    return path === undefined ? 'Give the -path on the nodes.' : undefined;
+  },
   failure: 'Error pushing the file',
   async run(context, client) {
     const { flags, args } = context;
-    const { path: item = '', mode, owner, validate, reload, template, overwrite } = flags;
-    const [path = ''] = args;
-    const file = { isTemplate: template, overwrites: overwrite, mode, owner, validate, reload };
-    const bytes = await readSmallFile(path);
-    const sha256 = createHash('sha256').update(bytes).digest('hex');
-    const command = {
-      ...orderOf(flags, item),
-      version: sha256.slice(0, 8),
-      file,
-    } satisfies PushCommand;
-    const content: Request['content'] = (offered) => ({
-      ...file,
-      file: { ...(offered['file'] as object), sha256 },
-    });
-    return startRollout(context, client, pushKind, {
-      item,
-      request: () => ({ command, bytes, content }),
-    });
+    const { path = '', to, mode, owner, validate, reload, secret } = flags;
+    const { template: isTemplate, overwrite: overwrites } = flags;
+    if (secret === undefined) await refuseKnownSecret(context, path);
+    const plain = await readSmallFile(args[0] ?? '');
+    const request = async (isSigned: boolean): Promise<Request> => {
+      if (secret && !isSigned)
+        throw new CommandError('a secret needs signed orders (see "tserf init")');
+      const encrypted = secret ? await encrypt(context, client, { path, to }, plain) : undefined;
+      const { bytes = plain, hints: secretFor } = encrypted ?? {};
+      const file = { isTemplate, overwrites, mode, owner, validate, reload, secretFor };
+      const sha256 = createHash('sha256').update(bytes).digest('hex');
+      const version = sha256.slice(0, 8);
+      const command = { ...orderOf(flags, path), version, file } satisfies PushCommand;
+      return {
+        command,
+        bytes,
+        content: (offered) => ({ ...file, file: { ...(offered['file'] as object), sha256 } }),
+      };
+    };
+    return startRollout(context, client, pushKind, { item: path, request });
+  },
+});
+
+const showKey = defineAgentCommand({
+  usage: 'push key [options]',
+  description:
+    'Prints the public key with which this agent receives secrets. Run it on the node itself, and compare the key with the one that "tserf push -secret" shows.',
+  examples: [['tserf push key', 'Show the key of this node.']],
+  failure: 'Error asking for the key',
+  async run(context, client) {
+    const key = await askPlugin<string>(client, pushKind.plugin, { type: 'key' }, '');
+    return printResult(context, showValue(key), { key });
   },
 });
 
@@ -79,5 +104,8 @@ export const push = defineCommandGroup({
   name: 'push',
   otherwise: send,
   description: [],
-  commands: rolloutCommands(pushKind),
+  commands: [
+    ...rolloutCommands(pushKind),
+    { name: 'key', synopsis: "Shows this node's key for secrets", load: async () => showKey },
+  ],
 });

@@ -12,6 +12,8 @@ export interface NewContent {
   readonly mode?: number | undefined;
   /** `haproxy`, `haproxy:adm`, `:adm`, or numbers. Undefined: as before. A new file gets the user of this agent. */
   readonly owner?: string | undefined;
+  /** The content is never in a file that others could have opened before. Needs `mode`. */
+  readonly isSecret?: boolean | undefined;
 }
 
 export interface DraftHost {
@@ -83,6 +85,13 @@ export class Draft {
       if (existing === undefined)
         throw new Error(`this agent may not create files in ${dirname(this.#target)}`, { cause });
     }
+    const hasSameAccess =
+      draft.mode === existing?.mode &&
+      (owner === undefined || (draft.uid === existing.uid && draft.gid === existing.gid));
+    if (this.#new.isSecret && !hasSameAccess)
+      throw new Error(
+        `${this.#target} can only be written in place: first give it the mode and the owner of the secret`,
+      );
     const file = await open(this.#target, 'r+');
     try {
       await file.truncate();
@@ -123,11 +132,11 @@ export class Draft {
   }
 
   async #setAttributes(file: FileHandle, existing: Stats | undefined): Promise<void> {
-    const { mode = existing?.mode ?? newFileMode, owner } = this.#new;
+    const { mode = existing?.mode ?? newFileMode, owner, isSecret } = this.#new;
     if (existing !== undefined) {
       // Only GNU's `cp` can copy the access control list. Without it, the file loses the list.
       const copy = 'cp --attributes-only --preserve=mode,ownership "$TARGET" {}';
-      await this.#run(copy, { TARGET: this.#target }).catch(() => undefined);
+      if (!isSecret) await this.#run(copy, { TARGET: this.#target }).catch(() => undefined);
       await file.chown(existing.uid, existing.gid).catch(() => undefined);
     }
     if (owner !== undefined) await this.#run(`chown ${owner} {}`);

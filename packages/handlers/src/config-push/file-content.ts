@@ -11,7 +11,9 @@ export const fileContentSchema = z.strictObject({
   file: fileRefSchema,
   /** Liquid, rendered on each node from the list of members. */
   isTemplate: z.boolean(),
-  /** Octal digits. Default: the mode of the existing file, or 644. */
+  /** Present if the file is encrypted: the hints at the keys of its receivers. */
+  secretFor: z.string().optional(),
+  /** Octal digits. Default: 600 for a secret, else the mode of the existing file, or 644. */
   mode: z
     .string()
     .regex(/^0?[0-7]{3}$/, 'must be three octal digits, such as 644')

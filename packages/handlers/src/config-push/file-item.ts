@@ -10,6 +10,9 @@ import { sha256Of } from './draft.js';
 import { type FileContent, fileContentSchema, pathProblem } from './file-content.js';
 import { ManagedFile } from './managed-file.js';
 import { type Options, type Rule, ruleFor, ruleSchema } from './options.js';
+import { hideOutput, withoutOutput } from './secret/hide-output.js';
+import { decryptSecret, hasHint } from './secret/index.js';
+import type { NodeKey } from './secret/node-key.js';
 import { renderTemplate } from './template.js';
 import type { TemplateMembers } from './template-members.js';
 import { checkTrustFile, trustFileAt } from './trust-file.js';
@@ -21,6 +24,9 @@ export interface FileItemHost {
   >;
   readonly files: Pick<FileTransfer, 'fetch'>;
   readonly members: Pick<TemplateMembers, 'current' | 'ready'>;
+  key(): Promise<NodeKey>;
+  /** All orders that this node knows, including those that it tries. */
+  orders(): readonly Order[];
   /** Deletes the sent files that no order needs. Several items may have the same content. */
   tidy(): Promise<void>;
 }
@@ -54,7 +60,8 @@ class FileItem implements Item {
     this.#rule = rule;
     this.#host = host;
     this.#file = new ManagedFile(join(context.options.root, path), context);
-    this.health = healthOf(rule, async () => ({ file: this.#file.path }));
+    const health = healthOf(rule, async () => ({ file: this.#file.path }));
+    this.health = health && hideOutput(health, () => this.#seesSecrets);
     this.drainMs = rule.drain;
   }
 
@@ -71,7 +78,7 @@ class FileItem implements Item {
       return `this node does not accept the command '${command}' (${remedy})`;
     }
     await fromDisk(this.#file.path);
-    return undefined;
+    return this.#refusesSecret(item, data);
   }
 
   async prepare(order: Order, context: StepContext): Promise<void> {
@@ -121,6 +128,29 @@ class FileItem implements Item {
     return this.#file.isNew(await this.#read(order, step));
   }
 
+  async #refusesSecret(path: string, { secretFor, isTemplate, mode }: FileContent) {
+    if (secretFor === undefined) return undefined;
+    const { context, key } = this.#host;
+    // Otherwise, any member could order the same secret with another owner, or other commands.
+    if (context.options.unsigned || context.operators?.policy.signatures !== 'require')
+      return "this node takes no secrets, because it takes unsigned orders (set 'signatures: require')";
+    if (isTemplate) return 'a secret cannot be a template';
+    if (trustFileAt(path, context)) return `${path} cannot be a secret`;
+    if (mode?.endsWith('0') === false)
+      return `the mode ${mode} opens the secret to all users (use 600 or 640)`;
+    if (hasHint(secretFor, (await key()).publicKey)) return undefined;
+    return 'the secret is not encrypted for this node (push it again with -secret, and confirm its key)';
+  }
+
+  /** Whether the commands may read a secret. All files of a rule have the same commands. */
+  get #seesSecrets(): boolean {
+    const { context, orders } = this.#host;
+    return orders().some(
+      ({ item, content }) =>
+        content?.['secretFor'] !== undefined && ruleFor(item, context.options) === this.#rule,
+    );
+  }
+
   /** Rejects if the file has changes that would be lost. */
   async #protect(order: Order): Promise<void> {
     if (contentOf(order).overwrites || (await this.#file.difference()) !== 'changed by hand')
@@ -129,12 +159,14 @@ class FileItem implements Item {
   }
 
   async #change(order: Order, context: StepContext) {
-    const { mode, owner } = contentOf(order);
+    const isSecret = contentOf(order).secretFor !== undefined;
+    const { mode = isSecret ? '600' : undefined, owner } = contentOf(order);
     const { validate, reload } = this.#commandsOf(order);
     return {
       content: await this.#read(order, context),
       mode: mode === undefined ? undefined : Number.parseInt(mode, 8),
       owner,
+      isSecret,
       order: keyOf(order),
       reload,
       validate: async (path: string) => {
@@ -146,13 +178,14 @@ class FileItem implements Item {
     };
   }
 
-  /** Fetches the file, and renders it if it is a template. */
+  /** Fetches the file, and decrypts a secret or renders a template. */
   async #read(order: Order, { sources, signal, enter }: StepContext): Promise<Uint8Array> {
-    const { files, members, context } = this.#host;
-    const { file, isTemplate } = contentOf(order);
+    const { files, members, context, key } = this.#host;
+    const { file, isTemplate, secretFor } = contentOf(order);
     const onProgress = (bytes: number) =>
       enter(`fetching ${Math.floor((100 * bytes) / Math.max(1, file.sizeBytes))} %`);
     const content = await readFile(await files.fetch(file, { from: sources, signal, onProgress }));
+    if (secretFor !== undefined) return decryptSecret(order.item, content, (await key()).identity);
     if (!isTemplate) return content;
     await members.ready(signal);
     const cluster = { self: context.self, members: () => members.current(), signal };
@@ -167,7 +200,9 @@ class FileItem implements Item {
   async #run(command: string, file: string, options = {}): Promise<void> {
     const { signal } = this.#host.context;
     const { command_timeout: timeoutMs } = this.#rule;
-    await runCommand(command, { signal, timeoutMs, file, ...options });
+    await runCommand(command, { signal, timeoutMs, file, ...options }).catch((error) => {
+      throw this.#seesSecrets ? withoutOutput(error) : error;
+    });
   }
 }
 

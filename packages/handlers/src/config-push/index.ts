@@ -2,19 +2,28 @@ import { defineHandler, type HandlerDefinition } from '@tserf/agent';
 import { servicesQuery } from '@tserf/core/internal';
 import { z } from 'zod';
 import { commandSchemas, orderCommandShape } from '../rollout/commands.js';
+import type { Order } from '../rollout/order.js';
 import { RolloutPlugin } from '../rollout/plugin.js';
 import { readCommand } from '../shared/json.js';
-import { fileContentSchema } from './file-content.js';
+import { fileContentSchema, pathProblem } from './file-content.js';
 import { fileItem } from './file-item.js';
-import { options } from './options.js';
+import { options, ruleFor } from './options.js';
+import { askForKeys, keyQuery } from './secret/claimed-keys.js';
+import { nodeKeyIn } from './secret/node-key.js';
 import { renderTemplate } from './template.js';
 import { TemplateMembers } from './template-members.js';
 import { trustFileAt } from './trust-file.js';
+
+export type { ClaimedKeys } from './secret/claimed-keys.js';
 
 /** What `tserf push` asks the plugin of its agent, as JSON. */
 const commandSchema = z.discriminatedUnion('type', [
   /** The item is the path on the nodes. The JSON ends with a newline, and the file follows. */
   z.object({ ...orderCommandShape, file: fileContentSchema.omit({ file: true }) }),
+  /** The public key of this node. */
+  z.object({ type: z.literal('key') }),
+  /** Answers with `ClaimedKeys`. */
+  z.object({ type: z.literal('keys'), item: orderCommandShape.item, to: orderCommandShape.to }),
   ...commandSchemas,
 ]);
 
@@ -27,7 +36,7 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
   name: 'config-push',
   privileged: true,
   takesOrders: true,
-  reads: ['status', 'progress', 'history'],
+  reads: ['status', 'progress', 'history', 'key'],
   options,
   on: [
     'member-join',
@@ -37,16 +46,19 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
     'member-reap',
     `query:${queryName}`,
     `query:${queryName}-file`,
+    `query:${keyQuery}`,
     `query:${servicesQuery}`,
   ],
   async setup(first) {
     let context = first;
+    const key = nodeKeyIn(context.folder);
+    const orders = (): readonly Order[] => rollouts.orders;
     const plugin = await RolloutPlugin.open(context, {
       name: 'push',
       queryName,
       files: { folder: 'files', limitBytes: 16 * 1_024 ** 2 },
       action: (path) => (trustFileAt(path, context) ? 'admin' : 'push'),
-      item: (path) => fileItem(path, { context, files, members, tidy }),
+      item: (path) => fileItem(path, { context, files, members, key, orders, tidy }),
     });
     const { files, rollouts } = plugin;
     const members = new TemplateMembers(context, () => rollouts.refresh());
@@ -62,9 +74,16 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
         if (type === 'member-join') rollouts.membersJoined();
         members.changed();
       },
-      onQuery: (query) => plugin.answer(query),
+      async onQuery(query) {
+        if (query.name !== keyQuery) return plugin.answer(query);
+        const isAccepted =
+          pathProblem(query.text) === undefined && ruleFor(query.text, context.options);
+        return isAccepted ? (await key()).publicKey : '-';
+      },
       async onRequest({ payload }) {
         const { command, content } = readCommand(commandSchema, payload);
+        if (command.type === 'key') return JSON.stringify((await key()).publicKey);
+        if (command.type === 'keys') return JSON.stringify(await askForKeys(context, command));
         if (command.type !== 'order') return JSON.stringify((await plugin.run(command)) ?? null);
         if (command.file.isTemplate)
           await renderTemplate(new TextDecoder().decode(content), context);

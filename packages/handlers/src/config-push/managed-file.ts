@@ -17,11 +17,16 @@ const memorySchema = z.object({
   sha256: z.string().optional(),
   /** What its content belongs to. */
   order: z.string().optional(),
+  isSecret: z.boolean().optional(),
   /** The file may have any content: it is being replaced, or the agent ended meanwhile. */
   isReplacing: z.boolean().optional(),
   /** The file that the last change replaced, and the command for its service. Its content is in the backup. */
   before: stateSchema
-    .extend({ order: z.string().optional(), reload: z.string().optional() })
+    .extend({
+      order: z.string().optional(),
+      reload: z.string().optional(),
+      isSecret: z.boolean().optional(),
+    })
     .optional(),
   /** The last content that a command or the service refused, as SHA-256. */
   refused: z.string().optional(),
@@ -100,17 +105,18 @@ export class ManagedFile {
   async replace(change: Change): Promise<void> {
     const draft = await this.#draft(change);
     try {
-      const { order, reload } = change;
+      const { order, reload, isSecret } = change;
       const [before, next] = [await stateOf(this.path), await stateOf(draft.path)];
       // After a crash, and when the backup is put back, there is one already.
       if (this.#memory.before === undefined && !isDeepStrictEqual(before, next)) {
         if (before !== undefined)
           await writeFile(this.#backup, await readFile(this.path), { mode: 0o600, flush: true });
-        const saved = before && { ...before, order: this.#memory.order, reload };
+        const old = this.#memory;
+        const saved = before && { ...before, order: old.order, isSecret: old.isSecret, reload };
         await this.#remember({ isReplacing: true, before: saved });
       }
       await draft.replaceTarget();
-      await this.#remember({ isReplacing: false, sha256: next?.sha256, order });
+      await this.#remember({ isReplacing: false, sha256: next?.sha256, order, isSecret });
     } finally {
       await draft.discard();
     }
@@ -120,12 +126,12 @@ export class ManagedFile {
   async putBack(): Promise<void> {
     const { before, sha256: refused } = this.#memory;
     if (before === undefined) return;
-    const { mode, uid, gid, order, reload } = before;
+    const { mode, uid, gid, order, reload, isSecret } = before;
     const now = await stateOf(this.path);
     const owner = now?.uid === uid && now.gid === gid ? undefined : `${uid}:${gid}`;
     const content = await readFile(this.#backup);
     await this.#remember({ isReplacing: true });
-    await this.replace({ content, mode, owner, order, reload });
+    await this.replace({ content, mode, owner, order, reload, isSecret });
     await this.#remember({ refused });
   }
 

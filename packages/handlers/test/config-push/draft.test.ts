@@ -65,6 +65,21 @@ test('writes a file in place that is mounted into a container', async () => {
   expect(await files.readdir(folder)).toEqual(['app.conf']);
 });
 
+test('writes a secret in place only if the file is private already', async () => {
+  const path = join(folder, 'db.env');
+  const secret = { mode: 0o600, isSecret: true };
+  await files.writeFile(path, 'old');
+  await files.chmod(path, 0o644);
+  refuseRename('EBUSY');
+  await expect(replace(path, secret)).rejects.toThrow('first give it the mode');
+  expect(await files.readFile(path, 'utf8')).toBe('old');
+
+  await files.chmod(path, 0o600);
+  refuseRename('EBUSY');
+  await replace(path, secret);
+  expect(await files.readFile(path, 'utf8')).toBe('new');
+});
+
 test('names what is in the way', async () => {
   await expect(replace(join(folder, 'none', 'app.conf'))).rejects.toThrow('there is no folder');
   await expect(replace(folder)).rejects.toThrow(`${folder} is not a file`);
@@ -91,4 +106,17 @@ test('keeps the access control list', async ({ skip }) => {
   await replace(path);
 
   expect(acl('getfacl', '-n', path)).toContain('user:1234:r--');
+});
+
+test('the draft of a secret never has the mode of the public file that it replaces', async () => {
+  const path = join(folder, 'db.env');
+  await files.writeFile(path, 'old', { mode: 0o644 });
+  // `chown` runs between the copying of the old attributes and the setting of the new mode.
+  const spy = `#!/bin/sh\nls -l "$2" > ${folder}/seen`;
+  await files.writeFile(join(folder, 'chown'), spy, { mode: 0o755 });
+  vi.stubEnv('PATH', `${folder}:${process.env['PATH']}`);
+
+  await replace(path, { mode: 0o600, owner: 'db', isSecret: true }).finally(vi.unstubAllEnvs);
+
+  expect(await files.readFile(join(folder, 'seen'), 'utf8')).toMatch(/^-rw-------/);
 });

@@ -9,6 +9,7 @@ import { sha256Of } from '../../src/config-push/draft.js';
 import type { FileContent } from '../../src/config-push/file-content.js';
 import { fileItem } from '../../src/config-push/file-item.js';
 import { options as optionsSchema } from '../../src/config-push/options.js';
+import { nodeKeyIn } from '../../src/config-push/secret/node-key.js';
 import { TemplateMembers } from '../../src/config-push/template-members.js';
 import type { Item, StepContext } from '../../src/rollout/item.js';
 import { type Order, writeOrder } from '../../src/rollout/order.js';
@@ -45,6 +46,8 @@ function find(rule: Rule) {
     context,
     members: new TemplateMembers(context, () => undefined),
     files: { fetch: async ({ sha256 }) => join(root, 'sent', sha256) },
+    key: nodeKeyIn(context.folder),
+    orders: () => [],
     tidy: async () => undefined,
   });
 }
@@ -230,4 +233,8 @@ test('accepts a command of the order if the configuration allows it', async () =
   const wanted = await order('', { reload: 'reboot' });
   expect(await open({ allow_commands: true }).refuses(wanted)).toBeUndefined();
   expect(await open({ reload: 'reboot' }).refuses(wanted)).toBeUndefined();
+});
+
+test('refuses secrets where orders need no signature', async () => {
+  expect(await open().refuses(await order('x', { secretFor: '' }))).toContain('takes no secrets');
 });

@@ -1,0 +1,67 @@
+import { appendFile, mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { chooseReceivers, type ReceiversContext } from '../../src/secrets/choose-receivers.js';
+import { addReceivers, type Receiver } from '../../src/secrets/receivers-file.js';
+import { recordIo } from '../support/terminal.js';
+
+const db: Receiver = {
+  node: 'db-1',
+  key: 'age1db',
+  path: '/env',
+  to: { role: 'db' },
+  cluster: 'prod',
+};
+
+let receivers: string;
+beforeEach(async () => {
+  receivers = join(await mkdtemp(join(tmpdir(), 'tserf-receivers-')), 'receivers');
+  await addReceivers(receivers, [db]);
+});
+afterEach(() => rm(join(receivers, '..'), { recursive: true }));
+
+function choose(
+  changes: Partial<Receiver>,
+  given: Partial<ReceiversContext['flags']> = {},
+  { io } = recordIo(),
+) {
+  const claim = { ...db, ...changes };
+  const flags = { receivers, 'new-receivers': 'ask', 'orders-for': undefined, ...given } as const;
+  return chooseReceivers({ flags, io }, claim, { cluster: claim.cluster, claims: [claim] });
+}
+
+test('a confirmation holds for one path, one selection of nodes and one cluster', async () => {
+  expect(await choose({})).toEqual({ known: [db], added: [] });
+  await expect(choose({ path: '/other' })).rejects.toThrow('nothing was sent');
+  await expect(choose({ to: { role: 'bank' } })).rejects.toThrow('nothing was sent');
+  await expect(choose({}, { 'orders-for': 'test' })).rejects.toThrow('nothing was sent');
+});
+
+test('the agent cannot choose between the clusters of the user', async () => {
+  await addReceivers(receivers, [{ ...db, cluster: 'test' }]);
+  await expect(choose({ cluster: 'test' })).rejects.toThrow('-orders-for');
+});
+
+test('no flag accepts a changed key', async () => {
+  const key = 'age1mallory';
+  await expect(choose({ key }, { 'new-receivers': 'accept' })).rejects.toThrow('db-1 HAS CHANGED');
+  expect(await choose({ key }, { 'new-receivers': 'skip' })).toEqual({ known: [db], added: [] });
+});
+
+test.each(['y', 'n'])('shows a new receiver, and obeys the answer %s', async (answer) => {
+  const terminal = recordIo({ size: { columns: 80, rows: 24 } });
+  const chosen = choose({ node: 'db-2\x1b[2K', key: 'age1new' }, {}, terminal);
+  await vi.waitFor(() => expect(terminal.stderr()).toContain('[y/N]'), 10_000);
+  terminal.press(answer);
+
+  if (answer === 'y') expect((await chosen).added).toMatchObject([{ key: 'age1new' }]);
+  else await expect(chosen).rejects.toThrow('nothing was sent');
+  expect(terminal.stderr()).toContain('age1new  db-2\\x1b[2K');
+  expect(terminal.stderr()).toContain('db-1 did not answer');
+});
+
+test('a damaged line is an error, so that a changed key does not pass as a new one', async () => {
+  await appendFile(receivers, '# a comment\n{"node":');
+  await expect(choose({})).rejects.toThrow('line 3');
+});

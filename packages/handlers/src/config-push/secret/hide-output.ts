@@ -1,0 +1,21 @@
+import { type Health, StepError } from '../../rollout/item.js';
+import { stepError } from '../../rollout/service.js';
+
+const hidden = 'The output is hidden, because it may contain a secret.';
+
+/** Programs quote the lines that they cannot read, in any encoding. So all their output is dropped. */
+export function withoutOutput(error: unknown): StepError {
+  return new StepError(stepError(error).message, hidden);
+}
+
+/** The same check, which shows no output and runs no `log` command while `isHidden`. */
+export function hideOutput(health: Health, isHidden: () => boolean): Health {
+  return {
+    ...health,
+    check: (signal) =>
+      health.check(signal).catch((error) => {
+        throw isHidden() ? withoutOutput(error) : error;
+      }),
+    output: async (signal) => (isHidden() ? hidden : health.output(signal)),
+  };
+}

@@ -1,0 +1,48 @@
+/** The entry point `@tserf/handlers/config-push/secret`: the format of secrets, for the command line and for their receivers. */
+
+import { createHash } from 'node:crypto';
+
+/** Each receiver adds a hint to the order, and the order of a rollback contains five lists of hints. */
+export const receiversLimit = 1_000;
+
+/** A node decrypts in its main thread. */
+const secretLimitBytes = 1_024 ** 2;
+
+const hintOf = (key: string) => createHash('sha256').update(key).digest('base64url').slice(0, 4);
+
+/** Without this line, an operator of another path could have the nodes decrypt the secret into a public file. */
+const firstLine = (path: string) => Buffer.from(`tserf secret for ${path}\n`);
+
+/**
+ * Encrypts the content for a path in the `age` format, for public keys such as `age1…`. The `hints` go into the order.
+ *
+ * @throws {Error} for an invalid key, more than 1,000 keys, or more than 1 MiB
+ */
+export async function encryptSecret(path: string, content: Uint8Array, keys: readonly string[]) {
+  if (content.length > secretLimitBytes) throw new Error('a secret may have 1 MiB at most');
+  if (keys.length > receiversLimit)
+    throw new Error(`a secret may have ${receiversLimit} receivers at most (divide them with -to)`);
+  const { Encrypter } = await import('age-encryption');
+  const encrypter = new Encrypter();
+  for (const key of keys) encrypter.addRecipient(key);
+  const bytes: Uint8Array = await encrypter.encrypt(Buffer.concat([firstLine(path), content]));
+  return { bytes, hints: keys.map(hintOf).join('') };
+}
+
+/** Whether a secret is probably encrypted for this key. So other nodes can refuse the order at once, and do not fail its rollout. */
+export function hasHint(hints: string, key: string): boolean {
+  return hints.match(/.{4}/g)?.includes(hintOf(key)) ?? false;
+}
+
+/** @throws {Error} when the secret is not for this private key, or not for this path */
+export async function decryptSecret(path: string, bytes: Uint8Array, identity: string) {
+  const { Decrypter } = await import('age-encryption');
+  const decrypter = new Decrypter();
+  decrypter.addIdentity(identity);
+  const plain: Uint8Array = await decrypter.decrypt(bytes).catch((cause) => {
+    throw new Error('this node cannot decrypt the secret (push it again)', { cause });
+  });
+  const line = firstLine(path);
+  if (line.equals(plain.subarray(0, line.length))) return plain.subarray(line.length);
+  throw new Error('the secret was encrypted for another path');
+}

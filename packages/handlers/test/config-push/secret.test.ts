@@ -1,0 +1,41 @@
+import { mkdtemp, rm, stat, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { signedOrderLimit } from '@tserf/agent/orders';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import {
+  decryptSecret,
+  encryptSecret,
+  receiversLimit,
+} from '../../src/config-push/secret/index.js';
+import { nodeKeyIn } from '../../src/config-push/secret/node-key.js';
+
+let folder: string;
+beforeEach(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'tserf-secret-'));
+});
+afterEach(() => rm(folder, { recursive: true }));
+
+const content = Uint8Array.of(0, 10, 255);
+
+test('a secret cannot be ordered to another path', async () => {
+  const { identity, publicKey } = await nodeKeyIn(folder)();
+  const { bytes } = await encryptSecret('/db.env', content, [publicKey]);
+
+  expect(await decryptSecret('/db.env', bytes, identity)).toEqual(content);
+  await expect(decryptSecret('/db', bytes, identity)).rejects.toThrow('another path');
+});
+
+test('the hints of all receivers leave room for the rest of a rollback', async () => {
+  const { hints } = await encryptSecret('/a', content, [(await nodeKeyIn(folder)()).publicKey]);
+  expect(5 * receiversLimit * hints.length).toBeLessThan(signedOrderLimit - 10_000);
+});
+
+test('a node keeps its key private, also when the file is damaged', async () => {
+  const path = join(folder, 'secret.key');
+  const { identity } = await nodeKeyIn(folder)();
+  expect((await stat(path)).mode).toBe(0o100600);
+
+  await writeFile(path, identity.slice(0, -1));
+  await expect(nodeKeyIn(folder)()).rejects.toThrow(/^\S+ is damaged \([a-z, ]+\)$/);
+});

@@ -1,0 +1,134 @@
+import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { lastWords } from '../harness/agents.ts';
+import { eventually } from '../harness/eventually.ts';
+import { generous, Site } from './site.ts';
+
+let site: Site;
+beforeEach(() => {
+  site = new Site();
+});
+afterEach(() => site.end());
+
+const path = '/db.env';
+const db = { tags: { role: 'db' }, files: [{ path }] };
+const accept = '-new-receivers=accept';
+const fileOf = (name: string) => join(site.folder, name, path);
+const read = (name: string) => readFileSync(fileOf(name), 'utf8');
+
+/** Pushes through `web`, which is no receiver. */
+function push(content: string, ...args: readonly string[]) {
+  const file = join(site.folder, 'pushed');
+  writeFileSync(file, content);
+  const receivers = `-receivers=${join(site.folder, 'receivers')}`;
+  return site.run('web', 'push', file, `-path=${path}`, '-to=role=db', receivers, ...args);
+}
+
+async function pushSecret(content: string, ...args: readonly string[]): Promise<void> {
+  const done = await push(content, '-secret', '-canary=0', '-batch=100%', ...args);
+  expect(done.code, site.report(done)).toBe(0);
+}
+
+/** The files of these nodes that contain the text. */
+function filesWith(text: string, ...names: readonly string[]): string[] {
+  const folders = names.map((name) => join(site.folder, name));
+  return execFileSync('grep', ['-rlsF', text, ...folders], { encoding: 'utf8' })
+    .trim()
+    .split('\n');
+}
+
+const keyOf = async (name: string) => (await site.run(name, 'push', 'key')).result.key;
+
+const knows = (statuses: object) =>
+  eventually(
+    async () => expect(await site.agent('web').statuses()).toMatchObject(statuses),
+    generous,
+  );
+
+test('only confirmed nodes get a secret, also when they were away', async () => {
+  await site.start(['web']);
+  await site.start(['db-1', 'db-2'], db);
+  await knows({ 'db-1': 'alive', 'db-2': 'alive' });
+
+  const shown = `${await keyOf('db-1')}  db-1\n  ${await keyOf('db-2')}  db-2`;
+  const unconfirmed = await push('swordfish-1', '-secret');
+  expect(unconfirmed).toMatchObject({ code: 1, stderr: expect.stringContaining(shown) });
+  await pushSecret('swordfish-1', accept);
+  expect([read('db-1'), read('db-2')]).toEqual(['swordfish-1', 'swordfish-1']);
+  expect((await push('swordfish-1')).result).toContain('was a secret before');
+
+  await site.cutPower('db-2');
+  await site.start(['mallory'], db);
+  await knows({ 'db-2': 'failed', mallory: 'alive' });
+  const stderr = expect.stringContaining(`${await keyOf('mallory')}  mallory`);
+  expect(await push('swordfish-2', '-secret')).toMatchObject({ code: 1, stderr });
+  await pushSecret('swordfish-2', '-new-receivers=skip');
+  await site.start(['db-2']);
+  await eventually(async () => {
+    const { result } = await site.run('web', 'push', 'status', path);
+    expect(result[0].nodes).toMatchObject([
+      { name: 'db-1', isCurrent: true },
+      { name: 'db-2', isCurrent: true },
+      { name: 'mallory', problem: expect.stringContaining('push it again with -secret') },
+    ]);
+  }, generous);
+  expect(read('db-2')).toBe('swordfish-2');
+  await eventually(async () => {
+    const back = await site.run('web', 'push', 'rollback', path);
+    expect(back.code, site.report(back)).toBe(0);
+  }, generous);
+  expect([read('db-1'), read('db-2')]).toEqual(['swordfish-1', 'swordfish-1']);
+  expect(existsSync(fileOf('mallory'))).toBe(false);
+
+  // A member that claims the role can fetch the encrypted file.
+  const decrypt = (name: string, file: string) =>
+    execFileSync('age', ['-d', '-i', ...filesWith('AGE-SECRET-KEY', name), file], {
+      stdio: 'pipe',
+    });
+  for (const file of filesWith('age-encryption.org/v1', 'web')) {
+    expect(`${decrypt('db-1', file)}`).toMatch(/^tserf secret for \/db.env\nswordfish-\d$/);
+    expect(() => decrypt('mallory', file)).toThrow('no identity matched');
+  }
+});
+
+test('a secret is in no output and no other file, whichever command prints it', async () => {
+  const failsAt = (word: string) => `cat {}; ! grep ${word} {}`;
+  const commands = { validate: failsAt('invalid'), reload: failsAt('unloadable'), log: 'cat {}' };
+  const health = { health: `! grep sick {} && ! grep -q silent {}`, health_timeout: '1s' };
+  await site.start(['web']);
+  await site.start(['db-1'], {
+    ...db,
+    files: [{ path, ...commands, ...health, healthy_for: '1ms' }],
+  });
+  await knows({ 'db-1': 'alive' });
+  await keyOf('db-1');
+  writeFileSync(fileOf('db-1'), 'public', { mode: 0o644 });
+  await pushSecret('swordfish', accept);
+
+  const seen: unknown[] = [];
+  for (const word of ['invalid', 'unloadable', 'sick', 'silent']) {
+    const failed = await push(`swordfish ${word}`, '-secret');
+    expect(failed.result.nodes, site.report(failed)).toMatchObject([
+      { state: 'failed', output: expect.stringContaining('hidden') },
+    ]);
+    expect(read('db-1')).toBe('swordfish');
+    seen.push(failed);
+  }
+  expect((await push('swordfish', '-secret', '-mode=644')).result.end.reason).toContain(
+    'all users',
+  );
+
+  seen.push(await site.run('web', 'history'), await site.run('web', 'push', 'status'));
+  seen.push(lastWords([site.agent('web'), site.agent('db-1')], Number.POSITIVE_INFINITY));
+  const hash = createHash('sha256').update('swordfish').digest('hex').slice(0, 8);
+  for (const trace of ['swordfish', hash]) {
+    expect(JSON.stringify(seen)).not.toContain(trace);
+    for (const file of filesWith(trace, 'web', 'db-1')) {
+      expect(file).toMatch(/db-1\/(db\.env$|data\/.*\/managed\/)/);
+      expect(statSync(file).mode).toBe(0o100600);
+    }
+  }
+});
