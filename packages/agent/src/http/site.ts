@@ -83,7 +83,7 @@ export class Site {
     this.#budgets.set(holder, budget);
     const gone = new AbortController();
     void closed(response).then(() => gone.abort());
-    return budget.spend({ command: 'query', size: 0 }, gone.signal, async () => {});
+    return budget.spend({ command: 'query', size: 1 }, gone.signal, async () => {});
   }
 }
 
