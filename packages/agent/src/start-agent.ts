@@ -1,7 +1,9 @@
+import { join } from 'node:path';
 import type { Logger } from '@tserf/core';
 import { KeyringFileError, readKeyringFile } from '@tserf/core/internal';
 import { Agent } from './agent.js';
 import { type AgentConfig, defaultConfig } from './config/agent-config.js';
+import { dataFolder } from './data-folder.js';
 import { EventLoop } from './events/event-loop.js';
 import { type Log, type LogRecord, logRecord } from './log-record.js';
 import { LogRing } from './log-ring.js';
@@ -54,6 +56,8 @@ export async function startAgent(
   let agent: Agent | undefined;
   try {
     const tags = await openTags(config, log);
+    const downFile = join(dataFolder(config), '.down');
+    await tags.restoreDown(downFile, (changes) => cluster.updateTags(changes));
     await logKeyring(config, log);
     log('INFO', 'agent: Serf agent starting');
     const [cluster, ...starts] = await Promise.all([

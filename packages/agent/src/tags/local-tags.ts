@@ -1,3 +1,4 @@
+import { readFile, rm, writeFile } from 'node:fs/promises';
 import type { LogLevel, TagChanges, Tags } from '@tserf/core';
 import {
   byCodePoint,
@@ -40,6 +41,8 @@ export class LocalTags {
   #last: Promise<unknown> = Promise.resolve();
   /** The tag `down` as the cluster knows it. */
   #sentDown: string | undefined;
+  /** Keeps what the plugins have said in it over a restart. */
+  #downFile: string | undefined;
   /** Runs after each change of it. */
   #downPause: NodeJS.Timeout | undefined;
 
@@ -64,8 +67,25 @@ export class LocalTags {
     this.#log = log;
   }
 
+  /** The tags of the operator and of the plugins. */
   get current(): Tags {
-    return this.#tags;
+    return visibleTags(this.#tags, this.#pluginTags);
+  }
+
+  /**
+   * Keeps the tag `down` in a file, and begins with its last value: the node joins before its plugins have started, and a dead service would
+   * seem to be up meanwhile. After ten seconds, only what the plugins say counts.
+   */
+  async restoreDown(file: string, announce: Announce): Promise<void> {
+    this.#downFile = file;
+    const value = await readFile(file, 'utf8').catch(() => '');
+    const restored = [{ plugin: this, name: downTag, value }];
+    const tags = visibleTags(this.#tags, restored);
+    if (value === '' || tagsProblem(tags, this.#settings.protocol) !== undefined) return;
+    this.#pluginTags = restored;
+    this.#sentDown = tags[downTag];
+    const forget = () => this.setForPlugin(this, downTag, undefined, announce).catch(() => {});
+    setTimeout(forget, downPauseMs).unref();
   }
 
   /** Applies changes of a client. Rejects with Serf's text; the tags have changed only if `announce` timed out. */
@@ -92,7 +112,7 @@ export class LocalTags {
       this.#checkSize(this.#tags, changed);
       const before = visibleTags(this.#tags, this.#pluginTags)[name];
       this.#pluginTags = changed;
-      if (name === downTag) return [];
+      if (name === downTag) return this.#keepDown().then(() => []);
       return visibleTags(this.#tags, changed)[name] === before ? [] : [name];
     });
   }
@@ -130,6 +150,12 @@ export class LocalTags {
     this.#last = started.catch(() => undefined);
     const { announced } = await started;
     await announced;
+  }
+
+  /** A full disk must not keep the tag from the cluster. */
+  async #keepDown(): Promise<void> {
+    const [file, value] = [this.#downFile, visibleTags({}, this.#pluginTags)[downTag]];
+    if (file !== undefined) await (value ? writeFile(file, value) : rm(file)).catch(() => {});
   }
 
   #pauseDown(announce: Announce): void {

@@ -194,3 +194,19 @@ test('all plugins together change the tag down at most once in ten seconds', asy
   await vi.advanceTimersByTimeAsync(60_000);
   expect(sent()).toEqual(['web', 'redis,shop']);
 });
+
+test('after a restart, services stay down until the plugins have had time to check them', async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const [before, tags] = [await open({}), await open({})];
+  await before.restoreDown(file, announce);
+  await before.setForPlugin({}, 'down', 'redis,web', async () => {});
+
+  await tags.restoreDown(file, announce);
+  expect(tags.current).toEqual({ down: 'redis,web' });
+  await tags.setForPlugin({}, 'down', 'web', announce);
+  await vi.advanceTimersByTimeAsync(10_000);
+  await tags.update({}, announce);
+
+  expect(announced).toEqual([{ set: { down: 'web' }, delete: [] }]);
+});
