@@ -12,6 +12,7 @@ const problems = [];
 /** How many of Node's own timers a file has. All of them have fixed delays. */
 const fixedTimers = new Map([
   ['packages/agent/src/processes/run-job.ts', 1],
+  ['packages/agent/src/tags/local-tags.ts', 2],
   ['packages/cli/src/dev/session.ts', 1],
   ['packages/cli/src/process.ts', 1],
   ['packages/client/src/connection.ts', 1],

@@ -1,8 +1,7 @@
 import { appendFile } from 'node:fs/promises';
 import { printable, systemErrorText } from '@tserf/core/internal';
-import { type Log, logRecord } from '../log-record.js';
+import { type Log, type LogRecord, logRecord } from '../log-record.js';
 import { RareLog } from '../rare-log.js';
-import type { Syslog } from '../syslog/syslog.js';
 import { type Subject, splitOrder } from './signed-order.js';
 import type { Verdict } from './verify-order.js';
 
@@ -39,7 +38,7 @@ interface Options {
   readonly path: string;
   readonly node: string;
   readonly log: Log;
-  readonly syslog?: Pick<Syslog, 'write'> | undefined;
+  readonly syslog?: { write(record: LogRecord): void } | undefined;
 }
 
 /** Writes what happens to orders: as lines of JSON into a file and to syslog, and as sentences into the log of the agent. */

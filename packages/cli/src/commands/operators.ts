@@ -1,6 +1,5 @@
 import { fingerprintOf, parseTrust } from '@tserf/agent/orders';
 import { errorText } from '@tserf/core/internal';
-import { commandTable, defineCommandGroup } from '../command.js';
 import { formatTable } from '../format/columns.js';
 import { toJson } from '../format/json.js';
 import { groupNodes } from '../format/node-groups.js';
@@ -9,7 +8,7 @@ import { printResult, showValue } from '../output.js';
 import { defineAgentCommand } from '../rpc.js';
 import { askAllOperators, type NodeReport } from '../signing/operator-reports.js';
 
-const list = defineAgentCommand({
+export const command = defineAgentCommand({
   usage: 'operators [options]',
   description: [
     'Shows who may give which orders on which nodes, and where the nodes differ. Comments and the order of lines in their files do not count.',
@@ -22,13 +21,6 @@ const list = defineAgentCommand({
     printResult(context, textOf(summary), toJson(summary));
     return summary.problems.length > 0 ? 1 : 0;
   },
-});
-
-export const command = defineCommandGroup({
-  name: 'operators',
-  otherwise: list,
-  description: [],
-  commands: commandTable({}),
 });
 
 function read({ node, report, problem }: NodeReport) {

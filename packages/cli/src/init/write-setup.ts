@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { chmod, chown, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { chmod, chown, mkdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { systemErrorText } from '@tserf/core/internal';
 import { CommandError } from '../output.js';
@@ -57,14 +57,21 @@ export async function writeSetup(
   try {
     const isNew = await mkdir(folder, { recursive: true, mode: 0o700 });
     if (isNew && user) await share(folder, 0, user.gid, 0o750);
+    // On a signed order, the service replaces its operators. That needs a folder of its own: it must not add to its configuration.
+    const trust = join(folder, 'trust');
+    if (user) await mkdir(trust, { recursive: true }).then(() => share(trust, 0, user.gid, 0o750));
     for (const [name, text] of files) {
-      const path = join(folder, name);
+      const isLinked = user !== undefined && name !== 'agent.yaml';
+      const path = join(isLinked ? trust : folder, name);
       // The old file may be readable for all.
       await rm(path, { force: true });
       await writeFile(path, text, { flag: 'wx', mode: 0o600, flush: true });
-      // The agent changes its operators itself, on a signed order.
-      if (user) await share(path, name === 'agent.yaml' ? 0 : user.uid, user.gid, 0o640);
+      if (user) await share(path, isLinked ? user.uid : 0, user.gid, 0o640);
+      if (!isLinked) continue;
+      await rm(join(folder, name), { force: true });
+      await symlink(join('trust', name), join(folder, name));
     }
+    if (user) await chown(trust, user.uid, user.gid);
   } catch (error) {
     throw new CommandError(`cannot write to ${folder}: ${systemErrorText(error)}`);
   }
