@@ -63,9 +63,10 @@ export class Operators {
    * this node, must not have expired, and must not have been accepted before. Call `record` with the result afterwards.
    */
   async accept(text: string, expected: Expected): Promise<Verdict> {
-    const check = async (order: OrderFields) =>
-      (await expected.check?.(order)) ?? (await this.#use(order, splitOrder(text).json));
-    const verdict = await this.verify(text, { ...expected, check });
+    let verdict = await this.verify(text, expected);
+    const { order, signer = '' } = verdict;
+    if (order !== undefined && verdict.refusal === undefined)
+      verdict = { ...verdict, refusal: await this.#use(order, text, signer).catch(errorText) };
     const reason = verdict.refusal;
     const isTolerated = this.policy.signatures === 'log' && !expected.isStrict;
     const result = reason === undefined ? 'accepted' : isTolerated ? 'tolerated' : 'refused';
@@ -89,12 +90,12 @@ export class Operators {
     return expected.check?.(order);
   }
 
-  async #use(order: OrderFields, json: string): Promise<string | undefined> {
+  async #use(order: OrderFields, text: string, signer: string): Promise<string | undefined> {
     const mismatch = (await memberMismatch(order.to))(this.#host.self());
     if (mismatch !== undefined) return `the order is not for this node: ${mismatch}`;
     const lateMs = Date.now() - Math.min(order.expiresMs, order.atMs + orderLifeMs);
     if (lateMs > 0) return `the order expired ${timeText(lateMs)} ago${clocks}`;
-    return (await this.#host.used.add(order.atMs, json)) ? undefined : 'the order was used before';
+    return this.#host.used.add(order.atMs, splitOrder(text).json, signer);
   }
 
   #trust(): Promise<Trust> {

@@ -38,7 +38,9 @@ export function joinOrder(json: string, signature: Buffer): string {
 /** The signature is empty if there is none. Further lines are ignored. */
 export function splitOrder(text: string): { readonly json: string; readonly signature: Buffer } {
   const [json = '', signature = ''] = text.split('\n', 2);
-  return { json, signature: Buffer.from(signature, 'base64') };
+  const bytes = Buffer.from(signature, 'base64');
+  // Node.js skips what is not base64. A member could pad a real order until no later one has room to carry it.
+  return { json, signature: bytes.toString('base64') === signature ? bytes : Buffer.alloc(0) };
 }
 
 /** The latest time that a `Date` can show. */

@@ -1,15 +1,15 @@
 import { createHash } from 'node:crypto';
 import { open, readFile } from 'node:fs/promises';
 import { errorCode, replaceFile } from '@tserf/core/internal';
+import { orderLifeMs } from './signed-order.js';
 
-/** A line has the time of an order and its hash. It never spans two sectors of a disk. */
+/** A line has the time of an order, its hash, and that of its signer. It never spans two sectors of a disk. */
 const lineBytes = 32;
-const timeDigits = 14;
 
-const lineOf = (atMs: number, json: string) => {
-  const hash = createHash('sha256').update(json).digest('base64');
-  return `${String(atMs).padStart(timeDigits, '0')} ${hash.slice(0, lineBytes - timeDigits - 2)}\n`;
-};
+const hashOf = (text: string) => createHash('sha256').update(text).digest('base64');
+const timeOf = (atMs: number) => String(atMs).padStart(14, '0');
+const startOf = (atMs: number, json: string) => `${timeOf(atMs)} ${hashOf(json).slice(0, 12)}`;
+const endOf = (signer: string) => `${hashOf(signer).slice(0, 4)}\n`;
 
 /**
  * Remembers the newest orders that this node has accepted, so that none is accepted twice. Orders that are older than all of these count
@@ -23,7 +23,7 @@ export class UsedOrders {
   static async open(path: string, limit = 4_096): Promise<UsedOrders> {
     const text = await readFile(path, 'latin1').catch(async (error) => {
       if (errorCode(error) !== 'ENOENT') throw error;
-      const empty = lineOf(0, '').repeat(limit);
+      const empty = (startOf(0, '') + endOf('')).repeat(limit);
       await replaceFile(path, empty, 0o600);
       return empty;
     });
@@ -38,11 +38,18 @@ export class UsedOrders {
     this.#lines = lines;
   }
 
-  /** Resolves to false if the order was used before; otherwise to true, when a power cut could no longer make the node forget it. */
-  async add(atMs: number, json: string): Promise<boolean> {
-    const line = lineOf(atMs, json);
+  /** Resolves to the reason to refuse the order; otherwise to undefined, when a power cut could no longer make the node forget it. */
+  async add(atMs: number, json: string, signer: string): Promise<string | undefined> {
+    const [start, end] = [startOf(atMs, json), endOf(signer)];
+    const line = start + end;
     const [oldest = ''] = this.#lines.toSorted();
-    if (line < oldest || this.#lines.includes(line)) return false;
+    if (line < oldest || this.#lines.some((each) => each.startsWith(start)))
+      return 'the order was used before';
+    // Otherwise a stolen key could fill the file, and the order that revokes it would count as used.
+    const expired = timeOf(Date.now() - orderLifeMs);
+    const own = this.#lines.filter((each) => each > expired && each.endsWith(end));
+    if (own.length >= this.#lines.length / 2)
+      return `${signer} has given ${own.length} orders in five minutes: try again later`;
     const index = this.#lines.indexOf(oldest);
     this.#lines[index] = line;
     const file = await open(this.#path, 'r+');
@@ -52,6 +59,6 @@ export class UsedOrders {
     } finally {
       await file.close();
     }
-    return true;
+    return undefined;
   }
 }

@@ -56,7 +56,7 @@ function startNode(folder: string) {
     policy: () => ({ cluster: 'test', signatures: 'require', files }),
     self: () => ({ name: 'web-1', tags: {} }),
     // Otherwise a damaged signature that passes would be refused as a replay.
-    used: { add: async () => true },
+    used: { add: async () => undefined },
     audit: new AuditLog({ path: join(folder, 'audit'), node: 'web-1', log: () => {} }),
   });
   const events = new SignedEvents(() => operators);

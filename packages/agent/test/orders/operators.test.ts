@@ -24,7 +24,7 @@ async function startNode(
   const operators = new Operators({
     policy: () => ({ cluster: 'test', signatures, files }),
     self: () => ({ name: 'web-1', tags: { role: 'web' } }),
-    used: await UsedOrders.open(join(folder, 'used'), 3),
+    used: await UsedOrders.open(join(folder, 'used')),
     audit: new AuditLog({ path, node: 'web-1', log: () => {}, syslog }),
   });
   return {
@@ -51,7 +51,7 @@ test.for([
   expect(await (await startNode()).refusal(ada.order(fields))).toContain(reason);
 });
 
-test('no order is accepted twice: not at the same time, after a restart, or after many others', async () => {
+test('no order is accepted twice: not at the same time, and not after a restart', async () => {
   const node = await startNode();
   const orders = [1, 2, 3, 4, 5].map((ms) => ada.order({ atMs: Date.now() + ms }));
   const used = 'the order was used before';
@@ -64,6 +64,23 @@ test('no order is accepted twice: not at the same time, after a restart, or afte
 
   const restarted = await startNode('require', node.folder);
   for (const order of orders) expect(await restarted.refusal(`${order}\nmore`)).toBe(used);
+});
+
+test('a forgotten order counts as used, but no signer can crowd out the orders of others', async () => {
+  const used = await UsedOrders.open(join(root, 'used'), 4);
+  const nowMs = Date.now();
+  const add = (ms: number, signer: string) => used.add(nowMs + ms, '{}', signer);
+
+  for (const ms of [1, 2, 3, 4, 5]) expect(await add(ms - hour, 'ada')).toBeUndefined();
+  for (const ms of [1, 5]) expect(await add(ms - hour, 'renamed')).toContain('used before');
+  for (const ms of [1, 2, 3, 4]) await add(ms, 'thief');
+
+  expect(await add(5, 'thief')).toContain('thief has given 2 orders');
+  expect(await add(0, 'ada')).toBeUndefined();
+});
+
+test('a padded signature is refused', async () => {
+  expect(await (await startNode()).refusal(`${ada.order()}!!!`)).toContain('not signed');
 });
 
 test('a change of the files needs no reload, and files that cannot be trusted allow nothing', async () => {
