@@ -1,3 +1,4 @@
+import { setTimeout } from 'node:timers/promises';
 import { orderLifeMs } from '@tserf/agent/orders';
 import type { Draft, SigningRule } from '@tserf/handlers/deploy';
 import type { Patterns } from '../flags.js';
@@ -53,6 +54,7 @@ export async function rolloutSigner(
     const drafts = await askPlugin<Draft[]>(client, plugin, command, draftSample, request.bytes);
     const orders: string[] = [];
     for (const draft of drafts.slice(0, command.type === 'forget' ? 100 : 1)) {
+      await waitUntil(draft.number, tell);
       const fields = fieldsOf(request, draft);
       if (fields.isRollback) tell(`Back to ${fields.version} on ${receiversText(fields.to)}`);
       const text = await sign({ action, item, ...fields } satisfies Unsigned);
@@ -62,15 +64,22 @@ export async function rolloutSigner(
   };
 }
 
+/**
+ * The last order may be from somebody whose clock is ahead. To sign a later time instead of waiting would let the agent keep this order,
+ * and outrank the next ones with it.
+ */
+async function waitUntil(atMs: number, tell: (text: string) => void): Promise<void> {
+  const aheadMs = atMs - Date.now();
+  const problem = 'the last order is from the future (is the clock of this machine wrong?)';
+  if (aheadMs > orderLifeMs) throw new CommandError(problem);
+  if (aheadMs > 1_000) tell(`Waiting ${Math.ceil(aheadMs / 1_000)} s: ${problem}`);
+  while (Date.now() < atMs) await setTimeout(atMs - Date.now());
+}
+
 function fieldsOf({ command, content: known }: Request, draft: Draft) {
   const { type, by, to = draft.to, version = draft.version } = command;
   const { plan = { canary: 0, batch: '100%', maxFailures: 0 } } = command;
-  // The last order may be from somebody whose clock is ahead.
-  const atMs = Math.max(Date.now(), draft.number);
-  if (atMs - Date.now() > orderLifeMs)
-    throw new CommandError(
-      'the last order is from the future: is the clock of this machine wrong?',
-    );
+  const atMs = Date.now();
   const offered = draft.content ?? {};
   const content = type === 'forget' ? undefined : (known?.(offered) ?? offered);
   return {

@@ -74,3 +74,11 @@ test("without a key, an order is given only where 'signatures' is 'log', with a 
     stderr: expect.stringContaining('Warning'),
   });
 });
+
+test('after an order from a clock that is ahead, the next one waits and has the true time', async () => {
+  const number = Date.now() + 1_500;
+
+  const { given } = await give('deploy shop 1.2', { draft: { number } });
+
+  expect(given).toSatisfy(({ atMs }) => atMs >= number && atMs <= Date.now());
+});
