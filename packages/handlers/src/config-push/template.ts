@@ -5,6 +5,9 @@ import type { render } from './render.js';
 /** The template has limits of its own. This one ends a thread that does not get to them. */
 const timeoutMs = 30_000;
 
+/** With these, a member could end a line, a string or a statement of the file, and add its own. */
+const syntax = /[\p{Cc}\u2028\u2029"'`;{}<>$&|#\\]/u;
+
 /**
  * Renders a Liquid template in another thread. `members` are the living members by name, `self` is this node; both have `name`, `host`
  * and `tags`.
@@ -16,11 +19,16 @@ export function renderTemplate(
   { self, members, signal }: Pick<HandlerContext, 'members' | 'self' | 'signal'>,
 ): Promise<string> {
   const living = members()
-    .filter(({ status }) => status === 'alive')
+    .filter(({ name, status }) => status === 'alive' && !syntax.test(name))
     .sort((one, other) => (one.name < other.name ? -1 : 1));
-  const variables = { self: viewOf(self), members: living.map(viewOf) };
+  const variables = { self: viewOf(self), members: living.map(withPlainTags).map(viewOf) };
   const module = new URL('./render.js', import.meta.url);
   return runJob<typeof render>(module, 'render', { text, variables }, { signal, timeoutMs });
+}
+
+function withPlainTags(member: SerfMember): SerfMember {
+  const tags = Object.entries(member.tags).filter((pair) => !syntax.test(pair.join()));
+  return { ...member, tags: Object.fromEntries(tags) };
 }
 
 function viewOf({ name, address, tags }: SerfMember) {

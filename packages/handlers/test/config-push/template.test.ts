@@ -4,7 +4,8 @@ import { renderTemplate } from '../../src/config-push/template.js';
 
 const members = [
   testMember({ name: 'web-2', tags: { role: 'web' }, address: '10.0.0.2' }),
-  testMember({ name: 'db-1' }),
+  testMember({ name: 'db-1', tags: { a: '80;', b: '80\nuser root', 'c"': '1', d: 'eu/1 a' } }),
+  testMember({ name: 'web-4\nuser root', tags: { role: 'web' } }),
   testMember({ name: 'web-3', tags: { role: 'web' }, status: 'failed' }),
   testMember({ name: 'web-1', tags: { role: 'web' }, address: '10.0.0.1' }),
 ];
@@ -17,6 +18,10 @@ test('lists the living members with a tag by name', async () => {
 {%- for server in servers %} {{ server.name }}={{ server.host }}{% endfor %}`;
 
   expect(await render(text)).toBe('lb-1: web-1=10.0.0.1 web-2=10.0.0.2');
+});
+
+test('a member cannot add lines or statements by its tags', async () => {
+  expect(await render('{{ members[0].tags | json }}')).toBe('{"d":"eu/1 a"}');
 });
 
 test.each([
