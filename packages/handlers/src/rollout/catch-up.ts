@@ -90,7 +90,7 @@ export class CatchUp {
     if (wanted?.content === undefined || isSame(has, wanted)) {
       this.#calls.delete(name);
       if (wanted !== undefined && wanted.content === undefined && has !== undefined)
-        await receiver.forget();
+        await receiver.forget(wanted);
       await host.drain(name, false);
       return;
     }

@@ -11,6 +11,8 @@ const repeatMs = 600_000;
 /** A member that claims to know more orders is not asked any further. */
 const ordersLimit = 1_000_000;
 
+const comparedLimit = 1_000;
+
 /** Everybody hears news at the same time, but should not ask at the same time. */
 const spreadPerMemberMs = 2;
 
@@ -23,7 +25,7 @@ export class Exchange {
   readonly #book: OrderBook;
   /** The last ones. */
   #heard: News | undefined;
-  #comparing: Promise<void> = Promise.resolve();
+  #isComparing = false;
   #isTelling = false;
   /** Pairs of digests. Members of different versions of tserf may never agree, and must not tell that all the time. */
   readonly #compared = new Set<string>();
@@ -59,13 +61,18 @@ export class Exchange {
   }
 
   /** Several news at the same time are compared one after another, and old ones not at all. */
-  hear(news: News): Promise<void> {
+  async hear(news: News): Promise<void> {
     this.#heard = news;
-    const compare = async () => {
-      if (this.#heard === news) await this.#compare(news);
-    };
-    this.#comparing = this.#comparing.then(compare, compare);
-    return this.#comparing;
+    if (this.#isComparing) return;
+    this.#isComparing = true;
+    try {
+      for (let last: News | undefined; last !== this.#heard; ) {
+        last = this.#heard;
+        await this.#compare(last);
+      }
+    } finally {
+      this.#isComparing = false;
+    }
   }
 
   /** Learns all orders that a member knows. */
@@ -86,6 +93,7 @@ export class Exchange {
     await this.fetchOrders(from);
     const pair = `${digest} ${this.#book.digest}`;
     if (digest === this.#book.digest || this.#compared.has(pair)) return;
+    if (this.#compared.size >= comparedLimit) this.#compared.clear();
     this.#compared.add(pair);
     void this.tellSoon();
   }

@@ -8,6 +8,7 @@ import type { WorkMessage } from './messages.js';
 import {
   basisOf,
   hasSameReceivers,
+  jsonOf,
   type Order,
   readOrder,
   type Version,
@@ -21,7 +22,6 @@ const seenLimit = 100;
 const originalsLimit = 10;
 
 const seenSchema = z.object({
-  id: z.string(),
   number: z.number(),
   text: z.string(),
   /** The rollout in which this node has accepted the order. */
@@ -64,34 +64,44 @@ export class Guard {
     return true;
   }
 
-  /** Why this node does not obey a message with this order; undefined if it does. */
-  async refusal(message: WorkMessage, order: Order): Promise<string | undefined> {
-    const { operators, self } = this.#host;
+  /** Why this node does not obey a message with this order; undefined if it does. `wanted` is the newest order that has succeeded. */
+  async refusal(message: WorkMessage, order: Order, wanted?: Order): Promise<string | undefined> {
+    const { operators } = this.#host;
     const { rollout, isCatchUp, step } = message;
     if (order.item !== message.item) return 'the order is for something else';
     if (isCatchUp && step === 'undo') return 'a catch-up undoes nothing';
     if (operators === undefined) return undefined;
+    if (isCatchUp) return this.#catchUpRefusal(message, order, wanted);
     const seen = this.#find(order);
-    if (seen?.rollout === rollout && seen.text === order.text)
-      // Going back belongs to the order, even if its key has been revoked since it began.
-      return step === 'undo' && !seen.end ? undefined : (await this.check(order)).refusal;
-    // A catch-up carries an order that has expired long ago.
-    const { refusal } = await (isCatchUp
-      ? this.check(order)
-      : operators.accept(order.text, this.#expected(order)));
-    if (refusal !== undefined) return refusal;
-    if (isCatchUp) {
-      const mismatch = (await memberMismatch(order.to))(self);
-      if (mismatch !== undefined) return `the order is not for this node: ${mismatch}`;
-      if (step === undefined || seen?.rollout !== undefined) return undefined;
-      const { refusal: lack } = await this.#verify(order);
-      await this.record(order, lack === undefined ? 'accepted' : 'tolerated', lack ?? 'catch-up');
+    if (seen?.rollout !== rollout || seen.end === 'succeeded') {
+      const { refusal } = await operators.accept(order.text, this.#expected(order));
+      if (refusal === undefined) await this.#note(order, { rollout });
+      return refusal;
     }
-    await this.#note(order, { rollout });
+    // Going back belongs to the order, even if its key has been revoked since it began.
+    if (seen.text === order.text && (step === undefined || step === 'undo')) return undefined;
+    // Otherwise a coordinator that ends neither of two orders could switch between them for ever.
+    if (this.#seenOf(order.item).some(({ number, end }) => number > order.number && !end))
+      return 'a newer order has begun here';
+    return (await this.check(order)).refusal;
+  }
+
+  /** The order of a catch-up has expired long ago. It counts only as long as it is the wanted one. */
+  async #catchUpRefusal({ rollout, step }: WorkMessage, order: Order, wanted?: Order) {
+    const { refusal } = await this.check(order);
+    if (refusal !== undefined) return refusal;
+    const mismatch = (await memberMismatch(order.to))(this.#host.self);
+    if (mismatch !== undefined) return `the order is not for this node: ${mismatch}`;
+    if (wanted === undefined) return 'the order is too old';
+    if (jsonOf(wanted) !== jsonOf(order)) return `a newer order wants ${wanted.version} here`;
+    if (step === undefined || this.#find(order)?.rollout !== undefined) return undefined;
+    await this.#note(order, { rollout, end: 'succeeded' });
+    const { refusal: lack } = await this.#verify(order);
+    await this.record(order, lack === undefined ? 'accepted' : 'tolerated', lack ?? 'catch-up');
     return undefined;
   }
 
-  /** A rollout has ended without success. Its order is refused from now on, also if a member claims that it has succeeded. */
+  /** A rollout has failed. Its order is refused from now on, also if a member claims that it has succeeded. */
   async close(item: string, rollout?: string): Promise<void> {
     const seen = this.#seenOf(item).find((each) => each.rollout === rollout && !each.end);
     const order = readOrder(seen?.text);
@@ -174,15 +184,17 @@ export class Guard {
     return this.#seen.get(item) ?? saved() ?? [];
   }
 
-  #find({ item, id }: Order): Seen | undefined {
-    return this.#seenOf(item).find((each) => each.id === id);
+  /** Not by the ID: a signer could use one twice, to keep the second order out of the audit log. */
+  #find(order: Order): Seen | undefined {
+    const json = jsonOf(order);
+    return this.#seenOf(order.item).find((each) => jsonOf(each) === json);
   }
 
   async #note(order: Order, news: Pick<Seen, 'rollout' | 'end'>): Promise<void> {
     if (this.#host.operators === undefined) return;
-    const { item, id, number, text } = order;
-    const others = this.#seenOf(item).filter((each) => each.id !== id);
-    const all = [...others, { ...this.#find(order), id, number, text, ...news }];
+    const { item, number, text } = order;
+    const others = this.#seenOf(item).filter((each) => jsonOf(each) !== jsonOf(order));
+    const all = [...others, { ...this.#find(order), number, text, ...news }];
     const seen = all.sort((one, other) => one.number - other.number).slice(-seenLimit);
     this.#seen.set(item, seen);
     await this.#host.write(`seen ${item}`, JSON.stringify(seen));

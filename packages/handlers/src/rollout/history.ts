@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { readJson } from '../shared/json.js';
+import { fitting, readJson } from '../shared/json.js';
 import type { RolloutHost } from './host.js';
 import { entrySchema, type HistoryEntry } from './messages.js';
 
@@ -24,7 +24,7 @@ export class History {
 
   async add(entry: HistoryEntry): Promise<void> {
     if (this.#entries.some(({ id }) => id === entry.id)) return;
-    this.#entries = [...this.#entries, entry].slice(-entriesLimit);
+    this.#entries = fitting([...this.#entries, entry].slice(-entriesLimit).reverse()).reverse();
     await this.#host.write(fileName, JSON.stringify(this.#entries));
   }
 }

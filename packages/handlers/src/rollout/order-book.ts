@@ -1,16 +1,13 @@
 import { createHash } from 'node:crypto';
 import { type MemberSelector, memberSelector } from '@tserf/core/internal';
 import { z } from 'zod';
-import { readJson } from '../shared/json.js';
+import { fitting, readJson } from '../shared/json.js';
 import type { Guard } from './guard.js';
 import type { Member, RolloutHost } from './host.js';
 import { admit, compare, type Order, readOrder, remember } from './order.js';
 
 /** Far more than a cluster needs. Further items are ignored. */
 const itemsLimit = 10_000;
-
-/** An answer may have 1 MiB, and JSON escapes some characters. */
-const pageCharacters = 400_000;
 
 const fileName = 'orders';
 
@@ -90,13 +87,7 @@ export class OrderBook {
 
   /** The orders from the `offset`-th, as many as one answer can have. */
   page(offset: number): string[] {
-    let left = pageCharacters;
-    const texts = this.all.slice(offset).map(({ text }) => text);
-    const end = texts.findIndex(({ length }) => {
-      left -= length;
-      return left < 0;
-    });
-    return end === -1 ? texts : texts.slice(0, end);
+    return fitting(this.all.slice(offset).map(({ text }) => text));
   }
 
   /** Takes orders of other members, which may be anything. Resolves to whether there was a new one, when it is on the disk. */

@@ -1,5 +1,6 @@
 import { signedOrderLimit } from '@tserf/agent/orders';
 import { z } from 'zod';
+import { jsonBytes } from '../shared/json.js';
 
 /** So many orders of one item, for different receivers, are stored: the newest. */
 export const ordersLimit = 100;
@@ -63,13 +64,18 @@ export function writeOrder(fields: OrderFields): Order {
 
 /** Undefined if the text, which may come from another member, is no order, or if there is none. */
 export function readOrder(text: string | undefined): Order | undefined {
-  if (text === undefined || text.length > signedOrderLimit) return undefined;
+  if (text === undefined || jsonBytes(text) > signedOrderLimit) return undefined;
   try {
-    const { data } = orderSchema.safeParse(JSON.parse(text.split('\n', 1).join()));
+    const { data } = orderSchema.safeParse(JSON.parse(jsonOf({ text })));
     return data && { ...data, text };
   } catch {
     return undefined;
   }
+}
+
+/** The line that was signed. Any member can change the lines behind the signature. */
+export function jsonOf({ text }: Pick<Order, 'text'>): string {
+  return text.split('\n', 1).join();
 }
 
 /** The earlier orders that come with this one: two at most. Their signatures are not checked. */

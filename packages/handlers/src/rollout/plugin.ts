@@ -111,7 +111,15 @@ export class RolloutPlugin {
         return context.self;
       },
       members: () => context.members(),
-      ask: async (name, message) => (await ask(message, name)).get(name),
+      async ask(name, message) {
+        try {
+          return (await ask(message, name)).get(name);
+        } catch (error) {
+          // A rollout must come to its end, even if a message cannot be sent.
+          signal.throwIfAborted();
+          return void log.warn(`cannot ask ${name}: ${reasonOf(error)}`);
+        }
+      },
       tellAll(message) {
         const receivers = { filterTags: onlyTserf, timeoutMs: answerLimitMs };
         context

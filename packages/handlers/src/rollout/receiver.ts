@@ -12,7 +12,7 @@ import type {
   StepReport,
   WorkMessage,
 } from './messages.js';
-import { compare, type Order, readOrder } from './order.js';
+import { compare, jsonOf, type Order, readOrder } from './order.js';
 import { stepError } from './service.js';
 
 /** A version that failed is tried again after a minute, then after two, and so on up to an hour. */
@@ -41,8 +41,10 @@ export class Receiver {
   #step: CurrentStep | undefined;
   /** The order of the last step. */
   #order: Order | undefined;
-  /** The rollout that has changed the item last. */
+  /** The token of the lock under which the item has changed last. */
   #applied: string | undefined;
+  /** The last order whose success is in the audit log. */
+  #recorded: string | undefined;
   #failure: Failure | undefined;
   #last: Promise<void> = Promise.resolve();
 
@@ -66,6 +68,11 @@ export class Receiver {
   /** The orders that this node has carried out, prepares or tries. */
   get orders(): readonly Order[] {
     return this.#order === undefined ? this.changer.orders : [...this.changer.orders, this.#order];
+  }
+
+  /** Whether only the name of the item is known, which any member can make up. */
+  get isBlank(): boolean {
+    return this.orders.length === 0 && !this.#wanted() && !this.changer.unfinished;
   }
 
   /** Whether a rollout has the lock, or a step runs. */
@@ -119,9 +126,10 @@ export class Receiver {
   }
 
   /** The item is no longer managed. What is here stays as it is. */
-  forget(): Promise<void> {
+  forget(order: Order): Promise<void> {
     const work = this.#last.then(async () => {
       await this.changer.forget();
+      await this.#audit?.record(order, 'succeeded', 'forget');
       await this.#tidy();
     });
     // A step that begins meanwhile waits, because an item does one thing at a time.
@@ -196,32 +204,48 @@ export class Receiver {
     const key = `${rollout} ${step}`;
     if (step === undefined || order === undefined) return;
     if (this.#step?.key === key || this.#step?.result === 'running') return;
-    // No member can take back what has succeeded. Only a catch-up that has just brought it checks it once more.
-    const goesBack = step === 'undo' || (step === 'check' && this.#applied !== rollout);
-    if (refusal !== undefined) this.#step = { key, phase: '', result: 'failed', reason: refusal };
-    else if (goesBack && isSame(this.changer.has, this.#wanted()))
-      this.#step = { key, phase: '', result: 'done' };
-    else this.#begin(key, (job) => this.#carryOut(step, order, job, rollout), order, sources);
+    const reason = refusal ?? this.#obstacle(order);
+    if (reason !== undefined) this.#step = { key, phase: '', result: 'failed', reason };
+    else if (this.#isNeedless(step, order)) this.#step = { key, phase: '', result: 'done' };
+    else this.#begin(key, (job) => this.#carryOut(step, order, job), order, sources);
   }
 
-  async #carryOut(step: StepName, order: Order, job: Job, rollout: string): Promise<void> {
+  /** Coordinators know these rules too, but are not trusted. */
+  #obstacle(order: Order): string | undefined {
+    const wanted = this.#wanted();
+    if (wanted !== undefined && compare(order, wanted) < 0)
+      return `a newer order wants ${wanted.version} here`;
+    const { id, againMs = 0, reason } = this.#failure ?? {};
+    return id === order.id && againMs > this.#host.nowMs() ? reason : undefined;
+  }
+
+  /** No member can take back what has succeeded, or have it done again, which would overwrite a repair by hand. */
+  #isNeedless(step: StepName, order: Order): boolean {
+    const [has, wanted] = [this.changer.has, this.#wanted()];
+    const isWanted = wanted !== undefined && isSame(has, wanted);
+    if (step === 'prepare' || step === 'apply') return isWanted && compare(order, wanted) === 0;
+    // A catch-up checks what it has just brought.
+    const isNew = step === 'check' && this.#applied === this.#lock.token;
+    return !isSame(has, order) || (isWanted && !isNew);
+  }
+
+  async #carryOut(step: StepName, order: Order, job: Job): Promise<void> {
+    const { token } = this.#lock;
     const refusal = await job.item.refuses(order);
     if (refusal !== undefined) throw new StepError(refusal);
-    const wanted = this.#wanted();
     if (step === 'check') return this.changer.check(job);
     if (step === 'undo') {
       await this.changer.undo(order, job);
       return this.#audit?.record(order, 'failed', 'undone, because it has failed on other nodes');
     }
-    if (wanted !== undefined && compare(order, wanted) < 0)
-      throw new StepError(`a newer order wants ${wanted.version} here`);
     if (step === 'prepare') return job.item.prepare(order, job);
     // A restart of the agent may have completed the step, and forgotten that it was told to do it.
     const isDone = isSame(this.changer.has, order) && (await this.#problem()) === undefined;
     if (!isDone) {
       await this.changer.apply(order, job);
-      this.#applied = rollout;
-    }
+      this.#applied = token;
+    } else if (this.#recorded === jsonOf(order)) return;
+    this.#recorded = jsonOf(order);
     await this.#audit?.record(order, 'succeeded');
   }
 

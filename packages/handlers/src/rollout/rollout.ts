@@ -23,6 +23,9 @@ const askLimit = 100;
 /** A question may have 60 kB. If there are more nodes, those without a place in the list are asked for nothing. */
 const sourcesLimit = 200;
 
+/** The reason of a failure comes from a node, and must fit into the last message to the others. */
+const reasonLimit = 2_000;
+
 const lockTries = 5;
 
 /** How long to repeat the last message to nodes that do not answer. They get the order later, from other members. */
@@ -348,11 +351,12 @@ export class Rollout {
   #entryOf(result: Result, reason: string | undefined): HistoryEntry {
     const good = this.#action === 'catch-up' ? ['done'] : ['done', 'unchanged'];
     const states = result === 'succeeded' ? good : ['failed', 'undo failed'];
+    const why = reason ?? this.#nodes.find((node) => node.state === 'failed')?.reason;
     return {
       ...this.#about,
       endedMs: this.#host.clockMs(),
       result,
-      reason: reason ?? this.#nodes.find((node) => node.state === 'failed')?.reason,
+      reason: why?.slice(0, reasonLimit),
       nodes: this.#nodes.filter(({ state }) => states.includes(state)).map(({ name }) => name),
     };
   }

@@ -15,6 +15,9 @@ import { OrderBook } from './order-book.js';
 import { Receiver } from './receiver.js';
 import { Rollout, type Wish } from './rollout.js';
 
+/** So many items of which only the name is known can be locked at the same time. */
+const blankLimit = 1_000;
+
 /**
  * The engine on one node. It remembers what each node of the cluster should have, carries out orders on this node, and coordinates the
  * rollouts that begin here. It knows nothing of archives or files: see `Item`.
@@ -28,6 +31,8 @@ export class Rollouts {
   readonly #exchange: Exchange;
   readonly #catchUp: CatchUp;
   readonly #receivers = new Map<string, Receiver>();
+  /** The items whose receivers were created last. */
+  readonly #newest: string[] = [];
   /** By item: the last one that began here. */
   readonly #rollouts = new Map<string, Rollout>();
 
@@ -213,15 +218,17 @@ export class Rollouts {
     if (typeof lack === 'string')
       return { reports: { [item]: { token: '', isOut: false, isLater: false, refuses: lack } } };
     const order = readOrder(message.order);
-    const refusal = order && type === 'work' ? await this.guard.refusal(message, order) : undefined;
+    // The order of a catch-up has succeeded, and so has one that ends with its text.
+    if (order !== undefined && message.isCatchUp) await this.#book.learn([order.text]);
+    const wanted = this.wantedBy(this.#host.self, item);
+    const refusal =
+      order && type === 'work' ? await this.guard.refusal(message, order, wanted) : undefined;
     const receiver = this.#receiver(item);
-    const isMine = receiver.take(message, refusal);
-    // An order that ends with its text has succeeded, and so has the one of a catch-up.
-    if (isMine && order !== undefined && (type === 'end' || message.isCatchUp))
-      await this.#book.learn([order.text]);
-    if (isMine && type === 'end') {
-      if (order === undefined) await this.guard.close(item, message.rollout);
-      if (message.entry !== undefined) await this.#history.add(message.entry);
+    if (receiver.take(message, refusal)) {
+      const hasFailed = type === 'end' ? order === undefined : message.step === 'undo';
+      if (hasFailed) await this.guard.close(item, message.rollout);
+      if (type === 'end' && order !== undefined) await this.#book.learn([order.text]);
+      if (type === 'end' && message.entry !== undefined) await this.#history.add(message.entry);
     }
     const report = await receiver.report(refusal === undefined ? order : undefined);
     return { reports: { [item]: { ...report, refuses: refusal ?? report.refuses } } };
@@ -236,7 +243,8 @@ export class Rollouts {
   }
 
   #items(): readonly string[] {
-    return [...new Set([...this.#book.items, ...this.#receivers.keys()])];
+    const here = [...this.#receivers].flatMap(([item, { isBlank }]) => (isBlank ? [] : item));
+    return [...new Set([...this.#book.items, ...this.#host.items(), ...here])];
   }
 
   #receiver(item: string): Receiver {
@@ -245,6 +253,9 @@ export class Rollouts {
     const wanted = () => this.#book.wantedBy(this.#host.self, item);
     const receiver = new Receiver(item, this.#host, wanted, this.guard);
     this.#receivers.set(item, receiver);
+    this.#newest.push(item);
+    for (const old of this.#newest.splice(0, this.#newest.length - blankLimit))
+      if (this.#receivers.get(old)?.isBlank) this.#receivers.delete(old);
     return receiver;
   }
 

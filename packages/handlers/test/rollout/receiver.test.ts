@@ -93,6 +93,12 @@ test.each([
       });
       nowMs += minutes * 60_000 - 1;
       expect(receiver.isLater).toBe(true);
+      receiver.take({ ...message, rollout, seq: 10, step: 'prepare' });
+      receiver.take({ ...message, rollout, seq: 11 });
+      await receiver.idle();
+      expect(started).toEqual([]);
+      receiver.unlock();
+      nowMs += 1;
     }
   },
 );
