@@ -149,10 +149,21 @@ test('the page leads from empty servers to a deploy, a broken release and a dead
   inside(machine('web-2'), 'systemctl start nginx');
   await isTold('shop on web-2: up');
   expect(inside(balancer, 'tserf history -verify')).toMatch(/^web-3 +[1-9]/m);
-  expect(inside(balancer, 'cd /etc/tserf; stat -c "%U:%G %a" agent.yaml operators')).toBe(
+  expect(inside(balancer, 'cd /etc/tserf; stat -Lc "%U:%G %a" agent.yaml operators')).toBe(
     'root:tserf 640\ntserf:tserf 640',
   );
 }, 600_000);
+
+test('after tserf init, an admin can push a new operators file', async () => {
+  const handlers = JSON.stringify({ handlers: [{ use: '@tserf/handlers/config-push' }] });
+  inside(balancer, `echo '${handlers}' > /etc/tserf/push.json; systemctl reload tserf`);
+  await eventually(() => inside(balancer, 'tserf push status'), { withinMs: 60_000 });
+
+  inside(balancer, '(cat /etc/tserf/operators; echo "# pushed") > /root/operators');
+  inside(balancer, 'tserf push /root/operators -to name=balancer -path /etc/tserf/operators');
+
+  expect(inside(balancer, 'cat /etc/tserf/operators')).toContain('# pushed');
+});
 
 const words = (text: string) => text.replace(/\s+/g, ' ');
 
