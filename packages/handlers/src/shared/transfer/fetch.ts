@@ -75,6 +75,8 @@ export class Fetch {
     const { ref, store } = this.#parts;
     const { sha256, sizeBytes } = ref;
     await this.#useEarlierChunks();
+    // A false size or chunk list must not destroy a file that other orders need.
+    if (!this.#isComplete && (await store.isIntact(sha256))) return;
     const file = await open(store.path(sha256), 'a', 0o600);
     try {
       await file.truncate(Math.min(sizeBytes, Math.max(0, this.#next) * chunkBytes));

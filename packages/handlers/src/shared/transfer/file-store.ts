@@ -1,4 +1,5 @@
 import { createHash, randomUUID } from 'node:crypto';
+import { createReadStream } from 'node:fs';
 import {
   appendFile,
   mkdir,
@@ -64,6 +65,18 @@ export class FileStore {
     } catch {
       return undefined;
     }
+  }
+
+  /** Whether all of the file is here, with a chunk list. */
+  async isIntact(sha256: string): Promise<boolean> {
+    if (!(await this.readList(sha256))?.length) return false;
+    const hash = createHash('sha256');
+    try {
+      for await (const part of createReadStream(this.path(sha256))) hash.update(part);
+    } catch {
+      return false;
+    }
+    return hash.digest('hex') === sha256;
   }
 
   async delete(sha256: string): Promise<void> {

@@ -195,6 +195,16 @@ test('a reference that lies about the file ends with an error, and leaves nothin
   );
 });
 
+test('a reference that lies about a file does not destroy a good copy', async () => {
+  const web = await member('web');
+  const ref = await web.add([randomBytes(100)]);
+
+  for (const sizeBytes of [0, 50, 200]) {
+    const path = await web.fetch({ ...ref, sizeBytes }, { from: [], signal });
+    expect(await readFile(path)).toHaveLength(100);
+  }
+});
+
 test('refuses files above the limit', async () => {
   const web = await member('web');
 
