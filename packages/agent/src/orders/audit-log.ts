@@ -76,7 +76,11 @@ export class AuditLog {
     const what = action === 'exec' ? action : `${action} ${facts.item}`;
     const sentence = `${what}${signer ? ` by ${signer}` : ''}${reason ? `: ${reason}` : ''}`;
     log(level, `agent: Order ${result}: ${printable(sentence)}`);
-    const line = JSON.stringify(record);
+    // JSON leaves these control characters as they are, and people read the file in terminals.
+    const line = JSON.stringify(record).replace(
+      /[\x7f-\x9f]/g,
+      (control) => `\\u00${control.charCodeAt(0).toString(16)}`,
+    );
     syslog?.write(logRecord(level, `audit: ${line}`, now));
     this.#writing = this.#writing.then(() => this.#append(line));
     await this.#writing;

@@ -79,6 +79,15 @@ test('a forgotten order counts as used, but no signer can crowd out the orders o
   expect(await add(0, 'ada')).toBeUndefined();
 });
 
+test('a forged order brings no control characters into the audit log', async () => {
+  const { refusal, records, folder } = await startNode();
+
+  await refusal('\x1b[2J\x9b2J');
+
+  expect(readFileSync(join(folder, 'audit'), 'utf8')).toMatch(/^[ -~]+\n$/);
+  expect(records()).toMatchObject([{ order: '\x1b[2J\x9b2J' }]);
+});
+
 test('a padded signature is refused', async () => {
   expect(await (await startNode()).refusal(`${ada.order()}!!!`)).toContain('not signed');
 });

@@ -34,8 +34,11 @@ function fieldName(key: string): string {
   return name.toLowerCase();
 }
 
-/** Go escapes these for HTML and old JavaScript, and U+FFFD where it replaces invalid UTF-8. */
-const ESCAPED = /[<>&\u2028\u2029\ufffd]/g;
+/**
+ * Go escapes these for HTML and old JavaScript, and U+FFFD where it replaces invalid UTF-8. It leaves U+0080 to U+009F, which terminals
+ * execute.
+ */
+const ESCAPED = /[<>&\x80-\x9f\u2028\u2029\ufffd]/g;
 
 function jsonString(text: string): string {
   return JSON.stringify(text).replace(

@@ -54,3 +54,7 @@ test.each([
 ])('goText decodes %s', (_what, bytes, shown) => {
   expect(goText(Uint8Array.from(bytes))).toBe(shown);
 });
+
+test('a member cannot send commands to the terminal through JSON', () => {
+  expect(formatJson('\x1b[2J\x9b2J')).toBe('"\\u001b[2J\\u009b2J"');
+});
