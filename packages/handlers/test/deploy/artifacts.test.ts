@@ -37,7 +37,7 @@ beforeEach(async () => {
   execFileSync('tar', ['-czf', join(folder, 'app.tar.gz'), '-C', join(folder, 'app'), '.']);
   archive = readFileSync(join(folder, 'app.tar.gz'));
   const query = () => Promise.reject(new Error('alone'));
-  const network = { self, members: () => [self], query };
+  const network = { self, count: () => {}, members: () => [self], query };
   const files = await FileTransfer.open(network, {
     folder: join(folder, 'archives'),
     queryName: 'deploy-file',

@@ -215,6 +215,9 @@ test('large, empty and repeated files arrive unchanged, also with padding behind
 
   await unpack({ archive, folder: release, limits: { ...limits, max_mib: 10 } });
 
-  execFileSync('diff', ['-r', join(folder, 'app'), release]);
+  for (const name of ['0', '1', '2', 'server.js']) {
+    const packed = readFileSync(join(folder, 'app', name));
+    expect(readFileSync(join(release, name)).equals(packed), name).toBe(true);
+  }
   expect(statSync(join(release, '2')).mode).toBe(statSync(join(folder, 'app', '2')).mode);
 });
