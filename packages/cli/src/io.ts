@@ -35,8 +35,6 @@ export interface Io {
    * its output has ended.
    */
   outliveOutput(): void;
-  /** Ends the process when nothing reads its output any more, as behind `| head -1`. For commands that print rarely. */
-  endWithReader?(): void;
   /**
    * Calls `listener` with every key, without echo, until the returned function is called. Meanwhile Ctrl-C is the key
    * `\x03` instead of a signal. Absent when the input is no terminal.

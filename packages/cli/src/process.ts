@@ -1,4 +1,4 @@
-import { existsSync, fstatSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { errorText } from '@tserf/core/internal';
 import type { Io } from './io.js';
 import { main } from './main.js';
@@ -68,7 +68,6 @@ function processIo(outliveOutput: () => void): Io {
       return () => process.off(signal, listener);
     },
     outliveOutput,
-    endWithReader,
     // A getter, because access to `process.stdin` opens it, and most commands never read it.
     get onKey() {
       return process.stdin.isTTY ? readKeys : undefined;
@@ -78,17 +77,6 @@ function processIo(outliveOutput: () => void): Io {
     },
     lastArgument,
   };
-}
-
-/** Node.js notices a closed pipe only when it writes. GNU's `tail` notices it at once; other versions of it fail here, without harm. */
-function endWithReader(): void {
-  if (!fstatSync(1).isFIFO()) return;
-  const { spawn } = process.getBuiltinModule('node:child_process');
-  const args = ['-f', `--pid=${process.pid}`, '/dev/null'];
-  const tail = spawn('tail', args, { stdio: ['ignore', 'inherit', 'ignore'] });
-  tail.on('error', () => {}).unref();
-  tail.on('exit', (_, signal) => signal === 'SIGPIPE' && process.exit(BROKEN_PIPE));
-  process.on('exit', () => tail.kill());
 }
 
 function readKeys(listener: (key: string) => void): () => void {

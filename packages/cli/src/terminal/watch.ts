@@ -59,7 +59,6 @@ export async function watchInLines<Status>(
   format: (status: Status) => string,
   keyOf: (status: Status) => string = format,
 ): Promise<void> {
-  io.endWithReader?.();
   let printed: string | undefined;
   await repeat(read, signal, ({ status }) => {
     const key = keyOf(status);
