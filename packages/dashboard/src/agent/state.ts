@@ -27,8 +27,9 @@ export function update(message: State | Change): void {
   } else if (message.nodes || message.removed) {
     const all = [...nodes.value, ...(message.nodes ?? [])];
     const byName = new Map(all.map((node) => [node.name, node]));
+    const hasNewNames = byName.size > nodes.value.length;
     for (const name of message.removed ?? []) byName.delete(name);
-    nodes.value = sorted([...byName.values()]);
+    nodes.value = hasNewNames ? sorted([...byName.values()]) : [...byName.values()];
   }
   if (message.apps) apps.value = message.apps;
   if (message.runs) lastRun.value = message.runs[0];

@@ -54,7 +54,6 @@ export function SignIn() {
         <input
           type="password"
           autocomplete="current-password"
-          required
           value={text}
           onInput={({ currentTarget }) => setText(currentTarget.value)}
         />

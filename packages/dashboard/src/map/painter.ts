@@ -103,7 +103,9 @@ export class Painter {
     const outward = (x < 0 ? -1 : 1) * (this.#context.measureText(name).width / 2 + 10);
     this.#write(name, color, [
       { x: x + outward, y },
+      { x: x + outward, y: y + Math.sign(y) * 7 },
       { x: x - outward, y },
+      { x: x - outward, y: y - Math.sign(y) * 7 },
       { x, y: y + 15 },
       { x, y: y - 15 },
     ]);

@@ -1,5 +1,4 @@
-import { type Member, releasesText, stateWord } from './members.js';
-import { pairs } from './words.js';
+import { type Member, stateWord } from './members.js';
 
 /** Makes a test of what the user has typed: all words must match, except those after `!`. Quotes keep words together. */
 export function filterOf<Item>(text: string, has: (item: Item, word: string) => boolean) {
@@ -17,9 +16,14 @@ export function memberHas(member: Member, word: string): boolean {
   if (word === 'up') return member.status === 'alive';
   if (['failed', 'left', 'problem', 'updating'].includes(word))
     return stateWord(member.mark) === word;
-  const tags = pairs(member.tags).map((tag) => tag.toLowerCase());
-  if (word.endsWith('=')) return tags.some((tag) => tag.startsWith(word));
-  if (word.includes('=')) return tags.includes(word);
-  const texts = [member.name, member.address, stateWord(member.mark), releasesText(member)];
-  return [...texts, ...member.troubles, ...tags].join('\n').toLowerCase().includes(word);
+  if (!word.includes('=')) return textOf(member).includes(word);
+  return textOf(member).includes(word.endsWith('=') ? `\n${word}` : `\n${word}\n`);
+}
+
+/** All that the filter searches in, one thing on each line. */
+function textOf(member: Member): string {
+  let text = `${member.name}\n${member.address}\n${stateWord(member.mark)}\n`;
+  for (const key in member.tags) text += `${key}=${member.tags[key]}\n`;
+  for (const { app, here } of member.releases) text += `${app.name} ${here.version ?? ''}\n`;
+  return (text + member.troubles.join('\n')).toLowerCase();
 }

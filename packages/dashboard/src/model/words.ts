@@ -54,7 +54,9 @@ export function duration(ms: number, isShort = false): string {
 /** `1.3 ms`, `25 ms`, `1.4 s`, or a dash if it is not known. */
 export function latency(ms: number | undefined): string {
   if (ms === undefined) return '–';
-  return ms >= 1_000 ? `${(ms / 1_000).toFixed(1)} s` : `${ms.toFixed(ms < 9.95 ? 1 : 0)} ms`;
+  return ms >= 1_000
+    ? `${(ms / 1_000).toFixed(1)}\u00a0s`
+    : `${ms.toFixed(ms < 9.95 ? 1 : 0)}\u00a0ms`;
 }
 
 /** `03:02`, in the browser's time zone. */

@@ -1,5 +1,7 @@
 import { useLayoutEffect, useRef } from 'preact/hooks';
+import { refusals } from '../agent/state.js';
 import { parameter, setParameter } from '../browser/route.js';
+import { sentence } from '../model/words.js';
 import { Button } from '../parts/controls.js';
 import { Output, Section } from '../parts/text.js';
 
@@ -19,6 +21,13 @@ export function Log({ lines }: { lines: readonly string[] }) {
   useLayoutEffect(() => {
     if (wasAtEnd) output.current?.scrollTo({ top: output.current.scrollHeight });
   });
+  const refusal = refusals.value.log;
+  if (refusal)
+    return (
+      <Section title="Log">
+        <p class="quiet">{sentence(refusal)}</p>
+      </Section>
+    );
   const levels = (
     <div class="toggles">
       <Button look="toggle" aria-pressed={showsAll} onClick={() => setParameter('log', '')}>

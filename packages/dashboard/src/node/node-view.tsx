@@ -127,7 +127,7 @@ function About({ member }: { member: Member }) {
         <Fact name="Address">{hostAndPort(member)}</Fact>
         {releases.map(({ app, here: { version, state, wanted, problem } }) => (
           <Fact key={app.name} name={app.kind === 'app' ? 'Release' : 'File'}>
-            <a href={linkTo('releases')}>
+            <a href={linkTo('releases', { app: app.name })}>
               {app.name} {version}
             </a>
             {state === 'behind' && wanted && <span class="problem">, should be {wanted}</span>}

@@ -1,11 +1,12 @@
 import { parameter, setParameter } from '../browser/route.js';
+import { useWidth } from '../browser/width.js';
 import { filterFor, filterOf, memberHas } from '../model/filter.js';
 import { urgentFirst } from '../model/marks.js';
 import { type Member, members, stateWord } from '../model/members.js';
 import { roleKey, siteKey, tagKeys, tagOf } from '../model/tags.js';
 import { count, figure } from '../model/words.js';
+import { type Cell, Cells, SampleCell } from '../parts/cells.js';
 import { Button, Choice, FilterField } from '../parts/controls.js';
-import { Cells } from '../parts/marks.js';
 import { MemberTable } from '../parts/member-table.js';
 import { nodeColumns } from './node-columns.js';
 
@@ -18,10 +19,6 @@ export function NodeList() {
   const tag = [parameter('by'), roleKey.value, siteKey.value, keys[0]].find(
     (key) => key && keys.includes(key),
   );
-  const groups = [...Map.groupBy(all, (member) => tagOf(member, tag))].sort(
-    ([, a], [, b]) => b.length - a.length,
-  );
-  const found = new Set(shown);
   const legend = (['up', 'updating', 'problem', 'failed', 'hollow'] as const).filter((mark) =>
     all.some((member) => member.mark === mark),
   );
@@ -31,26 +28,11 @@ export function NodeList() {
         <FilterField label="Filter nodes" examples="web-7, role=web, failed, !db" />
         {tag && <Choice label="Grouped by" name="by" value={tag} options={keys} />}
       </div>
-      <div class="groups">
-        {groups.map(([value, group]) => (
-          <div key={value}>
-            {tag && <GroupTitle tag={tag} value={value} group={group} />}
-            <Cells
-              isTiny={all.length > 120}
-              cells={group.map((member) => ({
-                name: member.name,
-                mark: found.has(member) ? member.mark : 'dimmed',
-                text:
-                  member.mark === 'problem' ? member.troubles.join(', ') : stateWord(member.mark),
-              }))}
-            />
-          </div>
-        ))}
-      </div>
+      <Groups tag={tag} found={new Set(shown)} />
       <p class="legend">
         {legend.map((mark) => (
           <span key={mark}>
-            <i class={`cell ${mark}`} />
+            <SampleCell mark={mark} />
             {stateWord(mark)}
           </span>
         ))}
@@ -69,6 +51,32 @@ export function NodeList() {
           </Button>
         </p>
       )}
+    </div>
+  );
+}
+
+function Groups({ tag, found }: { tag: string | undefined; found: ReadonlySet<Member> }) {
+  const [box, width] = useWidth();
+  const groups = [...Map.groupBy(members.value, (member) => tagOf(member, tag))];
+  const cellOf = (member: Member): Cell => ({
+    name: member.name,
+    mark: found.has(member) ? member.mark : 'dimmed',
+    text: member.mark === 'problem' ? member.troubles.join(', ') : stateWord(member.mark),
+  });
+  return (
+    <div class="groups" ref={box}>
+      {groups
+        .sort(([, a], [, b]) => b.length - a.length)
+        .map(([value, group]) => (
+          <div key={value}>
+            {tag && <GroupTitle tag={tag} value={value} group={group} />}
+            <Cells
+              cells={group.map(cellOf)}
+              isTiny={members.value.length > 120}
+              maxPixels={width || innerWidth / 2}
+            />
+          </div>
+        ))}
     </div>
   );
 }

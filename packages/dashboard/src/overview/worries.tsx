@@ -76,6 +76,7 @@ function* ofRollout(app: App): Generator<Worry> {
   if (!rollout || (rollout.end && now.value - rollout.end.at > dayMs)) return;
   const { id, end, at } = rollout;
   const release = releaseName(app.name, rollout.version);
+  const link = linkTo('releases', { app: app.name });
   const names = namesOf(failuresOf(rollout));
   if (end || names.length > 0) {
     const result =
@@ -88,7 +89,7 @@ function* ofRollout(app: App): Generator<Worry> {
       );
     const text = (
       <>
-        {release} {result}. <a href={linkTo('releases')}>See why</a>
+        {release} {result}. <a href={link}>See why</a>
       </>
     );
     yield { key: `${id} failed`, mark: 'problem', text, at: end?.at };
@@ -96,7 +97,7 @@ function* ofRollout(app: App): Generator<Worry> {
   if (!end) {
     const text = (
       <>
-        {release} {activityText(rollout)}: <a href={linkTo('releases')}>{progressText(rollout)}</a>.
+        {release} {activityText(rollout)}: <a href={link}>{progressText(rollout)}</a>.
       </>
     );
     yield { key: id, mark: 'updating', text, at };

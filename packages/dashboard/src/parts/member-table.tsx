@@ -29,7 +29,7 @@ const nameColumn: Column = {
   ),
 };
 
-/** A table with a row for each node. Only the rows in and near the window exist. */
+/** A table with a row for each node. Only the rows in and near the window exist, and their elements are used again for other nodes. */
 export function MemberTable(props: {
   label: string;
   members: readonly Member[];
@@ -38,7 +38,7 @@ export function MemberTable(props: {
   const columns = [nameColumn, ...props.columns];
   const rows = sorted(props.members, columns);
   const rowPixels = isPhone.value ? 56 : 36;
-  const { body, first, size } = useVisibleRows(rowPixels);
+  const { body, first, size, capacity } = useVisibleRows(rowPixels);
   const start = Math.max(0, Math.min(first, rows.length - size));
   return (
     <table class="members" aria-label={props.label} aria-rowcount={rows.length + 1}>
@@ -58,7 +58,7 @@ export function MemberTable(props: {
         }}
       >
         {rows.slice(start, start + size).map((member, index) => (
-          <tr key={member.name} aria-rowindex={start + index + 2}>
+          <tr key={(start + index) % capacity} aria-rowindex={start + index + 2}>
             {columns.map(({ id, cell }) => (
               <td key={id} class={id}>
                 {cell(member)}
@@ -105,14 +105,16 @@ const spareRows = 4;
 
 function useVisibleRows(rowPixels: number) {
   const body = useRef<HTMLTableSectionElement>(null);
+  const [fitting, setFitting] = useState(10);
   const [first, setFirst] = useState(0);
-  const [windowPixels, setWindowPixels] = useState(() => innerHeight);
+  const [visible, setVisible] = useState(10);
   // After each drawing, because what stands above the table may have changed its height.
   useEffect(() => {
     const measure = () => {
       const top = body.current?.getBoundingClientRect().top ?? 0;
       setFirst(Math.max(0, Math.floor(-top / rowPixels) - spareRows));
-      setWindowPixels(innerHeight);
+      setFitting(Math.ceil(innerHeight / rowPixels));
+      setVisible(Math.max(0, Math.ceil((innerHeight - Math.max(0, top)) / rowPixels)));
     };
     measure();
     const listening = new AbortController();
@@ -120,5 +122,5 @@ function useVisibleRows(rowPixels: number) {
       addEventListener(type, measure, { signal: listening.signal });
     return () => listening.abort();
   });
-  return { body, first, size: Math.ceil(windowPixels / rowPixels) + 2 * spareRows };
+  return { body, first, size: visible + 2 * spareRows, capacity: fitting + 2 * spareRows };
 }

@@ -51,7 +51,7 @@ function askToRollBack(app: App, { id, version, previous }: Order): void {
   const nodes = count(changing.length);
   openDialog({
     title: `Roll ${app.name} back to ${previous}?`,
-    text: `The service restarts on ${nodes}, a few at a time.`,
+    text: `This replaces ${version}, the last version whose rollout succeeded. The service restarts on ${nodes}, a few at a time.`,
     command: commandLine(`${commandOf(app)} rollback`, [], app.name),
     action: action(`Roll back on ${nodes}`, 'rollback', { app: app.name, order: id }),
   });

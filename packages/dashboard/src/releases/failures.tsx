@@ -24,7 +24,7 @@ export function Failures({ app }: { app: App }) {
       .join(': '),
   );
   return (
-    <div>
+    <div class="failures">
       {end && failures.length === 0 && (
         <Report reason={end.reason}>
           The rollout of {rollout?.version} {resultWords[end.result]}

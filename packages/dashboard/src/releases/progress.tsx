@@ -3,7 +3,8 @@ import type { MarkName } from '../model/marks.js';
 import { namesOf } from '../model/members.js';
 import { participants, type RolloutNode } from '../model/rollouts.js';
 import { count } from '../model/words.js';
-import { Cells, Marked } from '../parts/marks.js';
+import { Cells } from '../parts/cells.js';
+import { Marked } from '../parts/marks.js';
 import { Ago, NodeLink, NodeLinks } from '../parts/text.js';
 
 const looks: Record<RolloutNode['state'], { mark: MarkName; text: string }> = {
@@ -53,7 +54,7 @@ export function Progress({ rollout }: { rollout: Rollout }) {
           <div key={title}>
             <h3>{title}</h3>
             {isCrowded ? (
-              <Cells isTiny cells={nodes.map(lookOf)} />
+              <Cells isTiny maxPixels={120} cells={nodes.map(lookOf)} />
             ) : (
               <ul>
                 {nodes.map(lookOf).map(({ name, mark, text }) => (

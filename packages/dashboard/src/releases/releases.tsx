@@ -1,5 +1,7 @@
 import type { App } from '@tserf/client/http';
+import { useEffect, useRef } from 'preact/hooks';
 import { apps, isComplete } from '../agent/state.js';
+import { parameter } from '../browser/route.js';
 import {
   activityText,
   brokenRollout,
@@ -45,8 +47,8 @@ function Summary({ app }: { app: App }) {
     const failures = failuresOf(running).length;
     return (
       <>
-        {release} {activityText(running)}: {progressText(running)}.{' '}
-        {failures > 0 && <span class="problem phrase">It failed on {failures}.</span>}
+        {release} {activityText(running)}: <span class="phrase">{progressText(running)}.</span>{' '}
+        {failures > 0 && <span class="problem phrase">It failed on {count(failures)}.</span>}
       </>
     );
   }
@@ -75,8 +77,13 @@ function Summary({ app }: { app: App }) {
 function AppSection({ app }: { app: App }) {
   const { name, kind, order } = app;
   const rollout = runningRollout(app) ?? brokenRollout(app);
+  const section = useRef<HTMLElement>(null);
+  const isLinked = parameter('app') === name;
+  useEffect(() => {
+    if (isLinked && section.current?.matches('.app + .app')) section.current.scrollIntoView();
+  }, [isLinked]);
   return (
-    <section class="app" aria-label={name}>
+    <section ref={section} class="app" aria-label={name}>
       <header>
         <h2>{name}</h2>
         {order ? (

@@ -2,7 +2,7 @@ import type { Entry } from '@tserf/client/http';
 import { entries, useHistory } from '../agent/history.js';
 import { now } from '../agent/state.js';
 import { storyOf } from '../model/entries.js';
-import { clock, date, dayMs, exactTime } from '../model/words.js';
+import { clock, date, exactTime } from '../model/words.js';
 import { Marked } from '../parts/marks.js';
 import { Ago, Fact, NodeLinks, Output } from '../parts/text.js';
 
@@ -36,8 +36,13 @@ export function Details({ entry: { at, by, nodes, facts, output } }: { entry: En
             {text || <span class="quiet">empty</span>}
           </Fact>
         ))}
+
+        {output && (
+          <Fact name="Payload">
+            <Output>{output}</Output>
+          </Fact>
+        )}
       </dl>
-      {output && <Output>{output}</Output>}
     </div>
   );
 }
@@ -56,7 +61,7 @@ export function Latest({ node }: { node?: string }) {
       {shown.map((entry) => (
         <li key={entry.id}>
           <span class="quiet">
-            {now.value - entry.at < dayMs ? clock(entry.at) : date(entry.at)}
+            {date(entry.at) === date(now.value) ? clock(entry.at) : date(entry.at).slice(4)}
           </span>
           <Story entry={entry} />
         </li>

@@ -34,7 +34,7 @@ export function Lanes({ lanes, period, opened, onOpen }: Props) {
           <div class="lane">
             {bunches(entries, (markPixels * period.lengthMs) / width).map(({ at, all }) => {
               const worst = mostUrgent(all);
-              const label = `${clock(worst.at)} ${entryText(worst)}${all.length > 1 ? ` (1 of ${all.length})` : ''}`;
+              const label = `${clock(worst.at)} ${entryText(worst)}${all.length > 1 ? `, one of ${all.length}` : ''}`;
               return (
                 <button
                   key={worst.id}

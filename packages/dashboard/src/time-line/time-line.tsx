@@ -33,7 +33,8 @@ const endAt = computed(() => Math.ceil(now.value / 10_000) * 10_000);
 /** What happened before it broke, and who did it? */
 export function TimeLine() {
   const missing = useHistory(...kinds.map(([kind]) => ({ kind, limit: String(entriesPerKind) })));
-  const period = periods.find(({ name }) => name === parameter('last')) ?? periods[1];
+  const isYoung = entries.value.every(({ at }) => endAt.value - at < hourMs);
+  const period = periods.find(({ name }) => name === parameter('last')) ?? periods[isYoung ? 0 : 1];
   const inPeriod = entries.value.filter(({ at }) => endAt.value - at < period.lengthMs);
   const chosen = parameter('kinds').split(' ').filter(Boolean);
   const isShown = (kind: string) => chosen.length === 0 || chosen.includes(kind);
@@ -114,10 +115,10 @@ const ofKind = (all: readonly Entry[], kind: string) => all.filter((entry) => en
 function Summary({ all, period }: { all: readonly Entry[]; period: string }) {
   const having = (kind: Entry['kind'], type: Entry['type']) =>
     ofKind(all, kind).filter((entry) => entry.type === type);
-  const part = (amount: number, noun: string, verb: string, look = '') =>
+  const part = (amount: number, noun: string, verb: string, look: string) =>
     amount > 0
       ? [
-          <span key={noun + verb} class={look}>
+          <span key={noun + verb} class={`${look} phrase`}>
             {count(amount, noun)} {verb}
           </span>,
         ]
@@ -136,7 +137,6 @@ function Summary({ all, period }: { all: readonly Entry[]; period: string }) {
       'problem',
     ),
     ...part(having('release', 'failed').length, 'rollout', 'failed', 'problem'),
-    ...part(having('release', 'succeeded').length, 'rollout', 'succeeded'),
   ];
   return parts.length > 0 ? (
     <>
