@@ -100,6 +100,20 @@ export function dockerIsMissing() {
   return status === 0 ? undefined : 'no Docker Engine answers: bash .ci/docker-engine';
 }
 
+export const chromiumPath = onPath('chromium');
+
+/**
+ * Why the dashboard cannot be tested on this machine. Its screenshots need the fonts with which they were recorded.
+ * @returns {string | undefined}
+ */
+export function browserIsMissing() {
+  const fonts = ['opentype/inter', 'truetype/dejavu'];
+  const hasFonts = fonts.every((folder) => existsSync(join('/usr/share/fonts', folder)));
+  return chromiumPath && hasFonts
+    ? undefined
+    : 'apt-get install chromium fonts-inter fonts-dejavu-core';
+}
+
 /** The program that makes .deb and .rpm, where CI puts it, or on the PATH. */
 export const nfpmPath = [join(root, '.cache/nfpm/nfpm'), onPath('nfpm')].find(
   (path) => path !== undefined && existsSync(path),

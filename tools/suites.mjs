@@ -1,6 +1,7 @@
 // Every suite, in the order in which they start. A new suite is one more row.
 import {
   awsIsMissing,
+  browserIsMissing,
   debianIsMissing,
   dockerIsMissing,
   labIsMissing,
@@ -18,7 +19,7 @@ import {
  * @property {readonly string[]} files test files or folders, by the beginning of their path; none means all packages
  * @property {string} [exclude] a pattern of files to leave out
  * @property {boolean} [waits] its tests mostly wait, so it runs beside a suite that computes
- * @property {boolean} [oneByOne] its files use the same server, so they run one after another
+ * @property {boolean} [oneByOne] its files use the same server or measure time, so they run one after another
  * @property {string} [on] the program that it runs with, where there are several
  * @property {string | undefined} [node] the path of another Node to run it with
  * @property {Readonly<Record<string, string | undefined>>} [environment]
@@ -95,6 +96,13 @@ export const suites = [
     files: ['test/packages/debian'],
     waits: true,
     missing: debianIsMissing(),
+  },
+  {
+    name: 'browser',
+    set: 'all',
+    files: ['test/browser/'],
+    oneByOne: true,
+    missing: browserIsMissing(),
   },
   { name: 'pages', set: 'all', files: ['test/pages/'], missing: labIsMissing() },
   ...shells().map(({ path, version, remedy, ...shell }) => ({

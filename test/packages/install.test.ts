@@ -12,6 +12,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { Agent, tserf } from '../harness/agents.ts';
+import { freePort } from '../harness/ports.ts';
 import { endAll, type Finished, run } from '../harness/processes.ts';
 
 /** Packs every published package and installs it into an empty folder. */
@@ -119,6 +120,20 @@ test.each([
     `'retry_join[0]': provider=${name} needs the package ${tools} (run npm install -g ${tools})`,
   );
   expect(agent.code).toBe(1);
+});
+
+test('an installed agent serves the dashboard', async () => {
+  const program = join(await install('tserf'), 'node_modules', '.bin', 'tserf');
+  const address = `127.0.0.1:${await freePort()}`;
+  const file = join(workshop, 'dashboard.yaml');
+  writeFileSync(file, `http_addr: ${address}`);
+
+  await Agent.start(
+    { ...tserf, before: [program] },
+    { node: 'installed', flags: [`-config-file=${file}`] },
+  );
+
+  expect(await (await fetch(`http://${address}/page.js`)).text()).toContain('Live from');
 });
 
 test('a server that runs an agent installs few packages of others', async () => {

@@ -150,6 +150,8 @@ const readElsewhere = {
   'docs/docker.md': 'test/real/docker.test.ts',
   'packages/docker-tools/README.md': 'test/real/docker.test.ts',
   'docs/embedding.md': 'test/quick/embedding.test.ts',
+  'docs/dashboard.md': 'test/browser/real-agent.test.ts',
+  'packages/dashboard/README.md': 'test/packages/install.test.ts',
   'docs/rpc.md': 'test/system/rpc-page.test.ts',
   'examples/README.md': 'test/real/examples.test.ts',
   'examples/cache-pool/README.md': 'test/real/examples.test.ts',

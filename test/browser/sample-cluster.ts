@@ -1,0 +1,212 @@
+import type { App, Detail, Entry, Node, Rollout, Run, State } from '@tserf/client/http';
+
+/** Everything that an agent can tell the page. */
+export interface Sample {
+  readonly state: State;
+  readonly entries: readonly Entry[];
+  readonly detail: Detail;
+}
+
+export const sampleTime = Date.UTC(2026, 10, 23, 15, 4, 30);
+const minutesAgo = (minutes: number) => sampleTime - minutes * 60_000;
+
+/** Looks random, between 0 and 1. */
+const scatter = (index: number) => (index * 0.618) % 1;
+
+const reason = 'not healthy after 30s: http://127.0.0.1:8080/healthz answered 503';
+const output = 'shop 2.8.1 listening on :8080\nError: relation "discounts" does not exist';
+const refused = 'connection refused by 127.0.0.1:5432';
+
+/** A cluster in which web-7 has failed, postgres is down on db-2, one rollout runs and another one has failed. */
+export function sampleCluster(size = 24): Sample {
+  const roles = { lb: 2, web: size - 16, api: 5, db: 3, cache: 3, worker: 3 };
+  const nodes = Object.entries(roles)
+    .flatMap(([role, length]) =>
+      Array.from({ length }, (_, index) => ({ role, name: `${role}-${index + 1}` })),
+    )
+    .map(nodeOf);
+  const living = nodes.filter(({ status }) => status === 'alive').map(({ name }) => name);
+  const named = (role: string) => living.filter((name) => name.startsWith(role));
+  const run: Run = {
+    ...{ id: 'run-1', kind: 'event', name: 'cache-clear', from: 'lb-1', at: minutesAgo(2), to: {} },
+    receivers: living,
+    confirmed: living
+      .map((node, index) => ({ node, ms: 1 + 30 * scatter(index) ** 2 }))
+      .sort((a, b) => a.ms - b.ms),
+    answers: [],
+    isOver: true,
+  };
+  const apps = [api(named('api')), shop(named('web'))];
+  const state = {
+    self: 'lb-1',
+    at: sampleTime,
+    isComplete: true,
+    refusals: {},
+    nodes,
+    apps,
+    runs: [run],
+  };
+  return { state, entries, detail };
+}
+
+function nodeOf({ name, role }: { name: string; role: string }, index: number): Node {
+  const site = index % 3;
+  const hasFailed = name === 'web-7';
+  return {
+    name,
+    address: `10.${site}.${index >> 7}.${10 + (index % 128)}`,
+    port: 7946,
+    status: hasFailed ? 'failed' : 'alive',
+    since: minutesAgo(hasFailed ? 4 : 5_000),
+    tags: { role, dc: ['fra1', 'ams1', 'hel1'][site] as string },
+    coordinate: {
+      vec: [0.006 * site ** 2, 0],
+      height: 0.0004 + scatter(index) / 900,
+      adjustment: 0,
+    },
+    load: [0.2 + 2 * scatter(index), 0.6, 0.5],
+    cores: 4,
+    problems:
+      name === 'db-2'
+        ? [{ kind: 'service', name: 'postgres', reason: refused, since: minutesAgo(22) }]
+        : [],
+  };
+}
+
+function rolloutOf(
+  role: string,
+  version: string,
+  minutes: number,
+  nodes: Rollout['nodes'],
+): Rollout {
+  const plan = { canary: 1, batch: Math.ceil(nodes.length / 4), maxFailures: 1 };
+  const origin = { by: 'ada@laptop', at: minutesAgo(minutes), coordinator: 'lb-1' };
+  return {
+    id: `rollout-${version}`,
+    action: 'order',
+    version,
+    to: { role },
+    plan,
+    nodes,
+    away: [],
+    ...origin,
+  };
+}
+
+function orderOf(role: string, version: string, previous: string): App['order'] {
+  return {
+    id: `order-${version}`,
+    number: 2,
+    version,
+    previous,
+    to: { role },
+    by: 'ben@laptop',
+    at: minutesAgo(900),
+  };
+}
+
+function shop(names: readonly string[]): App {
+  const steps = names.map((name, index): Rollout['nodes'][number] =>
+    name === 'web-4'
+      ? { name, state: 'failed', phase: '', reason, output }
+      : { name, state: index < 0.7 * names.length ? 'done' : 'working', phase: '' },
+  );
+  return {
+    name: 'shop',
+    kind: 'app',
+    order: orderOf('web', '2.8.0', '2.7.4'),
+    nodes: steps.map(({ name, state }) => ({
+      name,
+      version: state === 'done' ? '2.8.1' : '2.8.0',
+      wanted: '2.8.0',
+      state: state === 'working' ? 'changing' : 'current',
+    })),
+    rollout: { ...rolloutOf('web', '2.8.1', 9, steps), away: ['web-7'] },
+  };
+}
+
+function api(names: readonly string[]): App {
+  const steps = names.map((name, index): Rollout['nodes'][number] =>
+    index === 0
+      ? { name, state: 'failed', phase: '', reason: 'no space left on device' }
+      : { name, state: 'waiting', phase: '' },
+  );
+  return {
+    name: 'api',
+    kind: 'app',
+    order: orderOf('api', '5.12', '5.11'),
+    nodes: names.map((name) => ({ name, version: '5.12', wanted: '5.12', state: 'current' })),
+    rollout: {
+      ...rolloutOf('api', '5.13', 191, steps),
+      end: { at: minutesAgo(190), result: 'failed' },
+    },
+  };
+}
+
+function entry(
+  minutes: number,
+  kind: Entry['kind'],
+  type: Entry['type'],
+  rest: Partial<Entry>,
+): Entry {
+  return {
+    id: `entry-${minutes}`,
+    at: minutesAgo(minutes),
+    kind,
+    type,
+    nodes: [],
+    facts: {},
+    ...rest,
+  };
+}
+
+const entries = [
+  entry(2, 'event', 'sent', { name: 'cache-clear', by: 'ci', output: 'products/*' }),
+  entry(4, 'node', 'failed', { nodes: ['web-7'], facts: { Address: '10.2.0.18:7946' } }),
+  entry(9, 'release', 'started', { name: 'shop', version: '2.8.1', by: 'ada@laptop' }),
+  entry(22, 'node', 'down', { name: 'postgres', nodes: ['db-2'] }),
+  entry(190, 'release', 'failed', {
+    name: 'api',
+    version: '5.13',
+    by: 'ada@laptop',
+    nodes: ['api-1'],
+    facts: { Reason: output },
+  }),
+  entry(300, 'query', 'received', { name: 'queue-length' }),
+  entry(480, 'node', 'joined', { nodes: ['worker-2', 'worker-3'] }),
+  entry(900, 'release', 'succeeded', { name: 'shop', version: '2.8.0', by: 'ben@laptop' }),
+  entry(1_300, 'node', 'returned', { nodes: ['db-2'] }),
+];
+
+const lastHour = (result: (minute: number) => 0 | 1 | null) =>
+  Array.from({ length: 60 }, (_, minute) => result(minute));
+const idle = { kind: 'script', state: 'idle', waiting: 0, failed: 0, timedOut: 0, dropped: 0 };
+
+const detail: Detail = {
+  checks: [
+    { name: 'disk', state: 'up', day: 1, minutes: lastHour((minute) => (minute < 5 ? null : 1)) },
+    {
+      name: 'postgres',
+      state: 'down',
+      since: minutesAgo(22),
+      reason: refused,
+      minutes: lastHour((minute) => (minute < 38 ? 1 : 0)),
+    },
+  ],
+  handlers: [
+    { ...idle, name: 'uptime', succeeded: 412 },
+    {
+      ...idle,
+      name: 'backup.sh',
+      succeeded: 21,
+      failed: 2,
+      lastError: 'exit status 7',
+      lastErrorAt: minutesAgo(12),
+    },
+  ],
+  log: [
+    `2026/11/23 14:42:30 [WARN] uptime: postgres is down: ${refused}`,
+    '2026/11/23 14:52:30 [ERR] agent: backup.sh: exit status 7',
+    '2026/11/23 15:00:30 [INFO] agent: Received event: member-failed',
+  ],
+};

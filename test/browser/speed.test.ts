@@ -1,0 +1,161 @@
+import { statSync } from 'node:fs';
+import type { Entry } from '@tserf/client/http';
+import type { Browser, Page } from 'playwright-core';
+import { expect, test } from 'vitest';
+import { builtPage, pageFiles, SampleAgent } from './sample-agent.ts';
+import { sampleCluster, sampleTime } from './sample-cluster.ts';
+import { click, settle, withChromium } from './tabs.ts';
+
+/* Times are CPU times of the page's thread, which other programs on the machine change far less than the time on the clock. */
+
+const newTab = withChromium();
+
+test('the page is smaller than 60 kB', () => {
+  const sizes = Object.keys(pageFiles).map(
+    (name) => statSync(new URL(`${name}.gz`, builtPage)).size,
+  );
+
+  expect(sum(sizes)).toBeLessThan(60_000);
+});
+
+test('the page has drawn the nodes 100 ms after it is opened', async () => {
+  const page = await newTab();
+  const agent = await SampleAgent.start(page);
+  await page.addInitScript(`
+    window.shown = new Promise((resolve) => new MutationObserver(() => document.querySelector('tbody') && resolve())
+      .observe(document, { childList: true, subtree: true })).then(() => console.timeStamp())`);
+  await page.goto(agent.url());
+  await settle(page);
+
+  await expectBelow(100, async () => {
+    const tasks = await tasksDuring(page, async () => {
+      await page.reload();
+      // Each call into the page would count as its work.
+      await page.waitForTimeout(1_000);
+      await page.evaluate('shown');
+      await settle(page);
+    });
+    const firstFrame = tasks.findIndex(({ draws, stamps }) => draws && stamps > 0);
+    expect(firstFrame).toBeGreaterThan(0);
+    return [sum(tasks.slice(0, firstFrame + 1).map(({ ms }) => ms))];
+  });
+});
+
+const keys = [...'web-1', 'Escape', ...'!fr', 'Escape'];
+const type = (page: Page, step: number) => page.keyboard.press(keys[step] as string);
+const scroll = (page: Page, step: number) => page.mouse.wheel(0, step < 5 ? 2_000 : -2_000);
+
+test.each([
+  { view: 'overview', doing: 'filtering', act: type },
+  { view: 'overview?sort=-load', doing: 'scrolling', act: scroll },
+  { view: 'map', doing: 'playing', act: (page: Page) => page.keyboard.press('Enter') },
+  { view: 'time', doing: 'filtering', act: type },
+  { view: 'releases', doing: 'scrolling', act: scroll },
+])(
+  '1,000 nodes change without a frame over 50 ms while $doing in $view',
+  async ({ view, doing, act }) => {
+    const page = await newTab({ reducedMotion: 'no-preference' });
+    const sample = sampleCluster(1_000);
+    const { nodes, apps } = sample.state;
+    let lastId = 0;
+    const failureOf = (name: string, at: number): Entry => ({
+      id: String(++lastId),
+      at,
+      kind: 'node',
+      type: 'failed',
+      nodes: [name],
+      facts: {},
+    });
+    const entries = nodes.map(({ name }, index) => failureOf(name, sampleTime - index * 60_000));
+    const agent = await SampleAgent.start(page, { ...sample, entries });
+    await page.goto(agent.url(view));
+    await page.locator('h1').waitFor();
+    if (doing === 'filtering') await page.keyboard.press('/');
+    if (doing === 'playing') await click(page, 'Play again');
+
+    await expectBelow(50, async () => {
+      const tasks = await tasksDuring(page, async () => {
+        for (const step of keys.keys()) {
+          // The worst case: each node has a new load, twenty fail, twenty return, and the rollout is sent again.
+          const changed = nodes.map((node, index) => ({
+            ...node,
+            load: [((index * step) % 40) / 10],
+            status: index % 50 === step + 1 ? ('failed' as const) : node.status,
+          }));
+          agent.change({ nodes: changed, apps, entries: [failureOf('web-1', sampleTime)] });
+          await settle(page);
+          await act(page, step);
+          await settle(page);
+          await page.evaluate('console.timeStamp()');
+        }
+      });
+      return keys.map((_, step) => longestFrameMs(tasks.filter(({ stamps }) => stamps === step)));
+    });
+  },
+);
+
+/**
+ * `measure` returns a time for each of its steps, and the best attempt at each step counts. A busy machine slows the
+ * processor's caches now and then, but code that is too slow is too slow in every attempt.
+ */
+async function expectBelow(limitMs: number, measure: () => Promise<number[]>): Promise<void> {
+  let bestMs = await measure();
+  for (let attempt = 1; attempt < 12 && Math.max(...bestMs) >= limitMs; attempt += 1) {
+    const timesMs = await measure();
+    bestMs = bestMs.map((ms, step) => Math.min(ms, timesMs[step] ?? ms));
+  }
+  expect(Math.max(...bestMs)).toBeLessThan(limitMs);
+}
+
+interface Task {
+  readonly ms: number;
+  readonly draws: boolean;
+  /** How often `console.timeStamp()` was called before it. */
+  readonly stamps: number;
+}
+
+/** Times are in microseconds. `tdur` is the CPU time of the thread. */
+type TraceEvent = {
+  name: string;
+  pid: number;
+  tid: number;
+  ts: number;
+  dur?: number;
+  tdur?: number;
+};
+
+/** The tasks of the thread that runs the page, which must call `console.timeStamp()`. */
+async function tasksDuring(page: Page, work: () => Promise<void>): Promise<Task[]> {
+  const browser = page.context().browser() as Browser;
+  await browser.startTracing(page, {
+    categories: ['devtools.timeline', 'disabled-by-default-devtools.timeline'],
+  });
+  await work();
+  const all: TraceEvent[] = JSON.parse(String(await browser.stopTracing())).traceEvents;
+  const stamp = all.sort((a, b) => a.ts - b.ts).find(({ name }) => name === 'TimeStamp');
+  const named = (wanted: string) =>
+    all.filter(({ name, pid, tid }) => name === wanted && pid === stamp?.pid && tid === stamp.tid);
+  const [drawings, stamps] = [named('Commit'), named('TimeStamp')];
+  const tasks = named('RunTask').map(({ ts, dur = 0, tdur = 0 }) => ({
+    ms: tdur / 1_000,
+    stamps: stamps.filter((each) => each.ts < ts).length,
+    draws: drawings.some((drawing) => drawing.ts >= ts && drawing.ts <= ts + dur),
+  }));
+  expect(
+    tasks.some(({ ms, draws }) => draws && ms > 0),
+    'the trace has frames',
+  ).toBe(true);
+  return tasks;
+}
+
+/** The browser can draw between any two tasks. So a frame takes its drawing, and the longest task before that. */
+function longestFrameMs(tasks: readonly Task[]): number {
+  let [longestMs, delayMs] = [0, 0];
+  for (const { ms, draws } of tasks) {
+    longestMs = Math.max(longestMs, draws ? delayMs + ms : ms);
+    delayMs = draws ? 0 : Math.max(delayMs, ms);
+  }
+  return longestMs;
+}
+
+const sum = (values: readonly number[]) => values.reduce((a, b) => a + b, 0);

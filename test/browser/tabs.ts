@@ -1,0 +1,58 @@
+import type { Browser, BrowserContextOptions, Locator, Page } from 'playwright-core';
+import { afterAll, beforeAll, expect, onTestFinished } from 'vitest';
+import { desktop, launchChromium } from './chromium.ts';
+
+/** Only stops a test that hangs. */
+export const patience = { timeout: 60_000 };
+
+/**
+ * Starts Chromium for the tests of a file, and returns the function that opens an empty tab.
+ * A test fails if its page throws an error or violates the Content-Security-Policy.
+ */
+export function withChromium(...flags: readonly string[]) {
+  let browser: Browser;
+  beforeAll(async () => {
+    browser = await launchChromium(...flags);
+  });
+  afterAll(() => browser.close());
+
+  return async (options: BrowserContextOptions = {}): Promise<Page> => {
+    const page = await browser.newPage({
+      ...desktop,
+      timezoneId: 'UTC',
+      reducedMotion: 'reduce',
+      ...options,
+    });
+    page.setDefaultTimeout(patience.timeout);
+    const errors: string[] = [];
+    page.on('pageerror', (error) => errors.push(error.stack ?? error.message));
+    page.on('console', (message) => {
+      if (/(script|style|img|connect|default)-src/.test(message.text()))
+        errors.push(message.text());
+    });
+    onTestFinished(async () => {
+      await page.close();
+      expect(errors).toEqual([]);
+    });
+    return page;
+  };
+}
+
+/** Waits until the text of the elements, with a space between them, is as expected. */
+export const expectText = (locator: Locator) =>
+  expect.poll(
+    async () => (await locator.allInnerTexts()).join(' ').replace(/\s+/g, ' ').trim(),
+    patience,
+  );
+
+export const click = (page: Page, name: string) =>
+  page.getByRole('button', { name, exact: true }).click();
+
+/** Waits for what the page does after it has measured its elements. */
+export async function settle(page: Page): Promise<void> {
+  for (let frame = 0; frame < 4; frame += 1)
+    await page.evaluate('new Promise(requestAnimationFrame)');
+}
+
+export const overflowPixels = (page: Page) =>
+  page.evaluate('document.documentElement.scrollWidth - document.documentElement.clientWidth');

@@ -1,0 +1,185 @@
+import { execFileSync } from 'node:child_process';
+import type { Page } from 'playwright-core';
+import { expect, test } from 'vitest';
+import { phone } from './chromium.ts';
+import { SampleAgent } from './sample-agent.ts';
+import { type Sample, sampleCluster } from './sample-cluster.ts';
+import { click, expectText, overflowPixels, patience, settle, withChromium } from './tabs.ts';
+
+const newTab = withChromium();
+
+async function open(view: string, sample?: Sample) {
+  const page = await newTab();
+  const agent = await SampleAgent.start(page, sample);
+  await page.goto(agent.url(view));
+  await page.locator('h1').waitFor();
+  return { page, agent };
+}
+
+const rows = (page: Page) => page.locator('[data-row]');
+
+test('the filter takes names, tags, states and exclusions, and survives a reload', async () => {
+  const { page } = await open('overview');
+
+  for (const [filter, names] of Object.entries({
+    failed: 'web-7',
+    'role=db': 'db-2 db-1 db-3',
+    'role=d': '',
+    'DB !problem': 'db-1 db-3',
+    '"is down"': 'db-2',
+  })) {
+    await page.getByRole('searchbox').fill(filter);
+    await expectText(rows(page)).toBe(names);
+  }
+  await page.reload();
+
+  await expectText(rows(page)).toBe('db-2');
+});
+
+test('the keyboard reaches a node far down in a list of 1,000', async () => {
+  const { page } = await open('releases', sampleCluster(1_000));
+
+  await page.keyboard.press('1');
+  await click(page, 'Node');
+  await page.keyboard.type('/web');
+  for (let row = 1; row <= 45; row += 1) {
+    await page.keyboard.press('ArrowDown');
+    await page.evaluate('new Promise(requestAnimationFrame)');
+  }
+  expect(await rows(page).count()).toBeLessThan(45);
+  await page.keyboard.press('Enter');
+
+  await expectText(page.locator('h1')).toMatch(/^web-45 is up/);
+});
+
+test('the overview names the tag that failed nodes have in common', async () => {
+  const { page, agent } = await open('overview');
+  const rack = sampleCluster().state.nodes.filter(({ name }) => /web-[678]/.test(name));
+
+  agent.change({
+    nodes: rack.map((node) => ({ ...node, status: 'failed', tags: { ...node.tags, rack: 'c 4' } })),
+    removed: ['db-3'],
+  });
+  await page.getByRole('link', { name: 'rack=c 4' }).click();
+
+  await expectText(rows(page)).toBe('web-6 web-7 web-8');
+  await expectText(page.locator('h1')).toMatch(/^20 of 23 nodes are up/);
+});
+
+test('a click on a cell opens its node', async () => {
+  const { page } = await open('overview');
+
+  await page
+    .locator('.cells')
+    .first()
+    .click({ position: { x: 82, y: 10 } });
+
+  await expectText(page.locator('h1')).toBe('web-4 is up, but shop 2.8.1 failed.');
+});
+
+test('the time line finds what a person did, and why it failed', async () => {
+  const { page } = await open('time?q=ada+!started');
+
+  await expectText(rows(page)).toBe('11:54 Deploy of api 5.13 failed ada@laptop');
+  await expectText(page.getByLabel('Details')).toContain('"discounts" does not exist');
+});
+
+test.each([
+  [
+    'Stop the rollout…',
+    'deploy unlock shop',
+    'Stop and roll back',
+    ['api/stop', { app: 'shop', rollout: 'rollout-2.8.1' }],
+  ],
+  [
+    'Roll back to 5.11…',
+    'deploy rollback api',
+    'Roll back on 5 nodes',
+    ['api/rollback', { app: 'api', order: 'order-5.12' }],
+  ],
+  [
+    'Try 5.13 again…',
+    'deploy -to role=api',
+    'Deploy on 5 nodes',
+    ['api/restart', { app: 'api', rollout: 'rollout-5.13' }],
+  ],
+])('"%s" shows its command and asks first', async (button, command, confirmation, post) => {
+  const { page, agent } = await open('releases');
+
+  await click(page, button);
+  await expectText(page.locator('dialog code')).toContain(`tserf ${command}`);
+  await page.keyboard.press('Enter');
+  await expectText(page.locator('dialog')).toBe('');
+  expect(agent.posts).toEqual([]);
+  await click(page, button);
+  await click(page, confirmation);
+
+  await expectText(page.locator('dialog')).toBe('');
+  expect(agent.posts).toEqual([post]);
+});
+
+test('an action that fails says why', async () => {
+  const { page, agent } = await open('releases');
+  agent.failure = 'another rollout runs';
+
+  await click(page, 'Roll back to 5.11…');
+  await click(page, 'Roll back on 5 nodes');
+
+  await expectText(page.getByRole('alert')).toBe('Another rollout runs.');
+});
+
+test('an action that is not allowed shows the reason and the command instead of a button', async () => {
+  const sample = sampleCluster();
+  sample.state.refusals = { rollouts: 'orders must be signed' };
+  const { page } = await open('releases', sample);
+
+  await click(page, 'Roll back to 5.11…');
+
+  await expectText(page.locator('dialog')).toMatch(
+    /Orders must be signed\. tserf deploy rollback api Close$/,
+  );
+});
+
+test('a hidden tab does not keep the agent busy', async () => {
+  const { page, agent } = await open('overview');
+
+  for (const isHidden of [true, false]) {
+    await page.evaluate(`
+      Object.defineProperty(document, 'hidden', { value: ${isHidden}, configurable: true });
+      document.dispatchEvent(new Event('visibilitychange'))`);
+    await expect.poll(() => agent.viewers.size, patience).toBe(isHidden ? 0 : 1);
+  }
+});
+
+test('hostile names, tags and output stay text in every view, and in commands', async () => {
+  const hostile = `-"'><img src=x onerror=alert(1)>$(echo run)\\#?&%/${'W'.repeat(80)}`;
+  const json = JSON.stringify(sampleCluster())
+    .replace(
+      /lb-1|web-[47]|shop|2\.8\.1|5\.11|fra1|postgres|ada@|cache-clear|queue-length|discounts|backup/g,
+      (word) => JSON.stringify(hostile + word).slice(1, -1),
+    )
+    .replace('"tags":{', '"tags":{"__proto__":"a","constructor":"b",');
+  const page = await newTab(phone);
+  const agent = await SampleAgent.start(page, JSON.parse(json));
+
+  for (const view of [
+    'map',
+    'time?open=entry-190',
+    'releases',
+    'ask',
+    'node?name=db-2',
+    'overview?by=constructor',
+  ]) {
+    await page.goto(agent.url(view));
+    await settle(page);
+    await expectText(page.locator('main')).toContain(hostile);
+    expect(await page.locator('img').count(), view).toBe(0);
+    expect(await overflowPixels(page), view).toBe(0);
+  }
+  await expectText(page.locator('.groups button')).toBe('no constructor 23, 1 failed b 1');
+  await page.locator('h1 a').click();
+
+  const command = await page.getByText('tserf force-leave').textContent();
+  const words = execFileSync('sh', ['-c', `printf '%s\n' ${command}`], { encoding: 'utf8' });
+  expect(words).toBe(`tserf\nforce-leave\n-prune\n--\n${hostile}web-7\n`);
+});
