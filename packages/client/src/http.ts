@@ -136,7 +136,7 @@ export const stateSchema = z.object({
   at: time,
   isComplete: z.boolean().describe('False in the first second: apps and loads may be missing.'),
   refusals: z
-    .partialRecord(z.enum(['ping', 'query', 'event', 'rollouts', 'log']), z.string())
+    .partialRecord(z.enum(['ping', 'query', 'event', 'rollouts', 'stop', 'log']), z.string())
     .describe('What this client may not do, with the reason.'),
   nodes: z.array(nodeSchema),
   apps: z.array(appSchema),

@@ -1,5 +1,5 @@
-import { setTimeout } from 'node:timers/promises';
 import { orderLifeMs } from '@tserf/agent/orders';
+import { pause } from '@tserf/core/internal';
 import type { Draft, SigningRule } from '@tserf/handlers/deploy';
 import type { Patterns } from '../flags.js';
 import { CommandError, printLine, showText } from '../output.js';
@@ -73,7 +73,7 @@ async function waitUntil(atMs: number, tell: (text: string) => void): Promise<vo
   const problem = 'the last order is from the future (is the clock of this machine wrong?)';
   if (aheadMs > orderLifeMs) throw new CommandError(problem);
   if (aheadMs > 1_000) tell(`Waiting ${Math.ceil(aheadMs / 1_000)} s: ${problem}`);
-  while (Date.now() < atMs) await setTimeout(atMs - Date.now());
+  while (Date.now() < atMs) await pause(atMs - Date.now());
 }
 
 function fieldsOf({ command, content: known }: Request, draft: Draft) {

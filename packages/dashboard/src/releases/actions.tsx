@@ -28,7 +28,11 @@ const commandOf = ({ kind }: App) => (kind === 'app' ? 'deploy' : 'push');
 
 /** The request names the order or rollout that the user has seen, so it cannot hit a newer one. */
 const action = (label: string, path: string, body: RollbackRequest | RolloutRequest) =>
-  ({ needs: 'rollouts', label, run: () => request(path, { body }) }) as const;
+  ({
+    needs: path === 'stop' ? path : 'rollouts',
+    label,
+    run: () => request(path, { body }),
+  }) as const;
 
 function askToStop(app: App, { id, version }: Rollout): void {
   const { name, order } = app;

@@ -5,7 +5,13 @@ import type { Agent } from '../../agent.js';
 import { rolloutPlugins } from '../../view/questions.js';
 import type { Call } from './route.js';
 
-const needs = { query: 'query', event: 'event', rollouts: 'plugin', log: 'monitor' } as const;
+const needs = {
+  query: 'query',
+  event: 'event',
+  rollouts: 'plugin',
+  stop: 'plugin',
+  log: 'monitor',
+} as const;
 
 /** A plugin that hangs must not delay the state. */
 const pluginMs = 200;
@@ -15,22 +21,24 @@ export async function refusalsOf({ agent, rights }: Call): Promise<State['refusa
   const maySome = (action: Action) =>
     rights.may(action) || rights.list.some((right) => right.startsWith(`${action}:`));
   const refused = Object.entries(needs).filter(([, action]) => !maySome(action));
-  const rollouts = await within(pluginMs, rolloutRefusal(agent), undefined);
+  const rollouts = await within(pluginMs, rolloutRefusals(agent), {});
   return {
     ...Object.fromEntries(refused.map(([what, action]) => [what, rights.refusal(action)])),
-    ...(rollouts && { rollouts }),
+    ...rollouts,
   };
 }
 
-async function rolloutRefusal(agent: Agent): Promise<string | undefined> {
+async function rolloutRefusals(agent: Agent): Promise<State['refusals']> {
   const request = Buffer.from(JSON.stringify({ type: 'signing', item: 'any' }));
   const asking = Object.values(rolloutPlugins).map(async (plugin) => {
     const rule = JSON.parse(new TextDecoder().decode(await agent.request(plugin, request)));
     return rule?.signatures === 'require';
   });
   const answers = (await Promise.allSettled(asking)).filter((each) => each.status === 'fulfilled');
-  if (answers.length === 0) return 'This agent runs neither deploy nor config-push';
+  const lack = 'This agent runs neither deploy nor config-push';
+  if (answers.length === 0) return { rollouts: lack, stop: lack };
+  // Stopping a rollout is no order.
   return answers.every(({ value }) => value)
-    ? 'Orders need the signature of an operator'
-    : undefined;
+    ? { rollouts: 'Orders need the signature of an operator' }
+    : {};
 }
