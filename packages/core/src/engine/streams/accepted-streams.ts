@@ -21,7 +21,7 @@ import {
   sealState,
 } from './exchanges.js';
 
-/** Concurrent accepted streams. Further ones are closed at once and counted. */
+/** Concurrent accepted streams. A further one displaces the oldest whose request is incomplete, or else is closed. */
 export const acceptedLimit = 512;
 
 /** Concurrent push/pulls on accepted streams (protocol/wire §12). */
@@ -35,7 +35,9 @@ export class AcceptedStreams {
   readonly #options: StreamOptions;
   readonly #parts: StreamParts;
   readonly #exchanges: Exchanges;
-  #accepted = 0;
+  readonly #accepted = new Set<Connection>();
+  /** The bytes of each incomplete request, oldest first. These need no key, so they must not keep members out. */
+  readonly #incomplete = new Map<Connection, number>();
   #acceptedExchanges = 0;
   #acceptedBytes = 0;
 
@@ -47,10 +49,10 @@ export class AcceptedStreams {
 
   /** Reads one request, answers it and closes the stream. Never rejects because of the other side. */
   async accept(connection: Connection): Promise<void> {
-    if (this.#accepted >= acceptedLimit) {
-      this.#parts.metrics.add('dropped_streams');
-      connection.destroy();
-      return;
+    if (this.#accepted.size >= acceptedLimit) {
+      const [oldest = connection] = this.#incomplete.keys();
+      this.#drop(oldest);
+      if (oldest === connection) return;
     }
     const { log } = this.#parts;
     const from = joinHostPort(connection.remote.host, connection.remote.port);
@@ -59,7 +61,7 @@ export class AcceptedStreams {
       text: `memberlist: Stream connection from=${from}`,
       limit: 'stream',
     });
-    this.#accepted += 1;
+    this.#accepted.add(connection);
     try {
       const request = await this.#readRequest(connection);
       if (request === undefined) connection.destroy();
@@ -67,17 +69,19 @@ export class AcceptedStreams {
     } catch (error) {
       await this.#refuse(connection, error);
     } finally {
-      this.#accepted -= 1;
+      this.#accepted.delete(connection);
     }
   }
 
-  /** Resolves to `undefined` when the request is incomplete, or all requests together are too large. */
+  /** Resolves to `undefined` when the request is incomplete, or its stream was dropped. */
   async #readRequest(connection: Connection): Promise<StreamMessage | undefined> {
     const decoder = new StreamDecoder(this.#options.seal, 'accepting');
     let bytes = 0;
+    this.#incomplete.set(connection, bytes);
     try {
       for (;;) {
         const chunk = await connection.read(decoder.lacking);
+        if (!this.#incomplete.has(connection)) return undefined;
         if (chunk === undefined) {
           if (decoder.end() === 'truncated')
             this.#parts.metrics.add('refused_stream', 1, 'TRUNCATED');
@@ -85,9 +89,11 @@ export class AcceptedStreams {
         }
         bytes += chunk.length;
         this.#acceptedBytes += chunk.length;
-        if (this.#acceptedBytes > acceptedBytesLimit) {
-          this.#parts.metrics.add('dropped_streams');
-          return undefined;
+        this.#incomplete.set(connection, bytes);
+        for (const oldest of this.#incomplete.keys()) {
+          if (this.#acceptedBytes <= acceptedBytesLimit) break;
+          this.#drop(oldest);
+          if (oldest === connection) return undefined;
         }
         const message = decoder.push(chunk);
         if (message === undefined) continue;
@@ -97,8 +103,20 @@ export class AcceptedStreams {
         return message;
       }
     } finally {
-      this.#acceptedBytes -= bytes;
+      this.#endRequest(connection);
     }
+  }
+
+  #endRequest(connection: Connection): void {
+    this.#acceptedBytes -= this.#incomplete.get(connection) ?? 0;
+    this.#incomplete.delete(connection);
+  }
+
+  #drop(connection: Connection): void {
+    this.#parts.metrics.add('dropped_streams');
+    this.#endRequest(connection);
+    this.#accepted.delete(connection);
+    connection.destroy();
   }
 
   async #answer(connection: Connection, request: StreamMessage): Promise<void> {

@@ -228,16 +228,21 @@ test('a stream that ends before its request is complete is closed', async () => 
   expect(metrics.total('refused_stream', 'TRUNCATED')).toBe(1);
 });
 
-test('the number of concurrent accepted streams is limited', async () => {
-  const { metrics, accepted } = setUp();
-  const silent = Array.from({ length: acceptedLimit }, () => new FakeConnection());
-  for (const connection of silent) void accepted.accept(connection);
-  const late = new FakeConnection();
+test.each([
+  ['many silent streams', acceptedLimit, 0],
+  ['large incomplete requests', 4, 16 * 1_024 ** 2],
+])('%s do not keep a member out: the oldest is closed', async (_, count, bytes) => {
+  const { metrics, inputs, accepted } = setUp();
+  const large = () => requestOf(encodePushPull({ ...theirs, userState: new Uint8Array(bytes) }));
+  const chunks = bytes === 0 ? [] : [large().subarray(0, bytes)];
+  const strangers = Array.from({ length: count }, () => new FakeConnection(...chunks));
+  for (const connection of strangers) void accepted.accept(connection);
+  await settled();
 
-  await accepted.accept(late);
+  await accepted.accept(new FakeConnection(requestOf(encodePushPull(theirs))));
 
-  expect(late.ending).toBe('destroyed');
-  expect(silent.every(({ ending }) => ending === 'open')).toBe(true);
+  expect(inputs).toHaveLength(1);
+  expect(strangers.findLastIndex(({ ending }) => ending !== 'open')).toBe(0);
   expect(metrics.total('dropped_streams')).toBe(1);
 });
 
