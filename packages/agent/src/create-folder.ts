@@ -1,7 +1,11 @@
-import { existsSync, mkdirSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { existsSync, lstatSync, mkdirSync, statSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
 
-/** Creates a folder with all folders above it, unless it exists. */
+/**
+ * Creates a folder with all folders above it, unless it exists.
+ *
+ * @throws {Error} also when another user has created a part of the path in a public folder, such as /tmp
+ */
 export function createFolder(path: string, mode?: number): void {
   try {
     mkdirSync(path, { recursive: true, mode });
@@ -12,5 +16,17 @@ export function createFolder(path: string, mode?: number): void {
     while (!existsSync(dirname(first))) first = dirname(first);
     mkdirSync(first, { mode });
     throw error;
+  }
+  refusePrepared(resolve(path));
+}
+
+/** That user could have put a key or a link into it. */
+function refusePrepared(path: string): void {
+  for (let part = path; part !== dirname(part); part = dirname(part)) {
+    const { uid } = lstatSync(part);
+    if (uid !== 0 && uid !== process.geteuid?.() && statSync(dirname(part)).mode & 0o002)
+      throw new Error(
+        `${part} belongs to another user, and any user could have created it (remove it, or choose another folder)`,
+      );
   }
 }

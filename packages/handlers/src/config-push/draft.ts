@@ -50,6 +50,8 @@ export class Draft {
    */
   static async write(target: string, content: NewContent, host: DraftHost): Promise<Draft> {
     const file = await realpath(target).catch(() => refuseBrokenLink(target));
+    if (content.isSecret)
+      for (const path of [target, file]) await refusePublicFolder(dirname(path));
     // Several agents may share a folder.
     const name = `.tserf-${sha256Of(host.folder).slice(0, 8)}.${basename(file)}`;
     const writeIn = (folder: string) => new Draft(join(folder, name), file, content, host).#write();
@@ -94,10 +96,10 @@ export class Draft {
       );
     const file = await open(this.#target, 'r+');
     try {
-      await file.truncate();
-      await writingTo(dirname(this.#target), file.writeFile(this.#new.content));
       if (owner !== undefined) await file.chown(draft.uid, draft.gid);
       if (draft.mode !== existing?.mode) await file.chmod(draft.mode & 0o777);
+      await file.truncate();
+      await writingTo(dirname(this.#target), file.writeFile(this.#new.content));
       await file.sync();
     } finally {
       await file.close();
@@ -136,8 +138,11 @@ export class Draft {
     if (existing !== undefined) {
       // Only GNU's `cp` can copy the access control list. Without it, the file loses the list.
       const copy = 'cp --attributes-only --preserve=mode,ownership "$TARGET" {}';
-      if (!isSecret) await this.#run(copy, { TARGET: this.#target }).catch(() => undefined);
-      await file.chown(existing.uid, existing.gid).catch(() => undefined);
+      // It also copies the old mode, and a user who opens the draft in that moment can read the content later.
+      const hasFewerReaders = isSecret || (existing.mode & ~mode & 0o044) !== 0;
+      if (!hasFewerReaders) await this.#run(copy, { TARGET: this.#target }).catch(() => undefined);
+      const hasNewUser = owner !== undefined && !owner.startsWith(':');
+      await file.chown(hasNewUser ? -1 : existing.uid, existing.gid).catch(() => undefined);
     }
     if (owner !== undefined) await this.#run(`chown ${owner} {}`);
     await file.chmod(mode & 0o777);
@@ -154,6 +159,12 @@ async function statOf(path: string): Promise<Stats | undefined> {
     if (errorCode(error) === 'ENOENT') return undefined;
     throw error;
   });
+}
+
+/** A file keeps its owner, and there any user could create it first, or a link in its place. */
+async function refusePublicFolder(folder: string): Promise<void> {
+  if (((await statOf(folder))?.mode ?? 0) & 0o002)
+    throw new Error(`all users may create files in ${folder} (choose another folder for a secret)`);
 }
 
 /** Resolves to the path if there is no link. */

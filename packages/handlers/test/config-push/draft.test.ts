@@ -108,15 +108,26 @@ test('keeps the access control list', async ({ skip }) => {
   expect(acl('getfacl', '-n', path)).toContain('user:1234:r--');
 });
 
-test('the draft of a secret never has the mode of the public file that it replaces', async () => {
-  const path = join(folder, 'db.env');
-  await files.writeFile(path, 'old', { mode: 0o644 });
-  // `chown` runs between the copying of the old attributes and the setting of the new mode.
-  const spy = `#!/bin/sh\nls -l "$2" > ${folder}/seen`;
-  await files.writeFile(join(folder, 'chown'), spy, { mode: 0o755 });
-  vi.stubEnv('PATH', `${folder}:${process.env['PATH']}`);
+test.each([true, false])(
+  'a private draft never has the old, public mode (secret: %s)',
+  async (isSecret) => {
+    const path = join(folder, 'db.env');
+    await files.writeFile(path, 'old', { mode: 0o644 });
+    // `chown` runs between the copying of the old attributes and the setting of the new mode.
+    const spy = `#!/bin/sh\nls -l "$2" > ${folder}/seen`;
+    await files.writeFile(join(folder, 'chown'), spy, { mode: 0o755 });
+    vi.stubEnv('PATH', `${folder}:${process.env['PATH']}`);
 
-  await replace(path, { mode: 0o600, owner: 'db', isSecret: true }).finally(vi.unstubAllEnvs);
+    await replace(path, { mode: 0o600, owner: 'db', isSecret }).finally(vi.unstubAllEnvs);
 
-  expect(await files.readFile(join(folder, 'seen'), 'utf8')).toMatch(/^-rw-------/);
+    expect(await files.readFile(join(folder, 'seen'), 'utf8')).toMatch(/^-rw-------/);
+  },
+);
+
+test('refuses a secret in a folder where any user could have prepared the file', async () => {
+  await files.chmod(folder, 0o1777);
+
+  const writing = replace(join(folder, 'db.env'), { mode: 0o600, isSecret: true });
+
+  await expect(writing).rejects.toThrow(`all users may create files in ${folder}`);
 });
