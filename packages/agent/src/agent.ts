@@ -27,6 +27,7 @@ import { Telemetry } from './metrics/telemetry.js';
 import { unwrapPayload } from './orders/signed-payload.js';
 import type { PluginGauge } from './plugins/plugin-runner.js';
 import { isProviderAddress, maskSecrets } from './providers/provider-address.js';
+import { limitedLog } from './rare-log.js';
 import type { RpcListener } from './rpc/rpc-listener.js';
 import type { Service } from './service.js';
 import type { LocalTags } from './tags/local-tags.js';
@@ -66,6 +67,12 @@ export class Agent {
   readonly #cluster: Cluster;
   readonly #tags: LocalTags;
   readonly #events: EventLoop;
+  /** Clients can cause these lines at will. */
+  readonly #failureLog = limitedLog(
+    (...line) => this.log(...line),
+    60,
+    'agent: Too many requests fail; further ones are not logged for a minute',
+  );
   readonly #services: Service[] = [];
   readonly #leaving = new AbortController();
   #shutdown: Promise<void> | undefined;
@@ -335,8 +342,7 @@ export class Agent {
     try {
       return await work;
     } catch (error) {
-      const reason = errorText(error);
-      this.log('WARN', `agent: ${what}: ${reason}`);
+      this.#failureLog('WARN', `agent: ${what}: ${errorText(error)}`);
       throw error;
     }
   }

@@ -155,9 +155,13 @@ export const changeSchema = z.object({
 
 export const historyRequestSchema = z.strictObject({
   before: z.string().optional().describe('The `id` of the last entry of the page before.'),
-  kind: z.string().optional().describe('Kinds of entries, separated by commas.'),
+  kind: z.string().max(100).optional().describe('Kinds of entries, separated by commas.'),
   node: z.string().optional().describe('Only entries about this node.'),
-  text: z.string().optional().describe('Words that must all occur, in upper or lower case.'),
+  text: z
+    .string()
+    .max(200)
+    .optional()
+    .describe('Words that must all occur, in upper or lower case.'),
   limit: z.coerce.number().int().min(1).max(1_000).default(100),
 });
 

@@ -66,9 +66,16 @@ export class ObjectReader {
   /** How many values each open list and map still needs, outermost first. */
   readonly #open: number[] = [];
   readonly #onCopied: ((chunk: Buffer) => void) | undefined;
+  readonly #maxValues: number;
+  #values = 0;
 
-  /** `onCopied` gets chunks whose whole buffer is no longer needed. */
-  constructor(maxBytes: number, onCopied?: (chunk: Buffer) => void) {
+  /** `onCopied` gets chunks whose whole buffer is no longer needed. `maxValues` is for all lists and maps of an object together. */
+  constructor(
+    maxBytes: number,
+    onCopied?: (chunk: Buffer) => void,
+    maxValues = Number.POSITIVE_INFINITY,
+  ) {
+    this.#maxValues = maxValues;
     this.#onCopied = onCopied;
     this.maxBytes = maxBytes;
   }
@@ -95,6 +102,7 @@ export class ObjectReader {
     this.#chunks = size === received.length ? [] : [received.subarray(size)];
     this.#receivedBytes -= size;
     this.#at = 0;
+    this.#values = 0;
     return { object, size };
   }
 
@@ -133,6 +141,10 @@ export class ObjectReader {
   }
 
   #descend(values: number): void {
+    this.#values += values;
+    if (this.#values > this.#maxValues) {
+      throw new DecodeError(`object with more than ${this.#maxValues} values`);
+    }
     if (this.#open.push(values) > maxDepth) {
       throw new DecodeError(`object nested deeper than ${maxDepth} levels`);
     }

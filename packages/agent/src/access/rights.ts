@@ -53,6 +53,11 @@ export class Rights {
     return this.list.some((right) => covers(right, action));
   }
 
+  /** Whether the client has this right for at least one name. */
+  maySome(kind: Action): boolean {
+    return this.may(kind) || this.list.some((right) => right.startsWith(`${kind}:`));
+  }
+
   /** The message for a client that may not do this. */
   refusal(action: Action): string {
     return `${refusals.permissionDenied}: ${this.name} lacks the right '${shown(action)}'`;

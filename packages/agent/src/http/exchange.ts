@@ -53,3 +53,10 @@ export function closed({ req: { socket } }: ServerResponse): Promise<void> {
     socket.destroyed ? resolve() : socket.once('close', () => resolve()),
   );
 }
+
+/** The same as a signal. */
+export function closing(response: ServerResponse): AbortSignal {
+  const ending = new AbortController();
+  void closed(response).then(() => ending.abort());
+  return ending.signal;
+}

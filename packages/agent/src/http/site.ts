@@ -1,12 +1,11 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { errorText } from '@tserf/core/internal';
-import type { Rights } from '../access/rights.js';
+import { ReaderBudget } from '../access/reader-budget.js';
 import type { Agent } from '../agent.js';
 import type { Recorder } from '../history/recorder.js';
-import { ReaderBudget } from '../rpc/reader-budget.js';
 import type { Api } from './api/api.js';
 import type { Connections } from './connections.js';
-import { closed, HttpError, sendJson } from './exchange.js';
+import { closing, HttpError, sendJson } from './exchange.js';
 import { demand, hasLocalHost, refuseOtherSites, rightsOf, securityHeaders } from './guard.js';
 import { pageFiles, sendPageFile } from './page-files.js';
 
@@ -18,8 +17,7 @@ export class Site {
   readonly #agent: Agent;
   readonly #recorder: Recorder;
   readonly #connections: Connections;
-  /** By holder. */
-  readonly #budgets = new Map<string, ReaderBudget>();
+  readonly #budget = new ReaderBudget();
   readonly #isOnLoopback: boolean;
   #api: Promise<Api> | undefined;
 
@@ -32,8 +30,6 @@ export class Site {
 
   /** Never rejects. */
   async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    // Each connection has one request. A client that sends many and reads no answers would keep its connection, and there are few.
-    if (response.socket === null) return;
     for (const [name, value] of Object.entries({ ...securityHeaders, connection: 'close' }))
       response.setHeader(name, value);
     try {
@@ -66,24 +62,19 @@ export class Site {
     refuseOtherSites(headers);
     const rights = rightsOf(agent.access, headers, isLocal);
     this.#connections.assign(request.socket, rights.holder);
-    if (rights.isReadOnly && path !== '/healthz') await this.#waitForTurn(rights, response);
+    // Most requests make other members work.
+    if (rights.isReadOnly && path !== '/healthz')
+      await this.#budget.clusterWide(rights.holder, closing(response));
     if (isApi) {
-      this.#api ??= import('./api/api.js').then(({ Api }) => new Api(agent, this.#recorder));
+      this.#api ??= import('./api/api.js').then(
+        ({ Api }) => new Api(agent, this.#recorder, this.#budget),
+      );
       return (await this.#api).answer(path, request, response, rights);
     }
     demand(rights, 'read');
     if (path === '/healthz') return sendHealth(agent, response);
     if (path === '/metrics') return sendMetrics(agent, response);
     throw new HttpError(404, 'no such page: try /, /metrics, /healthz or /api/openapi.json');
-  }
-
-  /** Most requests make other members work, so readers get as many as they get queries over RPC. */
-  #waitForTurn({ holder }: Rights, response: ServerResponse): Promise<void> {
-    const budget = this.#budgets.get(holder) ?? new ReaderBudget();
-    this.#budgets.set(holder, budget);
-    const gone = new AbortController();
-    void closed(response).then(() => gone.abort());
-    return budget.spend({ command: 'query', size: 1 }, gone.signal, async () => {});
   }
 }
 

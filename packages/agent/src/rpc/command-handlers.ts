@@ -25,8 +25,10 @@ import type { Agent } from '../agent.js';
 import { type EventFilter, parseEventFilter } from '../events/event-pattern.js';
 import type { Log } from '../log-record.js';
 import { filterMembers } from './member-filter.js';
-import { readerLimits } from './reader-budget.js';
-import { queryLimit, type Subscriptions, streamLimit } from './subscriptions.js';
+import type { Subscriptions } from './subscriptions.js';
+
+/** Of streams, and of running queries. Serf has no limit. Each stream costs work for every event, and a node runs 1,024 queries at most. */
+const heldLimit = 256;
 
 /** The answer to a command. With an error, the reply is sent, too, because clients of Serf wait for it (protocol/rpc §7). */
 export interface Answer {
@@ -45,6 +47,8 @@ export interface Session {
   readonly subscriptions: Subscriptions;
   /** For lines that the client can cause at will. */
   readonly log: Log;
+  /** Of this connection. For a client without all rights: of all connections with its token. */
+  readonly held: (what: 'streamCount' | 'queryCount') => number;
   hasShakenHands: boolean;
   rights: Rights;
 }
@@ -78,8 +82,8 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
       const rights = host.access.rightsOf(token);
       // After the right token, a wrong one does not lock the client out.
       if (rights === undefined) return { error: refusals.invalidToken };
-      // Otherwise a monitor would outlast the token that has opened it.
-      if (!before.list.every((right) => rights.may(right))) subscriptions.stopAll();
+      // Otherwise a monitor would outlast the token that has opened it, or count for the limits of another token.
+      if (!rights.may('all')) subscriptions.stopAll();
       session.rights = rights;
       return {};
     },
@@ -127,10 +131,8 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
       const filter = parseEventFilter(text(Type));
       if (filter === undefined) return { error: refusals.invalidFilter };
       if (subscriptions.hasStream(seq)) return { error: refusals.streamExists };
-      const limit = session.rights.isReadOnly ? readerLimits.streams : streamLimit;
-      if (subscriptions.streamCount >= limit) {
-        return { error: `More than ${limit} streams on one connection` };
-      }
+      if (session.held('streamCount') >= heldLimit)
+        return { error: `More than ${heldLimit} streams at once` };
       const passes: EventFilter = (event) => maySee(session.rights, event) && filter(event);
       return { whenQueued: () => subscriptions.openStream(seq, passes) };
     },
@@ -161,8 +163,7 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
       };
     },
 
-    async query(request, { host, subscriptions, rights }, seq) {
-      const longestMs = rights.isReadOnly ? readerLimits.queryMs : Number.POSITIVE_INFINITY;
+    async query(request, { subscriptions, rights, held }, seq) {
       const name = text(request['Name']);
       const payload = bytes(request['Payload']);
       const options = {
@@ -170,15 +171,14 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
         filterTags: map(request['FilterTags'], text),
         requestAck: bool(request['RequestAck']),
         relayFactor: count(request['RelayFactor'], 0xff),
-        timeoutMs: Math.min(number(request['Timeout']) / 1e6, longestMs),
+        timeoutMs: queryTimeoutMs(number(request['Timeout']) / 1e6, rights),
         early: bool(request['Early']),
       };
       if (isReserved(name, payload)) return { error: refusals.reservedQueryName };
-      if (subscriptions.hasMaxQueries) {
-        return { error: `More than ${queryLimit} queries at once on one connection` };
-      }
+      if (held('queryCount') >= heldLimit)
+        return { error: `More than ${heldLimit} queries at once` };
       try {
-        const query = await host.query(name, payload, options);
+        const query = await subscriptions.startQuery(name, payload, options);
         return { whenQueued: () => subscriptions.openQuery(seq, query) };
       } catch (error) {
         return { error: errorText(error) };
@@ -287,6 +287,11 @@ async function answerKeys(
 function reportOf(error: unknown): KeyReport {
   if (error instanceof KeysError) return error.report;
   throw error;
+}
+
+/** 0 means the default. Below a second, a reader could make every member log that its answer is too late. */
+function queryTimeoutMs(askedMs: number, { isReadOnly }: Rights): number {
+  return isReadOnly && askedMs !== 0 ? Math.min(Math.max(askedMs, 1_000), 60_000) : askedMs;
 }
 
 const queriesWithPayload = [eventResultsQuery, execQuery, auditQuery];

@@ -13,6 +13,7 @@ import {
 } from '@tserf/client/protocol';
 import { freeBytes } from '@tserf/core/free-bytes';
 import { after, errorText, printable } from '@tserf/core/internal';
+import type { ReaderBudget } from '../access/reader-budget.js';
 import type { Action, Rights } from '../access/rights.js';
 import type { Agent } from '../agent.js';
 import type { Log } from '../log-record.js';
@@ -25,11 +26,17 @@ import {
 import { InOrder } from './in-order.js';
 import { neededRights } from './needed-rights.js';
 import { Outbox } from './outbox.js';
-import { type ReaderBudget, readerLimits } from './reader-budget.js';
 import { Subscriptions } from './subscriptions.js';
 
 /** All that a client may send until it has authenticated. */
 const strangerLimitBytes = 4 * 1_024;
+
+/** For clients that only read, and for others without all rights. The largest query has 60,000 bytes. */
+const readerLimitBytes = 8 * 1_024;
+const guestLimitBytes = 64 * 1_024;
+
+/** Large requests consist of a payload. As lists and maps, each byte would take about 70 bytes of memory. */
+const valueLimit = 65_536;
 
 /** Serf has no limits. Real requests are much smaller (protocol/rpc §13). */
 const requestLimitBytes = 1_024 * 1_024;
@@ -44,7 +51,9 @@ export interface RpcConnectionOptions {
   readonly host: Agent;
   /** Until the client shows a token. */
   readonly rights: Rights;
-  readonly budgetOf: (rights: Rights) => ReaderBudget;
+  readonly budget: ReaderBudget;
+  /** All of the server, including this one. */
+  readonly connections: () => Iterable<RpcConnection>;
   readonly log: Log;
   /** The client's `ip:port`, or `socket`. */
   readonly client: string;
@@ -72,7 +81,7 @@ export class RpcConnection {
   readonly #options: RpcConnectionOptions;
   readonly #outbox: Outbox;
   readonly #session: Session;
-  readonly #reader = new ObjectReader(strangerLimitBytes, freeBytes);
+  readonly #reader = new ObjectReader(strangerLimitBytes, freeBytes, valueLimit);
   #strangerBytes = 0;
   /** A field that is missing in a header keeps the value of the header before it. */
   #header: Fields = {};
@@ -92,7 +101,9 @@ export class RpcConnection {
     this.#options = options;
     this.#outbox = new Outbox(socket);
     const subscriptions = new Subscriptions(host, this.#outbox, client);
-    this.#session = { host, subscriptions, rights, log, hasShakenHands: false };
+    const held: Session['held'] = (what) =>
+      this.#sharing.reduce((sum, each) => sum + each.#session.subscriptions[what], 0);
+    this.#session = { host, subscriptions, held, rights, log, hasShakenHands: false };
 
     socket.on('data', (chunk) => {
       // Nothing more is read until this is answered, so a client that sends too much has to wait.
@@ -157,7 +168,11 @@ export class RpcConnection {
       }
     } catch (error) {
       if (error === this.#closed.signal.reason) return;
-      if (this.isReady && this.#request?.command === 'handler-request' && !this.#mayUsePlugins)
+      if (
+        this.isReady &&
+        this.#request?.command === 'handler-request' &&
+        !this.rights.maySome('plugin')
+      )
         return this.#refuseUpload(this.#request);
       const what =
         this.#request === undefined
@@ -179,15 +194,22 @@ export class RpcConnection {
     throw new DecodeError(`more than ${strangerLimitBytes} bytes without authentication`);
   }
 
-  get #limitBytes(): number {
-    if (!this.isReady) return strangerLimitBytes;
-    if (this.rights.isReadOnly) return readerLimits.requestBytes;
-    const isForPlugin = this.#request?.command === 'handler-request' && this.#mayUsePlugins;
-    return isForPlugin ? pluginRequestLimitBytes : requestLimitBytes;
+  /** The connections that count together for the limits of streams and queries. */
+  get #sharing(): RpcConnection[] {
+    if (this.rights.may('all')) return [this];
+    return [...this.#options.connections()].filter(
+      ({ rights }) => rights.holder === this.rights.holder,
+    );
   }
 
-  get #mayUsePlugins(): boolean {
-    return this.rights.list.some((right) => right === 'all' || right.startsWith('plugin'));
+  get #limitBytes(): number {
+    if (!this.isReady) return strangerLimitBytes;
+    if (this.rights.isReadOnly) return readerLimitBytes;
+    const command = this.#request?.command;
+    if (command === 'handler-request' && this.rights.maySome('plugin'))
+      return pluginRequestLimitBytes;
+    const isAnswer = command === 'respond' && this.rights.maySome('respond');
+    return isAnswer || this.rights.may('all') ? requestLimitBytes : guestLimitBytes;
   }
 
   async #take(object: unknown, size: number): Promise<void> {
@@ -226,11 +248,10 @@ export class RpcConnection {
     // A client that is about to show its token does not wait behind those without one.
     const isGreeting = this.#requestCount++ < greetings.size && greetings.has(command);
     if (this.isReady && this.rights.isReadOnly && !isGreeting) {
-      const budget = this.#options.budgetOf(this.rights);
-      return this.#answer(
-        seq,
-        await budget.spend({ command, size }, this.#closed.signal, async () => execute()),
-      );
+      const [{ budget }, { holder }, { signal }] = [this.#options, this.rights, this.#closed];
+      if (command !== 'query' && command !== 'handler-request')
+        return this.#answer(seq, await budget.local(holder, signal, async () => execute()));
+      await budget.clusterWide(holder, signal, size);
     }
     if (command !== 'event') {
       await this.#events.settled;

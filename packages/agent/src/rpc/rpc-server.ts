@@ -1,11 +1,12 @@
 import type { Server, Socket } from 'node:net';
 import { after, errorText, isLoopback, joinHostPort } from '@tserf/core/internal';
+import { displaced } from '../access/displaced.js';
+import { ReaderBudget } from '../access/reader-budget.js';
 import type { Rights } from '../access/rights.js';
 import type { Agent } from '../agent.js';
 import type { Log } from '../log-record.js';
 import { limitedLog, RareLog } from '../rare-log.js';
 import { AgentStartError } from '../start-error.js';
-import { ReaderBudget } from './reader-budget.js';
 import { RpcConnection } from './rpc-connection.js';
 import type { RpcListener } from './rpc-listener.js';
 import { RpcSocket } from './rpc-socket.js';
@@ -60,8 +61,7 @@ export class RpcServer {
   readonly #host: Agent;
   readonly #options: RpcServerOptions;
   readonly #connections = new Map<Socket, RpcConnection>();
-  /** By holder. */
-  readonly #budgets = new Map<string, ReaderBudget>();
+  readonly #budget = new ReaderBudget();
   readonly #guestLog: Log;
   #socket: Promise<RpcSocket | undefined> | undefined;
   #stopWatching = () => {};
@@ -139,7 +139,8 @@ export class RpcServer {
     const log = rights.may('all') ? this.#host.log : this.#guestLog;
     const connection = new RpcConnection(socket, {
       ...{ host: this.#host, rights, log, client, authTimeoutMs, stallTimeoutMs },
-      budgetOf: ({ holder }) => this.#budgetOf(holder),
+      budget: this.#budget,
+      connections: () => this.#connections.values(),
       onCommand: () => count('command'),
     });
     this.#connections.set(socket, connection);
@@ -147,28 +148,16 @@ export class RpcServer {
     log('INFO', `agent.ipc: Accepted client: ${client}`);
   }
 
-  /** At the limit, the holder with the most connections loses its oldest one. So a flood only displaces its own kind. */
   #makeRoom(): void {
-    if (this.#connections.size < guestLimit) return;
-    const byHolder = new Map<string, RpcConnection[]>();
-    let count = 0;
-    for (const [socket, connection] of this.#connections) {
-      const { isReady, rights } = connection;
-      if (socket.destroyed || (isReady && rights.may('all'))) continue;
-      const held = byHolder.get(rights.holder) ?? [];
-      held.push(connection);
-      byHolder.set(rights.holder, held);
-      count++;
-    }
-    if (count < guestLimit) return;
-    const [most] = [...byHolder.values()].sort((one, other) => other.length - one.length);
-    most?.[0]?.disconnect(`more than ${guestLimit} clients without all rights are connected`);
-  }
-
-  #budgetOf(holder: string): ReaderBudget {
-    const budget = this.#budgets.get(holder) ?? new ReaderBudget();
-    this.#budgets.set(holder, budget);
-    return budget;
+    const guests = [...this.#connections]
+      .filter(
+        ([socket, { isReady, rights }]) => !socket.destroyed && !(isReady && rights.may('all')),
+      )
+      .map(([, connection]) => [connection, connection.rights.holder] as const);
+    if (guests.length >= guestLimit)
+      displaced(guests)?.disconnect(
+        `more than ${guestLimit} clients without all rights are connected`,
+      );
   }
 }
 

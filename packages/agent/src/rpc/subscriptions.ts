@@ -7,12 +7,6 @@ import type { LogRecord } from '../log-record.js';
 import { Feed } from './feed.js';
 import type { Outbox } from './outbox.js';
 
-/** Serf has no limit. Each stream costs a queue, and work for every event. */
-export const streamLimit = 256;
-
-/** The same for queries that wait for answers. */
-export const queryLimit = 256;
-
 /** Events that wait for a client. Serf queues 512. Here they come in batches, which may be larger after a busy moment. */
 const waitingEvents = 4_096;
 
@@ -49,6 +43,7 @@ export class Subscriptions {
   /** Queries that this client can answer, by the numbers that it received (protocol/rpc §9.1). */
   readonly #pendingQueries = new Map<number, { query: QueryEvent; deadlineMs: number }>();
   #lastQueryId = 0;
+  #startingQueries = 0;
 
   /** `client` is the client's `ip:port`, for the log. */
   constructor(host: Agent, outbox: Outbox, client: string) {
@@ -65,8 +60,8 @@ export class Subscriptions {
     return this.#streams.size;
   }
 
-  get hasMaxQueries(): boolean {
-    return this.#queries.size >= queryLimit;
+  get queryCount(): number {
+    return this.#queries.size + this.#startingQueries;
   }
 
   get hasMonitor(): boolean {
@@ -95,6 +90,12 @@ export class Subscriptions {
     });
     for (const record of following.replay) feed.add(record);
     this.#monitor = { seq, subscription: { end: () => [following.stop(), feed.stop()] } };
+  }
+
+  /** The query counts from now on: other connections with the same token may ask while it starts. */
+  startQuery(...request: Parameters<Agent['query']>): Promise<Query> {
+    this.#startingQueries++;
+    return this.#host.query(...request).finally(() => this.#startingQueries--);
   }
 
   /** Sends the acks and answers of a query, and then a record that ends it. */

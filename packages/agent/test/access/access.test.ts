@@ -82,6 +82,15 @@ describe('a client without a token', () => {
     await expect(attempt(client)).rejects.toThrow(lacks(right));
   });
 
+  test('leaves the members time to answer a query', async () => {
+    await using client = await guarded.connect();
+    using query = vi.spyOn(guarded.agent, 'query');
+
+    await client.query(handlersQuery, undefined, { timeoutMs: 1 });
+
+    expect(query.mock.lastCall?.[2].timeoutMs).toBe(1_000);
+  });
+
   test('cannot block the agent with many patterns', async () => {
     await using client = await guarded.connect();
     const tags = Object.fromEntries(Array.from({ length: 500 }, (_, tag) => [tag, '.{1000}']));
@@ -147,6 +156,35 @@ describe('a token', () => {
     await expect(client.query('_tserf_event:deploy')).rejects.toThrow(lacks('all'));
     await expect(client.updateTags({ set: { v: '1', role: 'db' } })).rejects.toThrow('tags:role');
     await expect(client.members()).rejects.toThrow("token 'ci' lacks the right 'read'");
+  });
+
+  test('has one limit for the queries and streams of all its connections', async () => {
+    await using one = await guarded.connectWith('query:slow', 'respond:never');
+    await using other = await guarded.connect((await one.temporaryToken()).token);
+    const successes = async (open: (client: Client) => Promise<unknown>) => {
+      const attempts = Array.from({ length: 300 }, (_, index) => open(index % 2 ? one : other));
+      return (await Promise.allSettled(attempts)).filter(({ status }) => status === 'fulfilled')
+        .length;
+    };
+
+    expect(await successes((client) => client.query('slow', '', { timeoutMs: 60_000 }))).toBe(256);
+    expect(await successes((client) => client.events({ filter: 'query:never' }))).toBe(256);
+  });
+
+  test('cannot fill the log or the memory with requests that are too large', async () => {
+    await using client = await guarded.connectWith('event:x');
+    await using owner = await Client.connect({ address: guarded.socket });
+    const warned = vi.fn();
+    const { stop } = guarded.agent.logs.follow('WARN', warned);
+
+    await Promise.allSettled(Array.from({ length: 300 }, () => client.event('x', 'x'.repeat(600))));
+    stop();
+
+    expect(warned.mock.calls.length).toBeLessThan(150);
+    await expect(client.event('x', 'x'.repeat(70_000))).rejects.toThrow('client closed');
+    await expect(owner.updateTags({ delete: Array(70_000).fill('x') })).rejects.toThrow(
+      'client closed',
+    );
   });
 
   test('for queries sends no events and no internal queries', async () => {

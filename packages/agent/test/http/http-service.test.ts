@@ -2,9 +2,9 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { get } from 'node:http';
 import { connect } from 'node:net';
-import { text as textOf } from 'node:stream/consumers';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { Settings } from '../../src/config/agent-config.js';
+import { Recorder } from '../../src/history/recorder.js';
 import { httpProblems } from '../../src/http/check-settings.js';
 import { follow, serve, tokens } from './served-agent.js';
 
@@ -79,6 +79,22 @@ test('other websites and proxies cannot send an event', async () => {
   }
 });
 
+test('searches of the history are short, and run one at a time for each token', async () => {
+  const { ask } = await serve();
+  const steps: string[] = [];
+  using _ = vi.spyOn(Recorder.prototype, 'lines').mockImplementation(async () => {
+    steps.push('begin');
+    await new Promise((resolve) => setTimeout(resolve, 100));
+    steps.push('end');
+    return [];
+  });
+
+  await Promise.all([ask('/api/history?kind=node'), ask('/api/history?kind=event')]);
+
+  expect(steps).toEqual(['begin', 'end', 'begin', 'end']);
+  expect((await ask(`/api/history?text=${'e+'.repeat(1_000)}`)).status).toBe(400);
+});
+
 test('idle connections of strangers keep no client out, and end no stream of another', async () => {
   const { address, ask, request } = await serve({ tokens });
   const stream = follow(await request('/api/changes', undefined, { authorization: 'Bearer ci' }));
@@ -94,14 +110,19 @@ test('idle connections of strangers keep no client out, and end no stream of ano
   await vi.waitFor(() => expect(stream.events).not.toEqual([]), { timeout: 30_000 });
 });
 
-test('a client cannot keep a connection with requests whose answers it does not read', async () => {
-  const { address } = await serve({ rpcAuth: 'secret' });
-  const socket = connect(Number(new URL(address).port), '127.0.0.1');
+test.each(['Host: localhost', 'Host: localhost\r\nExpect: x', 'No-Host: x'])(
+  'a client that queues a request behind a stream loses its connection: %j',
+  async (headers) => {
+    const { address } = await serve();
+    const socket = connect(Number(new URL(address).port), '127.0.0.1');
+    socket.write('GET /api/changes HTTP/1.1\r\nHost: localhost\r\n\r\n');
+    expect(String(await once(socket, 'data'))).toContain('200 OK');
 
-  socket.write('GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n'.repeat(10));
+    socket.write(`GET / HTTP/1.1\r\n${headers}\r\n\r\n`);
 
-  expect((await textOf(socket)).match(/HTTP\/1.1 401/g)).toHaveLength(1);
-});
+    await once(socket, 'close');
+  },
+);
 
 test.each([
   [{ http_addr: '127.0.0.1:7380' }, undefined],

@@ -6,6 +6,7 @@ export function FilterField({ label, examples }: { label: string; examples: stri
   return (
     <input
       type="search"
+      maxLength={200}
       value={parameter('q')}
       placeholder={`Filter: ${examples}`}
       aria-label={label}

@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { unescape as decode } from 'node:querystring';
+import type { ReaderBudget } from '../../access/reader-budget.js';
 import type { Rights } from '../../access/rights.js';
 import type { Agent } from '../../agent.js';
 import type { Recorder } from '../../history/recorder.js';
@@ -27,7 +28,7 @@ const routes: Readonly<Record<string, Route>> = {
 export class Api {
   readonly #parts: Omit<Call, 'rights' | 'by' | 'response'>;
 
-  constructor(agent: Agent, recorder: Recorder) {
+  constructor(agent: Agent, recorder: Recorder, budget: ReaderBudget) {
     const runs = new Runs(agent, recorder);
     let last: Promise<unknown> = Promise.resolve();
     const inTurn: Call['inTurn'] = (work) => {
@@ -35,7 +36,8 @@ export class Api {
       last = result.catch(() => {});
       return result;
     };
-    this.#parts = { agent, recorder, runs, viewers: new Viewers(agent, recorder, runs), inTurn };
+    const viewers = new Viewers(agent, recorder, runs);
+    this.#parts = { agent, recorder, budget, runs, viewers, inTurn };
   }
 
   /** @throws {HttpError} */

@@ -12,7 +12,7 @@ import { readJson } from '@tserf/core/internal';
 import type { Rights } from '../../access/rights.js';
 import { searchHistory } from '../../history/search.js';
 import { nodeDetail } from '../../view/node-detail.js';
-import { closed, HttpError, sendEvent } from '../exchange.js';
+import { closed, closing, HttpError, sendEvent } from '../exchange.js';
 import { refusalsOf } from './refusals.js';
 import { defineRoute } from './route.js';
 
@@ -53,13 +53,16 @@ export const readRoutes = {
     summary: 'What has happened. Payloads need the right `monitor`.',
     input: historyRequestSchema,
     output: historySchema,
-    async run({ viewers, recorder, rights }, request) {
+    async run({ viewers, recorder, budget, rights, response }, request) {
       const hasReleases = !request.kind || request.kind.includes('release');
       const releases = hasReleases ? (await viewers.completeView()).entries : [];
-      const recorded = (await recorder.lines()).flatMap(
-        (line) => readJson(entrySchema, line) ?? [],
-      );
-      return searchHistory(visible([...recorded, ...releases], rights), request);
+      // Reading a full history takes a fifth of a second.
+      return budget.local(rights.holder, closing(response), async () => {
+        const recorded = (await recorder.lines()).flatMap(
+          (line) => readJson(entrySchema, line) ?? [],
+        );
+        return searchHistory(visible([...recorded, ...releases], rights), request);
+      });
     },
   }),
 

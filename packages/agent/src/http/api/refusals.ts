@@ -1,6 +1,5 @@
 import type { State } from '@tserf/client/http';
 import { within } from '@tserf/core/internal';
-import type { Action } from '../../access/rights.js';
 import type { Agent } from '../../agent.js';
 import { rolloutPlugins } from '../../view/questions.js';
 import type { Call } from './route.js';
@@ -18,9 +17,7 @@ const pluginMs = 200;
 
 /** What a client need not try. It is only advice: each action is checked when it is requested. */
 export async function refusalsOf({ agent, rights }: Call): Promise<State['refusals']> {
-  const maySome = (action: Action) =>
-    rights.may(action) || rights.list.some((right) => right.startsWith(`${action}:`));
-  const refused = Object.entries(needs).filter(([, action]) => !maySome(action));
+  const refused = Object.entries(needs).filter(([, action]) => !rights.maySome(action));
   const rollouts = await within(pluginMs, rolloutRefusals(agent), {});
   return {
     ...Object.fromEntries(refused.map(([what, action]) => [what, rights.refusal(action)])),

@@ -1,8 +1,5 @@
 import { pause } from '@tserf/core/internal';
 
-/** What clients that may only read can ask for on one connection. */
-export const readerLimits = { requestBytes: 8 * 1_024, streams: 4, queryMs: 60_000 } as const;
-
 /** Budget that was not used is kept for this long, so occasional requests never wait. */
 const burstMs = 3_000;
 
@@ -12,22 +9,31 @@ const turnBytes = 256;
 /** Readers get a fifth of the time of the main thread. */
 const timeShare = 0.2;
 
-/** Limits the work that the readers with one token, or all without a token, cause together. Above the limit, they wait in turn. */
+/**
+ * Limits the work that the readers with one token, or all without a token, cause together. Above the limit, they wait in turn. The methods
+ * reject when `signal` is aborted meanwhile.
+ */
 export class ReaderBudget {
-  readonly #local = new Turns(500);
-  readonly #clusterWide = new Turns(10);
+  readonly #byHolder = new Map<string, Record<'local' | 'clusterWide', Turns>>();
 
-  /** Runs the work for a request of `size` bytes when it is its turn. Rejects when `signal` is aborted before. */
-  async spend<T>(
-    { command, size }: { readonly command: string; readonly size: number },
-    signal: AbortSignal,
-    work: () => Promise<T>,
-  ): Promise<T> {
-    if (command !== 'query' && command !== 'handler-request') return this.#local.take(signal, work);
-    // These wait for other members, which must not delay the next request.
+  /** Runs work that does not wait for other members. */
+  local<T>(holder: string, signal: AbortSignal, work: () => Promise<T>): Promise<T> {
+    return this.#turnsOf(holder).local.take(signal, work);
+  }
+
+  /** Resolves when a request of `size` bytes may involve other members. */
+  async clusterWide(holder: string, signal: AbortSignal, size = 0): Promise<void> {
     for (let paid = 0; paid <= size; paid += turnBytes)
-      await this.#clusterWide.take(signal, async () => {});
-    return work();
+      await this.#turnsOf(holder).clusterWide.take(signal, async () => {});
+  }
+
+  #turnsOf(holder: string) {
+    const turns = this.#byHolder.get(holder) ?? {
+      local: new Turns(500),
+      clusterWide: new Turns(10),
+    };
+    this.#byHolder.set(holder, turns);
+    return turns;
   }
 }
 
