@@ -1,3 +1,4 @@
+export { readKeyringFile } from '@tserf/core/internal';
 export { newToken } from './access/access.js';
 export { isRight, unknownRight } from './access/rights.js';
 export type { Agent, AgentEnd } from './agent.js';

@@ -1,5 +1,5 @@
 import { existsSync, readFileSync } from 'node:fs';
-import { errorText } from '@tserf/core/internal';
+import { errorText, pause } from '@tserf/core/internal';
 import type { Io } from './io.js';
 import { main } from './main.js';
 
@@ -31,12 +31,16 @@ export async function runProcess(): Promise<void> {
     process.stderr.write(`Error executing CLI: ${errorText(error)}\n`);
     process.exitCode = 1;
   }
-  const exit = () => {
+  const exit = async () => {
+    // A disk that is only busy must not cost the exit code.
+    for (let tries = 0; tries < 20 && isUsingDisk(); tries += 1) await pause(100);
     // On some systems, a slow reader of a pipe delays the output.
     if (process.stdout.writableLength === 0) exitAtOnce();
   };
   setTimeout(exit, EXIT_DELAY_MS).unref();
 }
+
+const isUsingDisk = () => process.getActiveResourcesInfo().some((name) => name.startsWith('FSReq'));
 
 /** Not in the types of the oldest supported Node. */
 type WithExecve = typeof process & {
@@ -53,8 +57,7 @@ function exitAtOnce(): never {
   if (execve !== undefined && existsSync(shell))
     execve(shell, ['sh', '-c', `exit ${process.exitCode ?? 0}`], {});
   // It would also wait for a file on a disk that hangs, for ever.
-  if (process.getActiveResourcesInfo().some((name) => name.startsWith('FSReq')))
-    process.kill(process.pid, 'SIGKILL');
+  if (isUsingDisk()) process.kill(process.pid, 'SIGKILL');
   process.exit();
 }
 

@@ -162,6 +162,7 @@ const samples: Readonly<Record<string, unknown>> = {
   texts: ['user=x'],
   tags: { a: 'b' },
   handlers: [{ script: 'x', on: 'user' }],
+  tokens: [{ name: 'ci', sha256: 'a'.repeat(64), may: ['read'] }],
   // These accept some texts only.
   encrypt_key: 'YWJj',
   interface: 'lo',
@@ -176,13 +177,17 @@ test.each(withField)(
   '%s in a file sets its field, and its flag does the same',
   async (key, row) => {
     const { field = '', type, choices, flag } = row;
+    const noKeys = join(dir, 'no-keys');
+    await writeFile(noKeys, '');
+    // These settings need each other, and files that exist.
+    const orders = { operators: noKeys, revoked_keys: noKeys, orders_for: 'x', audit_log: 'x' };
     const value = choices?.at(-1) ?? samples[key] ?? samples[type];
     const [outer = '', inner] = key.split('.');
     const file =
       inner === undefined ? { [key]: value } : { discover: 'x', [outer]: { [inner]: value } };
     const fieldOf = (config: AgentConfig) => config[field as keyof AgentConfig];
 
-    const fromFile = fieldOf((await resolve({}, file)).config);
+    const fromFile = fieldOf((await resolve({}, key in orders ? orders : file)).config);
 
     expect(fromFile).toBeDefined();
     expect(fromFile).not.toEqual(fieldOf({ ...defaultConfig, node: hostname() }));

@@ -95,7 +95,7 @@ describe('a plugin', () => {
     const respond = async (answer?: Uint8Array | string) => void answers.push(String(answer));
 
     expect(handlers.pluginQueries).toEqual(['_serf_tserf_probe']);
-    handlers.answerPlugin(new QueryEvent({ name: '_serf_tserf_probe', respond }));
+    void handlers.answerPlugin(new QueryEvent({ name: '_serf_tserf_probe', respond }));
 
     await eventually(
       () => answers.length > 0,

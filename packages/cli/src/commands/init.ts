@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path';
 import { text as readAll } from 'node:stream/consumers';
 import type { AgentConfig } from '@tserf/agent';
 import { fingerprintOf, parseTrust, readTrustFiles } from '@tserf/agent/orders';
-import { errorText, joinHostPort, readKeyringFile, shellWord } from '@tserf/core/internal';
+import { errorText, joinHostPort, shellWord } from '@tserf/core/internal';
 import { defineCommand } from '../command.js';
 import type { CommandContext } from '../command-types.js';
 import { bool, type FlagTable, list, text } from '../flags.js';
@@ -99,6 +99,7 @@ async function newCluster({ flags, io }: Context, folder: string): Promise<Invit
 /** The invitation follows the files, so it has the operators of today. */
 async function invitationOf(config: AgentConfig, folder: string): Promise<Invitation> {
   const { operators, revokedKeys, ordersFor: name, keyringFile } = config;
+  const { readKeyringFile } = await import('@tserf/agent');
   const [primary] = keyringFile ? (await readKeyringFile(keyringFile)).keys : [];
   const key = primary ? Buffer.from(primary).toString('base64') : config.encryptionKey;
   if (!key || !operators || !name || config.cluster)

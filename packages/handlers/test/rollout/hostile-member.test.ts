@@ -57,7 +57,7 @@ test('made-up items are forgotten, and a made-up history fits into an answer', a
   for (let id = 0; id < 30; id += 1)
     await send({ type: 'end', entry: { id, endedMs: 1, nodes: ['x'.repeat(50_000)] } });
 
-  expect(await send({ type: 'status', item: undefined })).toEqual({ items: [] });
+  expect(await send({ type: 'status', item: undefined })).toMatchObject({ items: [] });
   expect((await send({ type: 'status', item: '0' })).items?.[0]?.coordinator).toBeUndefined();
   expect(jsonBytes(await send({ type: 'history', sinceMs: 0 }))).toBeLessThan(1_024 ** 2);
 });

@@ -50,7 +50,10 @@ export function workerHost(listener: HostListener): EngineHost {
 
   return {
     send: (command) =>
-      worker.postMessage([command], command.type === 'respond' ? largeBuffer(command.payload) : []),
+      worker.postMessage(
+        [command],
+        command?.type === 'respond' ? largeBuffer(command.payload) : [],
+      ),
     stop: async () => {
       await worker.terminate();
       await ended;
