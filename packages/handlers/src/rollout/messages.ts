@@ -150,7 +150,7 @@ export type ItemState = Readonly<z.output<typeof itemStateSchema>>;
 /** The answer to each message. Only the fields that the message asks for are there. */
 export const answerSchema = z.object({
   reports: z.record(itemSchema, reportSchema).optional(),
-  orders: z.array(orderTextSchema).max(100_000).optional(),
+  orders: z.array(orderTextSchema).max(10_000).optional(),
   items: z.array(itemStateSchema).max(100_000).optional(),
   /** With `items`: stands for the orders that the member knows, as in `news`. */
   digest: z.string().max(64).optional(),

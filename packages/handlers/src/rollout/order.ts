@@ -1,6 +1,6 @@
 import { signedOrderLimit } from '@tserf/agent/orders';
 import { z } from 'zod';
-import { jsonBytes } from '../shared/json.js';
+import { jsonBytes, readJson } from '../shared/json.js';
 
 /** So many orders of one item, for different receivers, are stored: the newest. */
 export const ordersLimit = 100;
@@ -65,12 +65,8 @@ export function writeOrder(fields: OrderFields): Order {
 /** Undefined if the text, which may come from another member, is no order, or if there is none. */
 export function readOrder(text: string | undefined): Order | undefined {
   if (text === undefined || jsonBytes(text) > signedOrderLimit) return undefined;
-  try {
-    const { data } = orderSchema.safeParse(JSON.parse(jsonOf({ text })));
-    return data && { ...data, text };
-  } catch {
-    return undefined;
-  }
+  const fields = readJson(orderSchema, jsonOf({ text }));
+  return fields && { ...fields, text };
 }
 
 /** The line that was signed. Any member can change the lines behind the signature. */

@@ -1,6 +1,7 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { z } from 'zod';
 import { readOrder } from '../../src/rollout/order.js';
-import { jsonBytes } from '../../src/shared/json.js';
+import { jsonBytes, readJson } from '../../src/shared/json.js';
 import { plan, signed, startVictim } from './victim.js';
 import { Clock } from './world.js';
 
@@ -48,6 +49,13 @@ test('an order with the ID of another one is recorded, too', async () => {
 
 test('an order that is padded beyond the size of a message is not read', () => {
   expect(readOrder(`${signed(1)}\n${'\x01'.repeat(20_000)}`)).toBeUndefined();
+});
+
+test('an answer is read only up to its first mistake', () => {
+  const check = vi.fn(() => false);
+
+  expect(readJson(z.array(z.custom(check)), '[1,2,3]')).toBeUndefined();
+  expect(check).toHaveBeenCalledTimes(1);
 });
 
 test('made-up items are forgotten, and a made-up history fits into an answer', async () => {
