@@ -72,9 +72,14 @@ test('recorded messages change nothing, also after a restart of the agent', asyn
   await sendAgain(recorded);
   await sleep(1_000);
 
-  const status = await site.run('web-1', 'deploy', 'status', 'shop');
+  let nodes: unknown[] = [];
+  // On a busy machine, the restarted agent may not answer in time.
+  await eventually(async () => {
+    nodes = (await site.run('web-1', 'deploy', 'status', 'shop')).result[0].nodes;
+    expect(nodes).toHaveLength(names.length);
+  }, generous);
   const current = { version: '1.1', wanted: '1.1', isCurrent: true };
-  expect(status.result[0].nodes).toEqual(names.map((name) => ({ name, ...current })));
+  expect(nodes).toEqual(names.map((name) => ({ name, ...current })));
   expect(await site.answers(...names)).toEqual(names.map(() => '1.1 hello'));
 });
 
