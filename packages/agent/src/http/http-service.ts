@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { createServer, type RequestListener } from 'node:http';
+import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import {
   isLoopback,
@@ -19,11 +19,7 @@ import type { Site } from './site.js';
 /** The dashboard, its interface, and the metrics. All but the recording of the history is loaded by the first request. */
 export async function startHttp(agent: Agent): Promise<Service> {
   const { httpAddr } = agent.config;
-  const server = createServer({
-    requestTimeout: 10_000,
-    connectionsCheckingInterval: 10_000,
-    requireHostHeader: false,
-  });
+  const server = createServer({ requestTimeout: 10_000, connectionsCheckingInterval: 10_000 });
   const connections = new Connections();
   server.on('connection', (socket) => connections.add(socket));
   try {
@@ -38,16 +34,14 @@ export async function startHttp(agent: Agent): Promise<Service> {
   const recorder = new Recorder(dataFolder(agent.config), agent.local, agent.log);
   agent.subscribe((event) => recorder.take(event));
   let site: Promise<Site> | undefined;
-  const answer: RequestListener = async (request, response) => {
-    // Each connection has one request. Node.js would queue any number behind it. Destroying this one closes the connection.
-    if (response.socket === null) return void request.destroy();
+  server.on('request', async (request, response) => {
+    // Each connection has one request. The answers to further ones would never be sent.
+    if (response.socket === null) return;
     site ??= import('./site.js').then(
       ({ Site }) => new Site(agent, recorder, connections, isLoopback(host)),
     );
     await (await site).answer(request, response);
-  };
-  // Node.js must not answer by itself, here or for a missing `Host`: such requests would be queued, too.
-  server.on('request', answer).on('checkExpectation', answer);
+  });
   agent.log('INFO', `agent: HTTP at http://${address}`);
   return {
     stats: () => ({ http: { address } }),

@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { errorText } from '@tserf/core/internal';
-import { ReaderBudget } from '../access/reader-budget.js';
+import { Budget } from '../access/budget.js';
 import type { Agent } from '../agent.js';
 import type { Recorder } from '../history/recorder.js';
 import type { Api } from './api/api.js';
@@ -17,7 +17,7 @@ export class Site {
   readonly #agent: Agent;
   readonly #recorder: Recorder;
   readonly #connections: Connections;
-  readonly #budget = new ReaderBudget();
+  readonly #budget = new Budget();
   readonly #isOnLoopback: boolean;
   #api: Promise<Api> | undefined;
 

@@ -31,6 +31,7 @@ export async function filterMembers(
   for (const [tag, pattern] of Object.entries(tags)) {
     const matches = await compileWrapped(pattern);
     tests.push((member) => matches((Object.hasOwn(member.tags, tag) && member.tags[tag]) || ''));
+    await nextTurn();
   }
   for (const [field, pattern] of [['status', status] as const, ['name', name] as const]) {
     const matches = await compileWrapped(pattern);

@@ -13,7 +13,7 @@ import {
 } from '@tserf/client/protocol';
 import { freeBytes } from '@tserf/core/free-bytes';
 import { after, errorText, printable } from '@tserf/core/internal';
-import type { ReaderBudget } from '../access/reader-budget.js';
+import type { Budget } from '../access/budget.js';
 import type { Action, Rights } from '../access/rights.js';
 import type { Agent } from '../agent.js';
 import type { Log } from '../log-record.js';
@@ -47,11 +47,17 @@ const pluginRequestLimitBytes = 17 * 1_024 * 1_024;
 /** The commands with which a connection begins. */
 const greetings: ReadonlySet<string> = new Set(['handshake', 'auth']);
 
+/** These wait for other members, which must not delay the next request with the same token. */
+const clusterCommands: ReadonlySet<string> = new Set([
+  ...['query', 'handler-request', 'event', 'respond', 'tags', 'join', 'leave', 'force-leave'],
+  ...['install-key', 'use-key', 'remove-key', 'list-keys'],
+]);
+
 export interface RpcConnectionOptions {
   readonly host: Agent;
   /** Until the client shows a token. */
   readonly rights: Rights;
-  readonly budget: ReaderBudget;
+  readonly budget: Budget;
   /** All of the server, including this one. */
   readonly connections: () => Iterable<RpcConnection>;
   readonly log: Log;
@@ -233,7 +239,7 @@ export class RpcConnection {
       if (hasBody && commandHandlers.has(command))
         this.#request = { command, seq, isRefused: true };
       this.#warnOnce('agent.ipc: Client sending commands before auth');
-      return this.#answer(seq, { error: refusals.authRequired });
+      return this.#answer(seq, await this.#inTurn(() => ({ error: refusals.authRequired })));
     }
     if (!commandHandlers.has(command)) {
       const reason = `command '${printable(command.slice(0, 64))}' not recognized`;
@@ -247,11 +253,14 @@ export class RpcConnection {
     const execute = () => this.#executeIfAllowed({ command, seq }, body);
     // A client that is about to show its token does not wait behind those without one.
     const isGreeting = this.#requestCount++ < greetings.size && greetings.has(command);
-    if (this.isReady && this.rights.isReadOnly && !isGreeting) {
-      const [{ budget }, { holder }, { signal }] = [this.#options, this.rights, this.#closed];
-      if (command !== 'query' && command !== 'handler-request')
-        return this.#answer(seq, await budget.local(holder, signal, async () => execute()));
-      await budget.clusterWide(holder, signal, size);
+    if (!this.rights.may('all') && !isGreeting) {
+      if (!clusterCommands.has(command)) {
+        await this.#events.settled;
+        return this.#answer(seq, await this.#inTurn(execute));
+      }
+      const { holder, isReadOnly } = this.rights;
+      if (isReadOnly) await this.#options.budget.clusterWide(holder, this.#closed.signal, size);
+      else await this.#inTurn(() => {});
     }
     if (command !== 'event') {
       await this.#events.settled;
@@ -259,6 +268,10 @@ export class RpcConnection {
     }
     this.#events.add(execute(), (answer) => this.#answer(seq, answer));
     if (this.#events.isFull) await this.#events.settled;
+  }
+
+  #inTurn<T>(work: () => T | Promise<T>): Promise<T> {
+    return this.#options.budget.local(this.rights.holder, this.#closed.signal, async () => work());
   }
 
   #executeIfAllowed({ command, seq }: Request, body: Fields): Answer | Promise<Answer> {

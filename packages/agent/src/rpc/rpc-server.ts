@@ -1,7 +1,7 @@
 import type { Server, Socket } from 'node:net';
 import { after, errorText, isLoopback, joinHostPort } from '@tserf/core/internal';
+import { Budget } from '../access/budget.js';
 import { displaced } from '../access/displaced.js';
-import { ReaderBudget } from '../access/reader-budget.js';
 import type { Rights } from '../access/rights.js';
 import type { Agent } from '../agent.js';
 import type { Log } from '../log-record.js';
@@ -61,7 +61,7 @@ export class RpcServer {
   readonly #host: Agent;
   readonly #options: RpcServerOptions;
   readonly #connections = new Map<Socket, RpcConnection>();
-  readonly #budget = new ReaderBudget();
+  readonly #budget = new Budget();
   readonly #guestLog: Log;
   #socket: Promise<RpcSocket | undefined> | undefined;
   #stopWatching = () => {};

@@ -5,6 +5,7 @@ import { eventResultsQuery, handlersQuery } from '@tserf/client/protocol';
 import { onlyTserf } from '@tserf/core/internal';
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 import { Access } from '../../src/access/access.js';
+import { Budget } from '../../src/access/budget.js';
 import type { Action } from '../../src/access/rights.js';
 import { defaultConfig } from '../../src/config/agent-config.js';
 import { handlerConfig } from '../../src/handlers/handler-config.js';
@@ -169,6 +170,15 @@ describe('a token', () => {
 
     expect(await successes((client) => client.query('slow', '', { timeoutMs: 60_000 }))).toBe(256);
     expect(await successes((client) => client.events({ filter: 'query:never' }))).toBe(256);
+  });
+
+  test('waits for its turn also with requests that are refused', async () => {
+    await using client = await guarded.connectWith('event:x');
+    using turns = vi.spyOn(Budget.prototype, 'local');
+
+    await Promise.allSettled([client.members(), client.event('y')]);
+
+    expect(turns.mock.calls.map(([holder]) => holder)).toEqual(["token 'ci'", "token 'ci'"]);
   });
 
   test('cannot fill the log or the memory with requests that are too large', async () => {

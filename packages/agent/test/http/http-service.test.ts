@@ -110,19 +110,19 @@ test('idle connections of strangers keep no client out, and end no stream of ano
   await vi.waitFor(() => expect(stream.events).not.toEqual([]), { timeout: 30_000 });
 });
 
-test.each(['Host: localhost', 'Host: localhost\r\nExpect: x', 'No-Host: x'])(
-  'a client that queues a request behind a stream loses its connection: %j',
-  async (headers) => {
-    const { address } = await serve();
-    const socket = connect(Number(new URL(address).port), '127.0.0.1');
-    socket.write('GET /api/changes HTTP/1.1\r\nHost: localhost\r\n\r\n');
-    expect(String(await once(socket, 'data'))).toContain('200 OK');
+test.each([
+  ['requests behind a stream', '', 'GET / HTTP/1.1\r\nHost: localhost\r\n\r\n'],
+  ['tiny chunks', 'Transfer-Encoding: chunked\r\n', '1\r\nx\r\n'],
+])('a client that sends many %s loses its connection', async (_, header, piece) => {
+  const { address } = await serve();
+  const socket = connect(Number(new URL(address).port), '127.0.0.1');
+  socket.write(`GET /api/changes HTTP/1.1\r\nHost: localhost\r\n${header}\r\n`);
+  expect(String(await once(socket, 'data'))).toContain('200 OK');
 
-    socket.write(`GET / HTTP/1.1\r\n${headers}\r\n\r\n`);
+  socket.write(piece.repeat(200) + (header && '0\r\n\r\n'));
 
-    await once(socket, 'close');
-  },
-);
+  await once(socket, 'close');
+});
 
 test.each([
   [{ http_addr: '127.0.0.1:7380' }, undefined],

@@ -44,8 +44,9 @@ export function compileCost(pattern: string): number {
     else length += Number(count);
   }
   const count = (what: RegExp) => pattern.match(what)?.length ?? 0;
-  // Named classes (`\pL`) have hundreds of ranges. Classes that ignore case are computed over all of Unicode.
+  // Named classes (`\pL`) have hundreds of ranges. Classes that ignore case are computed over all of Unicode, once more for
+  // each wide range.
   const named = count(/\\[pP]/g);
-  const folded = /\(\?[a-zA-Z]*i/.test(pattern) ? count(/\[|\\[pP]/g) : 0;
+  const folded = /\(\?[a-zA-Z]*i/.test(pattern) ? count(/\[|\\[pP]|-(?:\\x\{|[^ -\u07ff])/g) : 0;
   return length * factor + 64 * named + 512 * folded;
 }

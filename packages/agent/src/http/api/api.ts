@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { unescape as decode } from 'node:querystring';
-import type { ReaderBudget } from '../../access/reader-budget.js';
+import type { Budget } from '../../access/budget.js';
 import type { Rights } from '../../access/rights.js';
 import type { Agent } from '../../agent.js';
 import type { Recorder } from '../../history/recorder.js';
@@ -28,7 +28,7 @@ const routes: Readonly<Record<string, Route>> = {
 export class Api {
   readonly #parts: Omit<Call, 'rights' | 'by' | 'response'>;
 
-  constructor(agent: Agent, recorder: Recorder, budget: ReaderBudget) {
+  constructor(agent: Agent, recorder: Recorder, budget: Budget) {
     const runs = new Runs(agent, recorder);
     let last: Promise<unknown> = Promise.resolve();
     const inTurn: Call['inTurn'] = (work) => {

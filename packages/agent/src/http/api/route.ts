@@ -1,6 +1,6 @@
 import type { ServerResponse } from 'node:http';
 import type * as z from 'zod';
-import type { ReaderBudget } from '../../access/reader-budget.js';
+import type { Budget } from '../../access/budget.js';
 import type { Rights } from '../../access/rights.js';
 import type { Agent } from '../../agent.js';
 import type { Recorder } from '../../history/recorder.js';
@@ -11,7 +11,7 @@ import type { Viewers } from '../../view/viewers.js';
 export interface Call {
   readonly agent: Agent;
   readonly recorder: Recorder;
-  readonly budget: ReaderBudget;
+  readonly budget: Budget;
   readonly runs: Runs;
   readonly viewers: Viewers;
   readonly rights: Rights;

@@ -181,6 +181,7 @@ describe('filters', () => {
     `((${'a?'.repeat(50)}){10}){10}`,
     `(${'a?'.repeat(50)}){900,}`,
     '\\pL'.repeat(65),
+    `(?i)[${'B-\u{1e900}'.repeat(9)}]`,
     `(?i)${'[a-\\x{10ffff}]'.repeat(9)}`,
     'a'.repeat(5_000),
   ])('the invalid expression %j matches no member and is reported', (expression) => {

@@ -6,14 +6,14 @@ const burstMs = 3_000;
 /** Gossip has little room, so a larger request for other members takes several turns. */
 const turnBytes = 256;
 
-/** Readers get a fifth of the time of the main thread. */
+/** The clients with one token get a fifth of the time of the main thread. */
 const timeShare = 0.2;
 
 /**
- * Limits the work that the readers with one token, or all without a token, cause together. Above the limit, they wait in turn. The methods
+ * Limits the work that the clients with one token, or all without a token, cause together. Above the limit, they wait in turn. The methods
  * reject when `signal` is aborted meanwhile.
  */
-export class ReaderBudget {
+export class Budget {
   readonly #byHolder = new Map<string, Record<'local' | 'clusterWide', Turns>>();
 
   /** Runs work that does not wait for other members. */
