@@ -22,13 +22,15 @@ export function scriptEnvironment(
   { name, tags }: { readonly name: string; readonly tags: Tags },
   event: ClusterEvent,
 ): Record<string, string | undefined> {
+  // No process starts with this byte in a variable, so one tag would stop all scripts.
+  const textOf = (tag: string) => tags[tag]?.replaceAll('\0', '\ufffd') ?? '';
   const environment: Record<string, string | undefined> = {
     ...inherited,
     SERF_EVENT: event.type,
     SERF_SELF_NAME: name,
-    SERF_SELF_ROLE: tags['role'] ?? '',
+    SERF_SELF_ROLE: textOf('role'),
   };
-  for (const tag of sortedNames(tags)) environment[tagVariable(tag)] = tags[tag] ?? '';
+  for (const tag of sortedNames(tags)) environment[tagVariable(tag)] = textOf(tag);
   environment['TSERF_SIGNER'] = 'members' in event ? undefined : event.signer;
   if (event.type === 'user') {
     environment['SERF_USER_EVENT'] = event.name;

@@ -127,3 +127,11 @@ describe('the address of the agent’s RPC', () => {
     expect(rpcVariables('127.0.0.1', 'secret')).toEqual(['127.0.0.1:7373', 'secret']);
   });
 });
+
+test('a NUL byte in a tag is replaced, so that scripts still start', () => {
+  const node = { name: 'a', tags: { role: 'w\0' } };
+
+  const environment = scriptEnvironment({}, node, { type: 'member-join', members: [] });
+
+  expect(environment).toMatchObject({ SERF_SELF_ROLE: 'w\ufffd', SERF_TAG_ROLE: 'w\ufffd' });
+});

@@ -53,6 +53,7 @@ export class Artifacts {
     if (offset === 0) {
       checkStart(bytes);
       await this.#discardAbandoned();
+      await this.#uploads.get(name)?.draft.discard();
       this.#uploads.set(name, { draft: this.#files.begin(), usedMs: performance.now() });
     }
     const upload = this.#uploads.get(name);

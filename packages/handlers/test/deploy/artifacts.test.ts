@@ -91,9 +91,10 @@ test('an archive stays until its order is known, and then as long as it is neede
   expect(isHere()).toBe(false);
 });
 
-test('an upload that was abandoned is deleted when another one begins', async () => {
+test('an upload that was abandoned or begun again is deleted when another one begins', async () => {
   vi.useFakeTimers({ toFake: ['performance'] });
   await artifacts.upload(upload, 0, archive);
+  await artifacts.upload('next', 0, archive);
   await artifacts.upload('next', 0, archive);
   expect(readdirSync(join(folder, 'archives'))).toHaveLength(2);
 
