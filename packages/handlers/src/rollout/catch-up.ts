@@ -1,7 +1,6 @@
 import { reasonOf } from '@tserf/agent';
 import type { RolloutHost } from './host.js';
-import { isSame } from './item-changer.js';
-import type { Order } from './order.js';
+import { isSame, type Order } from './order.js';
 import type { OrderBook } from './order-book.js';
 import type { Receiver } from './receiver.js';
 

@@ -3,11 +3,11 @@ import { memberMismatch } from '@tserf/core/internal';
 import { z } from 'zod';
 import { readJson } from '../shared/json.js';
 import type { RolloutHost } from './host.js';
-import { isSame } from './item-changer.js';
 import type { WorkMessage } from './messages.js';
 import {
   basisOf,
   hasSameReceivers,
+  isSame,
   jsonOf,
   type Order,
   readOrder,

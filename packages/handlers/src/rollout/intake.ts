@@ -3,14 +3,7 @@ import { memberSelector } from '@tserf/core/internal';
 import type { SigningRule } from './commands.js';
 import type { Guard } from './guard.js';
 import type { RolloutHost } from './host.js';
-import {
-  compare,
-  type Order,
-  readOrder,
-  type Version,
-  versionSchema,
-  withoutBasis,
-} from './order.js';
+import { type Order, readOrder, type Version, versionBefore, withoutBasis } from './order.js';
 import type { OrderBook } from './order-book.js';
 import type { Wish } from './rollout.js';
 
@@ -63,7 +56,7 @@ export class Intake {
     const content = await wish.fetchContent?.();
     const receivers = this.#host.members().filter(await memberSelector(to));
     const wanted = receivers.flatMap((member) => this.#book.wantedBy(member, item) ?? []);
-    const before = content && !isRollback ? wanted.sort(compare).at(-1) : undefined;
+    const before = content && !isRollback ? versionBefore({ version, content }, wanted) : undefined;
     const originalIn = (texts: readonly string[] = []) =>
       this.#guard.originalOf(
         item,
@@ -76,7 +69,7 @@ export class Intake {
     const newest = this.#book.newest(item);
     const basis = [original, isRollback ? newest : undefined];
     return {
-      ...{ to, version, content, before: before && versionSchema.parse(before) },
+      ...{ to, version, content, before },
       number: (newest?.number ?? 0) + 1,
       basis: basis.flatMap((order) => (order === undefined ? [] : withoutBasis(order))),
     };

@@ -1,9 +1,8 @@
-import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { readJson } from '../shared/json.js';
 import type { RolloutHost } from './host.js';
 import { type Item, type StepContext, StepError } from './item.js';
-import { type Order, readOrder, type Version } from './order.js';
+import { isSame, type Order, readOrder } from './order.js';
 import { stepError } from './service.js';
 
 /** Between two health checks. A service that was healthy has failed after two failed checks in a row. */
@@ -62,11 +61,6 @@ const savedName = (item: string) => `${savedPrefix}${item}`;
 export function savedItems({ saved }: Pick<RolloutHost, 'saved'>): readonly string[] {
   const names = [...saved.keys()].filter((name) => name.startsWith(savedPrefix));
   return names.map((name) => name.slice(savedPrefix.length));
-}
-
-/** Whether two orders lead to the same version with the same content. */
-export function isSame(one: Version | undefined, other: Version | undefined): boolean {
-  return one?.version === other?.version && isDeepStrictEqual(one?.content, other?.content);
 }
 
 /** Changes the version of an item on this node. After any failure, the version before runs again. One function runs at a time. */

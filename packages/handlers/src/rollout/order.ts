@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { signedOrderLimit } from '@tserf/agent/orders';
 import { z } from 'zod';
 import { jsonBytes, readJson } from '../shared/json.js';
@@ -92,6 +93,17 @@ export function compare(one: Order, other: Order): number {
     one.atMs - other.atMs ||
     (one.id < other.id ? -1 : Number(one.id > other.id))
   );
+}
+
+/** Whether two orders lead to the same version with the same content. */
+export function isSame(one: Version | undefined, other: Version | undefined): boolean {
+  return one?.version === other?.version && isDeepStrictEqual(one?.content, other?.content);
+}
+
+/** Where a rollback from `next` will lead, if its receivers want these orders now. To order a version again does not change that. */
+export function versionBefore(next: Version, wanted: readonly Order[]): Version | undefined {
+  const newest = [...wanted].sort(compare).at(-1);
+  return newest && (isSame(newest, next) ? newest.before : versionSchema.parse(newest));
 }
 
 /** Adds an order that has succeeded. Of those for the same receivers, the newest is kept. */

@@ -2,7 +2,7 @@ import { reasonOf } from '@tserf/agent';
 import type { Guard } from './guard.js';
 import type { RolloutHost } from './host.js';
 import { type Health, StepError } from './item.js';
-import { type Attempt, ItemChanger, isSame, type Job } from './item-changer.js';
+import { type Attempt, ItemChanger, type Job } from './item-changer.js';
 import { type Lock, lockAfter, lockNow } from './lock.js';
 import type {
   ItemState,
@@ -12,7 +12,7 @@ import type {
   StepReport,
   WorkMessage,
 } from './messages.js';
-import { compare, jsonOf, type Order, readOrder } from './order.js';
+import { compare, isSame, jsonOf, type Order, readOrder } from './order.js';
 import { stepError } from './service.js';
 
 /** A version that failed is tried again after a minute, then after two, and so on up to an hour. */

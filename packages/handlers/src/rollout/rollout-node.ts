@@ -1,8 +1,7 @@
 import { z } from 'zod';
-import { isSame } from './item-changer.js';
 import { lockLimitMs } from './lock.js';
 import type { Answer, Report, StepName } from './messages.js';
-import { type Order, readOrder } from './order.js';
+import { isSame, type Order, readOrder } from './order.js';
 import { type NodeState, nodeStates } from './plan.js';
 
 /** What the coordinator knows of a node, also after a restart. */

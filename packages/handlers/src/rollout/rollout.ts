@@ -3,10 +3,9 @@ import { memberSelector } from '@tserf/core/internal';
 import { z } from 'zod';
 import { readJson } from '../shared/json.js';
 import type { Member, RolloutHost } from './host.js';
-import { isSame } from './item-changer.js';
 import { lockLimitMs } from './lock.js';
 import type { HistoryEntry, LockMessage, Report } from './messages.js';
-import { compare, type Order, readOrder, versionSchema, writeOrder } from './order.js';
+import { compare, isSame, type Order, readOrder, versionBefore, writeOrder } from './order.js';
 import type { OrderBook } from './order-book.js';
 import { decide, nodeCount } from './plan.js';
 import { RolloutNode, savedNodeSchema } from './rollout-node.js';
@@ -233,21 +232,20 @@ export class Rollout {
   }
 
   async #newOrder(content: Order['content']): Promise<Order> {
-    const { item, isRollback, signed } = this.#wish;
+    const { item, version, isRollback, signed } = this.#wish;
     const wanted = this.#nodes.flatMap((node) => node.wanted ?? []).sort(compare);
     const known = [...wanted, ...this.#nodes.flatMap(({ has }) => has ?? [])];
     const isNews = await this.#book.learn(wanted.map(({ text }) => text));
     if ((isRollback || signed) && isNews)
       throw new EarlyEnd('failed', 'this agent has just heard of a newer order: try again');
     if (signed !== undefined) return signed;
-    const before = wanted.at(-1);
     return writeOrder({
       ...this.#wish,
       id: this.#host.newId(),
       number: this.#book.nextNumber(item, known),
       atMs: this.#host.clockMs(),
       content,
-      before: before && !isRollback ? versionSchema.parse(before) : undefined,
+      before: isRollback ? undefined : versionBefore({ version, content }, wanted),
     });
   }
 
