@@ -110,7 +110,15 @@ async function* pluginProblems(
     const shape = await loading;
     const plugin = `plugin '${shape.name}'`;
     const { with: options, threads } = handler.runs as PluginConfig;
-    if (shape.takesOrders && Object(options).unsigned !== true) {
+    const isUnsigned = Object(options).unsigned === true;
+    if (shape.takesOrders && isUnsigned && operators) {
+      const remedy = "remove it ('signatures: log' tolerates unsigned orders for a while)";
+      yield wrong(
+        ['with', 'unsigned'],
+        `with this option, ${plugin} would ignore 'operators': ${remedy}`,
+      );
+    }
+    if (shape.takesOrders && !isUnsigned) {
       const other =
         shape.name === 'exec'
           ? ''

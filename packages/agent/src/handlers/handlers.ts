@@ -219,7 +219,7 @@ export class Handlers {
     if (plugin !== undefined) return plugin.request(payload);
     const plugins = [...this.#runners.values()].flatMap(({ plugin }) => plugin ?? []);
     const configured = plugins.map((each) => `'${each.name}'`).join(', ') || 'none';
-    const message = `no handler '${printable(name)}' on node '${printable(this.#host.localNode().name)}' (plugins there: ${configured})`;
+    const message = `no handler '${printable(name)}' on node '${printable(this.#host.localNode().name)}' (plugins there: ${configured}): add it to 'handlers' in the configuration of this node`;
     return Promise.reject(new Error(message));
   }
 

@@ -41,7 +41,8 @@ export function verifyOrder(text: string, trust: Trust): Verdict {
     const signature = readSignature(bytes);
     const key = fingerprintOf(signature.key);
     // First, so that a stranger cannot choose an expensive key for this node to compute with.
-    if (linesFor(signature.key, trust).length === 0) return { key, refusal: unknownKey(key) };
+    if (linesFor(signature.key, trust).length === 0)
+      return { key, refusal: unknownKey(signature.key) };
     if (!signature.isFor(json, roleFor(order)))
       return { key, refusal: 'the signature does not match the order' };
     return { order, ...checkKey(signature.key, roleFor(order), order.atMs, trust) };
@@ -58,7 +59,7 @@ export function checkKey(sshKey: SshKey, role: string, atMs: number, trust: Trus
   const lines = linesFor(sshKey, trust);
   const signer = lines[0]?.name;
   const refuse = (refusal: string) => ({ key, signer, refusal });
-  if (signer === undefined) return refuse(unknownKey(key));
+  if (signer === undefined) return refuse(unknownKey(sshKey));
   const isRevoked = (each: SshKey) => trust.revoked.some(({ bytes }) => bytes.equals(each.bytes));
   if (isRevoked(sshKey) || isRevoked(certificate?.authority ?? sshKey))
     return refuse(`the key of ${signer} is revoked`);
@@ -71,7 +72,10 @@ export function checkKey(sshKey: SshKey, role: string, atMs: number, trust: Trus
   return { key, signer: valid.name };
 }
 
-const unknownKey = (key: string) => `the key ${key} is not in the operators file`;
+function unknownKey(key: SshKey): string {
+  const what = key.certificate ? 'the authority or the principal of the certificate' : 'the key';
+  return `${what} ${fingerprintOf(key)} is not in the operators file`;
+}
 
 function linesFor(key: SshKey, { signers }: Trust) {
   return signers.flatMap((signer) => {

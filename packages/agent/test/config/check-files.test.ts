@@ -285,3 +285,17 @@ test('a token in place of its SHA-256 is refused and not shown, and so is an unk
   expect(problems).toMatch(/must be the SHA-256.*\n.*unknown right 'write'/);
   expect(problems).not.toContain('hidden');
 });
+
+test("a forgotten 'unsigned' does not silently turn off the operators", async () => {
+  const options = `{ '~standard': { version: 1, validate: (value) => ({ value }) } }`;
+  await write(
+    'ship.mjs',
+    `export default { name: 'ship', takesOrders: true, options: ${options}, onMembers() {} };`,
+  );
+  const trust = `operators: ${await write('operators', '')}\norders_for: shop`;
+  const handlers = 'handlers:\n- use: ./ship.mjs\n  with: { unsigned: true }';
+
+  const [report] = await checkConfigFiles([await write('a.yaml', `${trust}\n${handlers}`)]);
+
+  expect(report?.problems).toEqual([expect.stringContaining("would ignore 'operators'")]);
+});

@@ -88,7 +88,7 @@ test.for([
   [`-n ${name} -V -9h:-1h`, 'expired'],
   [`-n ${name} -V +1h:+9h`, 'not valid yet'],
   [`-n ${name} -h`, 'not for a user'],
-  ['-n ada@example.org', 'not in the operators file'],
+  ['-n ada@example.org', 'the principal of the certificate'],
   ['-V +8h', 'not in the operators file'],
 ])('a certificate with %s is refused', ([options = '', reason]) => {
   expect(decide(authority.certify(ada, options).order(), everybody)).toContain(reason);

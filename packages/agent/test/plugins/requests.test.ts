@@ -63,7 +63,7 @@ test("the asker gets the plugin's own error", async () => {
 
 test('a handler that is not configured is refused with the names of those that are', async () => {
   await expect(client.request('deploy', 'x')).rejects.toThrow(
-    "no handler 'deploy' on node 'web/1' (plugins there: 'store', 'b')",
+    "no handler 'deploy' on node 'web/1' (plugins there: 'store', 'b'): add it to 'handlers' in the configuration of this node",
   );
 });
 

@@ -137,7 +137,7 @@ function print(
   const lines = [
     written.length > 0
       ? `Wrote ${written.join(', ')} in ${folder}`
-      : `${folder} is set up already; nothing was changed`,
+      : `${folder} is set up already; nothing was changed${context.flags.bind ? " (for another address, edit 'bind' in agent.yaml)" : ''}`,
     `  Cluster:  ${about.name}`,
     `  Address:  ${about.join[0]}`,
     ...operators.map(({ name, key }) => `  Operator: ${name} ${key}`),

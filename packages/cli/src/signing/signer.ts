@@ -107,7 +107,11 @@ function choose(identities: readonly Identity[], role: string, trust: Trust | un
   });
   const chosen = identities[verdicts.findIndex(({ refusal }) => refusal === undefined)];
   if (chosen !== undefined) return chosen;
-  const { refusal } = verdicts.find(({ signer }) => signer !== undefined) ?? verdicts[0] ?? {};
+  const { refusal } =
+    verdicts.find(({ signer }) => signer !== undefined) ??
+    verdicts[identities.findIndex(({ line }) => line.includes('-cert-v01@'))] ??
+    verdicts[0] ??
+    {};
   throw new NoKeyError(
     refusal === undefined
       ? 'the order needs a signature, and neither ssh-agent nor ~/.ssh has a key (name one with -identity)'
