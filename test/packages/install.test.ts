@@ -142,7 +142,8 @@ test('a server that runs an agent installs few packages of others', async () => 
   const lock = readFileSync(join(home, 'node_modules', '.package-lock.json'), 'utf8');
   const names = Object.keys(JSON.parse(lock).packages);
   const others = names.filter((path) => !/node_modules\/(@tserf\/[^/]+|tserf)$/.test(path));
-  expect(others.length).toBeLessThanOrEqual(30);
+  // Eight of them encrypt secrets: age-encryption and what it needs.
+  expect(others.length).toBeLessThanOrEqual(35);
 });
 
 /** Installs a package into a folder of its own, once, and returns the folder. */

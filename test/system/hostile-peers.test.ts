@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Client } from '@tserf/client';
 import { afterEach, expect, test } from 'vitest';
 import { Agent, tserf } from '../harness/agents.ts';
+import { eventually } from '../harness/eventually.ts';
 import { endAll } from '../harness/processes.ts';
 
 afterEach(endAll);
@@ -84,9 +85,14 @@ test('65,000 events with the same Lamport time in a push/pull delay neither prob
   expect((cpuSeconds(target) - usedBefore) / pushes).toBeLessThan(1);
   // The agent keeps a limited number of events for each Lamport time. It refuses and counts the rest.
   await target.process.printed(/message refused: too many user events at the Lamport time 5/);
-  const { serf: counters } = await client.stats();
-  expect(Number(counters?.['bad_messages'])).toBeGreaterThan(count / 2);
-  expect(counters).toMatchObject({ event_time: '6' });
+  await eventually(
+    async () => {
+      const { serf: counters } = await client.stats();
+      expect(Number(counters?.['bad_messages'])).toBeGreaterThan(count / 2);
+      expect(counters).toMatchObject({ event_time: '6' });
+    },
+    { withinMs: 60_000 },
+  );
   expect(await target.statuses()).toEqual({ target: 'alive' });
   await client.close();
 });
