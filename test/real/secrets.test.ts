@@ -65,7 +65,9 @@ test('only confirmed nodes get a secret, also when they were away', async () => 
   await knows({ 'db-2': 'failed', mallory: 'alive' });
   const stderr = expect.stringContaining(`${await keyOf('mallory')}  mallory`);
   expect(await push('swordfish-2', '-secret')).toMatchObject({ code: 1, stderr });
-  await pushSecret('swordfish-2', '-new-receivers=skip');
+  const withoutMallory = { code: 1, result: { isRefused: true, end: { result: 'succeeded' } } };
+  const skipping = await push('swordfish-2', '-secret', '-new-receivers=skip');
+  expect(skipping, site.report(skipping)).toMatchObject(withoutMallory);
   await site.start(['db-2']);
   await eventually(async () => {
     const { result } = await site.run('web', 'push', 'status', path);
@@ -78,7 +80,7 @@ test('only confirmed nodes get a secret, also when they were away', async () => 
   expect(read('db-2')).toBe('swordfish-2');
   await eventually(async () => {
     const back = await site.run('web', 'push', 'rollback', path);
-    expect(back.code, site.report(back)).toBe(0);
+    expect(back, site.report(back)).toMatchObject(withoutMallory);
   }, generous);
   expect([read('db-1'), read('db-2')]).toEqual(['swordfish-1', 'swordfish-1']);
   expect(existsSync(fileOf('mallory'))).toBe(false);

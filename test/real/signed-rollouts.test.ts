@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Cluster } from '@tserf/core';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { TestKey } from '../../packages/agent/test/orders/keys.ts';
 import { eventually } from '../harness/eventually.ts';
 import { generous, Site } from './site.ts';
@@ -126,6 +126,18 @@ test('a new node gets a rollback, and records who has signed it', async () => {
   await eventually(() => {
     const log = readFileSync(join(site.folder, 'web-3/data/web-3/audit.jsonl'), 'utf8');
     expect(log).toMatch(/ada@example.com.*"accepted".*\n.*ada@example.com.*"succeeded"/);
+  }, generous);
+});
+
+test('a deploy that one node refuses exits with 1', async () => {
+  const path = join(site.folder, 'web-2', 'operators');
+  const operators = readFileSync(path);
+  writeFileSync(path, '');
+  onTestFinished(() => writeFileSync(path, operators));
+
+  await eventually(async () => {
+    const done = await site.run('web-1', 'deploy', 'shop', '1.0', ...everywhere);
+    expect(done).toMatchObject({ code: 1, result: { end: { result: 'succeeded' } } });
   }, generous);
 });
 

@@ -133,7 +133,7 @@ export async function startRollout(
   }
   show(progress);
   printResult(context, resultText(progress), progress as unknown as JsonValue);
-  return progress.end.result === 'succeeded' ? 0 : 1;
+  return progress.end.result === 'succeeded' && !progress.isRefused ? 0 : 1;
 }
 
 const statusSample = [

@@ -42,6 +42,8 @@ export const command = defineCommand({
     'It never replaces a file that somebody has changed. On a machine that is set up, it only prints that command again.',
   ],
   flags: initFlags,
+  // Without the argument, which may contain the key.
+  explainExtra: () => 'unexpected argument (to join: echo INVITATION | tserf init -join)',
   examples: [
     ['tserf init -orders-for production', 'Begin a cluster.'],
     ['tserf init -operator ~/.ssh/authorized_keys', 'Let the people who log in here give orders.'],

@@ -9,6 +9,7 @@ export const savedNodeSchema = z.object({
   name: z.string(),
   state: z.enum(nodeStates),
   isConfirmed: z.boolean(),
+  hasRefused: z.boolean().default(false),
 });
 
 const steps: Readonly<Record<StepName, readonly [NodeState, good: NodeState, bad: NodeState]>> = {
@@ -23,6 +24,8 @@ export class RolloutNode {
   readonly name: string;
   state: NodeState = 'new';
   isConfirmed = false;
+  /** Unlike a node that is away, it will not get the version later. */
+  hasRefused = false;
   /** What it does now. */
   phase = '';
   /** Why it failed, or does not take part. */
@@ -76,6 +79,11 @@ export class RolloutNode {
   leaveOut(reason: string): void {
     this.state = 'absent';
     this.reason = reason;
+  }
+
+  refuse(reason: string): void {
+    this.hasRefused = true;
+    this.leaveOut(reason);
   }
 
   hear(answer: Answer | undefined, item: string, nowMs: number): void {

@@ -134,6 +134,7 @@ export class Rollout {
         ...{ name, state, phase, reason, output },
       })),
       away: this.#away,
+      ...(this.#nodes.some(({ hasRefused }) => hasRefused) && { isRefused: true }),
       ...(this.#entry && { endedMs: this.#entry.endedMs }),
       /** Undefined while it runs. */
       end: this.#entry && { result: this.#entry.result, reason: this.#entry.reason },
@@ -256,7 +257,7 @@ export class Rollout {
     for (const node of this.#nodes) {
       const { report, has, wanted } = node;
       if (report === undefined || !node.isMine) node.leaveOut(node.silence);
-      else if (report.refuses !== undefined) node.leaveOut(report.refuses);
+      else if (report.refuses !== undefined) node.refuse(report.refuses);
       else if (wanted !== undefined && compare(wanted, order) > 0)
         node.leaveOut(`a newer order wants ${wanted.version} here`);
       else if (isCatchUp && report.isLater)

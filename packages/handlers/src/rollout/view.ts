@@ -14,15 +14,15 @@ const limits = { outputs: 3, reasonCharacters: 500 };
 export async function viewOf(rollouts: Rollouts): Promise<RolloutReport> {
   const { items: states = [] } = await rollouts.answer({ type: 'status' });
   const { history } = await rollouts.answer({ type: 'history', sinceMs: 0 });
-  const items = rollouts.overview.flatMap(({ item, newest, progress }): Item[] => {
+  const items = rollouts.overview.map(async ({ item, newest, progress }): Promise<Item[]> => {
     const isForgotten = newest !== undefined && newest.content === undefined;
     if (isForgotten && (progress?.beganMs ?? 0) < newest.atMs) return [];
     const state = states.find((each) => each.item === item);
-    const order = newest && !isForgotten ? orderOf(newest) : undefined;
+    const order = newest && !isForgotten ? await orderOf(newest, rollouts) : undefined;
     const rollout = progress && rolloutOf(progress);
     return [{ name: item, here: state && hereOf(state), order, rollout }];
   });
-  return { items, lastEnded: history?.at(-1)?.id };
+  return { items: (await Promise.all(items)).flat(), lastEnded: history?.at(-1)?.id };
 }
 
 function hereOf({ version, wanted, isCurrent, phase, ...rest }: ItemState): Item['here'] {
@@ -33,7 +33,13 @@ function hereOf({ version, wanted, isCurrent, phase, ...rest }: ItemState): Item
   return { version, wanted, state, problem: rest.problem };
 }
 
-function orderOf({ id, number, version, before, to, by, atMs }: Order): Item['order'] {
+/** An order says itself who gave it, but its signature proves it. The dashboard asks often, so each order is checked once. */
+const signers = new WeakMap<Order, string>();
+
+async function orderOf(order: Order, { guard }: Rollouts): Promise<Item['order']> {
+  const { id, number, version, before, to, atMs } = order;
+  const by = signers.get(order) ?? (await guard.verify(order)).signer ?? order.by;
+  signers.set(order, by);
   return { id, number, version, previous: before?.version, to, by, at: atMs };
 }
 
