@@ -88,8 +88,10 @@ async function upload(client: RpcClient, path: string, sha256: string | undefine
       const { bytesRead } = await file.read(part, 0, partBytes, offset);
       const bytes = part.subarray(0, bytesRead);
       const command: DeployCommand = { type: 'upload', name, offset };
-      await askPlugin(client, deployKind.plugin, command, null, bytes);
+      const sent = askPlugin(client, deployKind.plugin, command, null, bytes);
+      // While the agent does the same.
       hash.update(bytes);
+      await sent;
       offset += bytesRead;
       isLast = bytesRead < partBytes;
     }

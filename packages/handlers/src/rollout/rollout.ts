@@ -16,6 +16,9 @@ const roundMs = 500;
 /** The same when steps have just begun, because many are short, or have all ended. The pause doubles with each round. */
 const firstRoundMs = 50;
 
+/** While nodes fetch and unpack, no service is at risk, and questions only slow them down. The pause is a tenth of the time so far, up to this. */
+const preparingRoundMs = 1_500;
+
 /** How many members are asked at the same time: a thousand answers at once would get lost. */
 const askLimit = 100;
 
@@ -275,7 +278,8 @@ export class Rollout {
     const plan = isCatchUp ? { ...order.plan, canary: 1, maxFailures: 0 } : order.plan;
     const batch = nodeCount(plan.batch, this.#nodes.length);
     const limits = { ...plan, batch, undoes: !isCatchUp };
-    let majorityMs = this.#host.nowMs();
+    const beganMs = this.#host.nowMs();
+    let majorityMs = beganMs;
     const isBusy = () => this.#nodes.some(({ step }) => step !== undefined);
     let pauseMs = firstRoundMs;
     for (let renewedMs = Number.NEGATIVE_INFINITY; ; await this.#host.pause(pauseMs)) {
@@ -301,7 +305,9 @@ export class Rollout {
       const wasBusy = isBusy();
       for (const node of this.#nodes) this.#follow(node, order);
       const isNews = starting.length > 0 || (wasBusy && !isBusy());
-      pauseMs = isNews ? firstRoundMs : Math.min(roundMs, 2 * pauseMs);
+      const isPreparing = this.#nodes.some(({ step }) => step === 'prepare');
+      const slowMs = isPreparing ? Math.min(preparingRoundMs, (nowMs - beganMs) / 10) : 0;
+      pauseMs = isNews ? firstRoundMs : Math.min(Math.max(roundMs, slowMs), 2 * pauseMs);
     }
   }
 

@@ -4,7 +4,7 @@ import type { HandlerContext } from '@tserf/agent';
 import { freeBytes } from '@tserf/core/free-bytes';
 import { pause } from '@tserf/core/internal';
 import { z } from 'zod';
-import { chunkBytes, type FileRef, fileRefSchema, isChunkOf, isListOf } from './file-ref.js';
+import { chunkBytes, type FileRef, fileRefSchema, isListed, isListOf } from './file-ref.js';
 import type { FileStore } from './file-store.js';
 
 /** What the transfer needs of its agent. */
@@ -60,7 +60,8 @@ export interface FetchParts {
 /** Gets one file, in the order of its chunks, so that others can get the first chunks from here before the last ones have arrived. */
 export class Fetch {
   readonly #parts: FetchParts;
-  readonly #whole = createHash('sha256');
+  /** Of the chunks that are here. */
+  #hash = createHash('sha256');
   #list: Uint8Array = new Uint8Array();
   /** The chunk that is needed next. All chunks before it are here. */
   #next = listIndex;
@@ -84,7 +85,7 @@ export class Fetch {
     } finally {
       await file.close();
     }
-    if (this.#whole.digest('hex') === sha256) return;
+    if (this.#hash.digest('hex') === sha256) return;
     await store.deleteUnless((other) => other !== sha256);
     throw new Error(`the content does not match the announced SHA-256 ${sha256}`);
   }
@@ -173,8 +174,9 @@ export class Fetch {
       if (!isListOf(ref, bytes)) return false;
       this.#list = bytes;
     } else {
-      if (!isChunkOf(this.#list, this.#next, bytes)) return false;
-      this.#whole.update(bytes);
+      const hash = this.#hash.copy().update(bytes);
+      if (!isListed(this.#list, this.#next, hash)) return false;
+      this.#hash = hash;
     }
     this.#next += 1;
     this.#progressAtMs = performance.now();

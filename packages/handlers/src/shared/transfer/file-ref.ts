@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { createHash, type Hash } from 'node:crypto';
 import { z } from 'zod';
 
 /** Files travel in chunks of this size; the last one is shorter. The answer to a query may have 1 MiB, its header included. */
@@ -17,7 +17,10 @@ export const fileRefSchema = z.strictObject({
   /** The SHA-256 of the file, as `sha256sum` prints it. */
   sha256,
   sizeBytes: z.int().nonnegative(),
-  /** The SHA-256 of the chunk list: the SHA-256 of each chunk (32 bytes), one after another. */
+  /**
+   * The SHA-256 of the chunk list. For each chunk, the list has the SHA-256 of the file up to the end of this chunk (32 bytes). So one pass
+   * over the bytes checks each chunk and the whole file.
+   */
   listSha256: sha256,
 });
 
@@ -29,9 +32,14 @@ export function isListOf({ listSha256, sizeBytes }: FileRef, list: Uint8Array): 
   return list.length === count * hashBytes && sha256Of(list).toString('hex') === listSha256;
 }
 
-/** Whether `chunk` has the content that the chunk list gives for this place in the file. */
-export function isChunkOf(list: Uint8Array, index: number, chunk: Uint8Array): boolean {
-  return sha256Of(chunk).equals(list.subarray(index * hashBytes, (index + 1) * hashBytes));
+/** The entry of the chunk list for the bytes that `hash` has got so far. */
+export function listEntry(hash: Hash): Buffer {
+  return hash.copy().digest();
+}
+
+/** Whether `hash` has got the file up to the end of the chunk with this index. */
+export function isListed(list: Uint8Array, index: number, hash: Hash): boolean {
+  return listEntry(hash).equals(list.subarray(index * hashBytes, (index + 1) * hashBytes));
 }
 
 export function sha256Of(bytes: Uint8Array): Buffer {

@@ -12,7 +12,7 @@ import {
 } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { writingTo } from '../disk-full.js';
-import { chunkBytes, type FileRef, sha256Of } from './file-ref.js';
+import { chunkBytes, type FileRef, listEntry, sha256Of } from './file-ref.js';
 
 /** Begins the names of files that are being added. A crash can leave them behind. */
 const draftPrefix = 'new-';
@@ -98,9 +98,8 @@ export class Draft {
   readonly #store: FileStore;
   readonly #limitBytes: number;
   readonly #path: string;
-  readonly #whole = createHash('sha256');
-  readonly #hashes: Uint8Array[] = [];
-  #chunkHash = createHash('sha256');
+  readonly #hash = createHash('sha256');
+  readonly #list: Uint8Array[] = [];
   /** The number of bytes that have arrived. */
   sizeBytes = 0;
 
@@ -117,12 +116,11 @@ export class Draft {
       for (let at = 0; at < part.length; ) {
         const left = chunkBytes - (this.sizeBytes % chunkBytes);
         const piece = part.subarray(at, at + left);
-        this.#chunkHash.update(piece);
+        this.#hash.update(piece);
         at += piece.length;
         this.sizeBytes += piece.length;
-        if (piece.length === left) this.#endChunk();
+        if (piece.length === left) this.#list.push(listEntry(this.#hash));
       }
-      this.#whole.update(part);
       // The file is open only meanwhile: the next part may never come.
       await writingTo(dirname(this.#path), appendFile(this.#path, part, { mode: 0o600 }));
     } catch (error) {
@@ -136,9 +134,9 @@ export class Draft {
     const { sizeBytes } = this;
     // An empty file may have had no part.
     if (sizeBytes === 0) await this.write(new Uint8Array());
-    if (sizeBytes % chunkBytes > 0) this.#endChunk();
-    const sha256 = this.#whole.digest('hex');
-    const list = Buffer.concat(this.#hashes);
+    if (sizeBytes % chunkBytes > 0) this.#list.push(listEntry(this.#hash));
+    const sha256 = this.#hash.digest('hex');
+    const list = Buffer.concat(this.#list);
     try {
       await this.#store.writeList(sha256, list);
       await rename(this.#path, this.#store.path(sha256));
@@ -151,11 +149,6 @@ export class Draft {
 
   discard(): Promise<void> {
     return rm(this.#path, { force: true });
-  }
-
-  #endChunk(): void {
-    this.#hashes.push(this.#chunkHash.digest());
-    this.#chunkHash = createHash('sha256');
   }
 }
 
