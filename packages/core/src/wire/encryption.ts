@@ -1,17 +1,27 @@
-import { type CipherGCMTypes, createCipheriv, createDecipheriv, randomFillSync } from 'node:crypto';
+import {
+  type CipherGCM,
+  type CipherGCMTypes,
+  createCipheriv,
+  createDecipheriv,
+  randomFillSync,
+} from 'node:crypto';
 import { DecodeError } from './decode-error.js';
-import { freeBytes } from './free-bytes.js';
 import type { Keyring } from './keyring.js';
 
 /* AES-GCM in memberlist's layout (protocol/wire §8): version, nonce, ciphertext, tag. */
 
 const nonceBytes = 12;
 const tagBytes = 16;
-/** The overhead of encryption. tserf writes version 1, which has no padding. */
+/** The version that tserf writes. It has no padding. */
+const ownVersion = 1;
+/** The overhead of encryption. */
 export const sealOverheadBytes = 1 + nonceBytes + tagBytes;
 const blockBytes = 16;
 /** Version 0 adds padding, so it has at least one block. */
 const smallest: readonly number[] = [sealOverheadBytes + blockBytes, sealOverheadBytes];
+
+/** Larger buffers cost more in page faults than the encryption does. */
+const pieceBytes = 256 * 1_024;
 
 /** Generated in bulk, which is much faster than one nonce at a time. */
 const nonces = new Uint8Array(nonceBytes * 256);
@@ -28,21 +38,50 @@ export function sealInto(
   keyring: Keyring,
   authenticated: Uint8Array,
 ): void {
-  const key = keyring.primary;
-  if (key === undefined) throw new Error('encryption needs a key');
-  if (plain.length === 0)
-    throw new RangeError('an empty message cannot be encrypted: it crashes Serf');
   const nonce = nextNonce();
-  const cipher = createCipheriv(algorithm(key), key, nonce);
-  if (authenticated.length > 0) cipher.setAAD(authenticated);
-  target[at] = 1;
+  const cipher = openCipher(plain.length, keyring, nonce, authenticated);
+  target[at] = ownVersion;
   target.set(nonce, at + 1);
   const contentAt = at + 1 + nonceBytes;
-  const content = cipher.update(plain);
-  target.set(content, contentAt);
-  freeBytes(content);
+  target.set(cipher.update(plain), contentAt);
   cipher.final();
   target.set(cipher.getAuthTag(), contentAt + plain.length);
+}
+
+/** The same payload for the content that `parts` form, in new buffers of limited size. Each one is encrypted when it is needed. */
+export function* sealedPieces(
+  parts: readonly Uint8Array[],
+  keyring: Keyring,
+  authenticated: Uint8Array,
+): Generator<Uint8Array> {
+  const nonce = nextNonce();
+  const cipher = openCipher(lengthOf(parts), keyring, nonce, authenticated);
+  yield Uint8Array.of(ownVersion, ...nonce);
+  for (const part of parts) {
+    for (let at = 0; at < part.length; at += pieceBytes)
+      yield cipher.update(part.subarray(at, at + pieceBytes));
+  }
+  cipher.final();
+  yield cipher.getAuthTag();
+}
+
+/** The number of bytes in all parts. */
+export function lengthOf(parts: readonly Uint8Array[]): number {
+  return parts.reduce((sum, { length }) => sum + length, 0);
+}
+
+function openCipher(
+  plainBytes: number,
+  { primary: key }: Keyring,
+  nonce: Uint8Array,
+  authenticated: Uint8Array,
+): CipherGCM {
+  if (key === undefined) throw new Error('encryption needs a key');
+  if (plainBytes === 0)
+    throw new RangeError('an empty message cannot be encrypted: it crashes Serf');
+  const cipher = createCipheriv(algorithm(key), key, nonce);
+  if (authenticated.length > 0) cipher.setAAD(authenticated);
+  return cipher;
 }
 
 /**

@@ -1,5 +1,5 @@
 import { DecodeError } from './decode-error.js';
-import { openSealed, sealInto, sealOverheadBytes } from './encryption.js';
+import { lengthOf, openSealed, sealedPieces, sealOverheadBytes } from './encryption.js';
 import type { Keyring } from './keyring.js';
 import { labelBytes } from './label.js';
 import { messageType } from './messages.js';
@@ -14,20 +14,23 @@ export const frameLengthBytes = 4;
 const headerBytes = 1 + frameLengthBytes;
 
 /**
- * Encrypts a message as a frame (protocol/wire §8.4). The label is authenticated in both directions, although only one
+ * Encrypts the parts of a message as the pieces of a frame (protocol/wire §8.4). The label is authenticated in both directions, although only one
  * of them carries it. Raises RangeError if the frame is too large for Serf.
  */
-export function sealFrame(content: Uint8Array, keyring: Keyring, label: string): Uint8Array {
-  const payloadBytes = content.length + sealOverheadBytes;
+export function* framePieces(
+  parts: readonly Uint8Array[],
+  keyring: Keyring,
+  label: string,
+): Generator<Uint8Array> {
+  const payloadBytes = lengthOf(parts) + sealOverheadBytes;
   if (payloadBytes > maxStreamPayloadBytes) {
     throw new RangeError(
       `frame too large: ${payloadBytes} bytes, more than ${maxStreamPayloadBytes}`,
     );
   }
-  const frame = new Uint8Array(headerBytes + payloadBytes);
-  writeHeader(frame, payloadBytes);
-  sealInto(frame, headerBytes, content, keyring, authenticated(payloadBytes, label));
-  return frame;
+  const known = authenticated(payloadBytes, label);
+  yield known.subarray(0, headerBytes);
+  yield* sealedPieces(parts, keyring, known);
 }
 
 /** The announced length of a frame. Raises TOO_LARGE. */
@@ -45,15 +48,12 @@ export function openFrame(payload: Uint8Array, keyring: Keyring, label: string):
   return openSealed(payload, keyring, authenticated(payload.length, label));
 }
 
+/** The header of a frame, and the label. */
 function authenticated(payloadBytes: number, label: string): Uint8Array {
   const name = labelBytes(label);
   const bytes = new Uint8Array(headerBytes + name.length);
-  writeHeader(bytes, payloadBytes);
+  bytes[0] = messageType.encrypted;
+  new DataView(bytes.buffer).setUint32(1, payloadBytes);
   bytes.set(name, headerBytes);
   return bytes;
-}
-
-function writeHeader(target: Uint8Array, payloadBytes: number): void {
-  target[0] = messageType.encrypted;
-  new DataView(target.buffer, target.byteOffset).setUint32(1, payloadBytes);
 }

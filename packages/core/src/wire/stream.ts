@@ -1,10 +1,10 @@
 import { encodeCompressed } from './compression.js';
-import { freeBytes } from './free-bytes.js';
+import { lengthOf } from './encryption.js';
 import { labelHeader } from './label.js';
 import { messageType } from './messages.js';
 import { MsgpackWriter } from './msgpack-writer.js';
 import { isSealing, type PacketSeal } from './packet.js';
-import { maxStreamPayloadBytes, sealFrame } from './stream-frame.js';
+import { framePieces, maxStreamPayloadBytes } from './stream-frame.js';
 
 export type { StreamMessage } from './stream-body.js';
 export { StreamDecodeError, StreamDecoder } from './stream-decoder.js';
@@ -22,14 +22,17 @@ export function sealStream(
   direction: 'dialled' | 'accepted',
 ): Uint8Array {
   const content = seal.compression ? encodeCompressed(message) : message;
-  const stream = isSealing(seal) ? sealFrame(content, seal.keyring, seal.label) : content;
-  const header = labelHeader(seal.label);
-  if (direction === 'accepted' || header.length === 0) return stream;
-  const labelled = new Uint8Array(header.length + stream.length);
-  labelled.set(header);
-  labelled.set(stream, header.length);
-  if (stream !== message) freeBytes(stream);
-  return labelled;
+  return joined([...streamPieces([content], seal, direction)]);
+}
+
+/** As `sealStream`, without compression, and without a copy of the whole message. The pieces may be the given parts. */
+export function* streamPieces(
+  parts: readonly Uint8Array[],
+  seal: PacketSeal,
+  direction: 'dialled' | 'accepted',
+): Generator<Uint8Array> {
+  if (direction === 'dialled' && seal.label !== '') yield labelHeader(seal.label);
+  yield* isSealing(seal) ? framePieces(parts, seal.keyring, seal.label) : parts;
 }
 
 /** The reply to a stream that could not be read. */
@@ -43,6 +46,11 @@ export function encodeErrorReply(text: string): Uint8Array {
  * if it is too large for Serf.
  */
 export function encodeStreamUser(body: Uint8Array): Uint8Array {
+  return joined(streamUserParts(body));
+}
+
+/** The same message as a header and `body` itself. */
+export function streamUserParts(body: Uint8Array): readonly Uint8Array[] {
   if (body.length > maxStreamPayloadBytes) {
     throw new RangeError(
       `user message too large: ${body.length} bytes, more than ${maxStreamPayloadBytes}`,
@@ -50,5 +58,15 @@ export function encodeStreamUser(body: Uint8Array): Uint8Array {
   }
   writer.reset();
   writer.byte(messageType.user).mapHeader(1).key('UserMsgLen').int(body.length);
-  return writer.raw(body).finish();
+  return [writer.finish(), body];
+}
+
+function joined(parts: readonly Uint8Array[]): Uint8Array {
+  const whole = new Uint8Array(lengthOf(parts));
+  let at = 0;
+  for (const part of parts) {
+    whole.set(part, at);
+    at += part.length;
+  }
+  return whole;
 }

@@ -111,11 +111,11 @@ test('a query brings acks and answers of the members that it asks, and ends when
   expect(await query.finished).toMatchObject({ early: false });
 });
 
-test('an answer of 100 kB arrives whole; one beyond the limit is refused', async () => {
+test('an answer of 600 kB arrives whole; one beyond the limit is refused', async () => {
   const lines: string[] = [];
   const refused = () => lines.filter((line) => line.includes('cluster:'));
   const [a, b, c] = await startThree(() => ({ logger: logInto(lines) }));
-  const large = Uint8Array.from({ length: 100_000 }, (_, index) => index % 251);
+  const large = Uint8Array.from({ length: 600_000 }, (_, index) => index % 251);
   b.onQuery('dump', () => large);
   c.onQuery('dump', () => new Uint8Array(1_100_000));
 

@@ -9,6 +9,8 @@ import {
   StreamDecodeError,
   StreamDecoder,
   sealStream,
+  streamPieces,
+  streamUserParts,
 } from '../../src/wire/stream.js';
 import { serfVersions } from '../../src/wire/versions.js';
 import { pushPullState } from './arbitrary-messages.js';
@@ -74,6 +76,16 @@ test('a push/pull is decoded with every combination of layers, in both direction
       },
     ),
   );
+});
+
+test.each(seals)('a large message is decoded from its pieces: %#', (seal) => {
+  const body = Uint8Array.from({ length: 600_000 }, (_, index) => index % 251);
+  const decoder = new StreamDecoder(seal, 'accepting');
+
+  const pieces = streamPieces(streamUserParts(body.slice()), seal, 'dialled');
+  const message = Array.from(pieces, (piece) => decoder.push(piece)).at(-1);
+
+  expect(message?.type === 'user' && Buffer.compare(message.body, body)).toBe(0);
 });
 
 test('only the request has the label', () => {

@@ -14,15 +14,17 @@ import {
   StreamDecoder,
   type StreamMessage,
   sealStream,
+  streamPieces,
+  streamUserParts,
 } from '../../wire/stream.js';
 import {
+  compressedLimitBytes,
   ExchangeError,
   type Exchanges,
   isStreamFailure,
   pauseFor,
   type StreamOptions,
   type StreamParts,
-  sealLarge,
   sealState,
 } from './exchanges.js';
 import { UserStreamQueue } from './user-stream-queue.js';
@@ -152,9 +154,7 @@ export class DialledStreams {
       const leftMs = deadlineMs - this.#world.nowMs();
       if (leftMs <= 0) throw new ConnectionError('its deadline has passed');
       connection = await this.#world.dial(to, Math.min(leftMs, longestUserStreamMs));
-      const stream = this.#sealUser(message);
-      await connection.write(stream);
-      freeBytes(stream);
+      await this.#writeUser(connection, message);
       connection.finish();
       metrics.add('sent_user_streams');
     } catch (error) {
@@ -167,13 +167,16 @@ export class DialledStreams {
     }
   }
 
-  #sealUser(message: Uint8Array): Uint8Array {
-    const plain = encodeStreamUser(message);
+  async #writeUser(connection: Connection, message: Uint8Array): Promise<void> {
+    const { seal } = this.#options;
+    if (message.length <= compressedLimitBytes)
+      return connection.write(sealStream(encodeStreamUser(message), seal, 'dialled'));
+    for (const piece of streamPieces(streamUserParts(message), seal, 'dialled')) {
+      await connection.write(piece);
+      if (piece !== message) freeBytes(piece);
+    }
     // A response has one receiver. The bytes of a query may go to other members, too.
     if (message[0] === serfMessageType.queryResponse) freeBytes(message);
-    const stream = sealLarge(plain, this.#options.seal, 'dialled');
-    if (stream !== plain) freeBytes(plain);
-    return stream;
   }
 
   async #readAsDialler(connection: Connection): Promise<StreamMessage> {

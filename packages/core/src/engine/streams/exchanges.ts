@@ -124,17 +124,7 @@ async function withPauses<T>(steps: Steps<T>): Promise<T> {
  * Larger messages are not compressed: compressing a list of ten thousand members would block probes for a tenth of a second.
  * Every receiver accepts uncompressed messages.
  */
-const compressedLimitBytes = 128 * 1024;
-
-/** Seals a message of any size, which starts with its type byte. Throws a RangeError when Serf would refuse it. */
-export function sealLarge(
-  message: Uint8Array,
-  seal: PacketSeal,
-  direction: 'dialled' | 'accepted',
-): Uint8Array {
-  const isLarge = message.length > compressedLimitBytes;
-  return sealStream(message, isLarge ? { ...seal, compression: false } : seal, direction);
-}
+export const compressedLimitBytes = 128 * 1024;
 
 /** Encodes and seals a state, a large one with pauses. Rejects with an ExchangeError when Serf would refuse its size. */
 export async function sealState(
@@ -146,7 +136,8 @@ export async function sealState(
     const userState = await withPauses(state.userState);
     const message = await withPauses(encodePushPullInSteps({ ...state, userState }));
     await pauseFor(state);
-    return sealLarge(message, seal, direction);
+    const isLarge = message.length > compressedLimitBytes;
+    return sealStream(message, isLarge ? { ...seal, compression: false } : seal, direction);
   } catch (cause) {
     if (!(cause instanceof RangeError)) throw cause;
     throw new ExchangeError(`this node's state cannot be sent: ${cause.message}`, { cause });
