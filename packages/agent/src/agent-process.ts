@@ -158,11 +158,15 @@ export class AgentProcess {
     });
   }
 
-  /** Guards the process before the first plugin is loaded, because its module may already do harm. */
+  /** Prepares the process before the first plugin is loaded, because its module may already do harm. */
   async #readLayers(): Promise<Layer[]> {
     const layers = await readLayers(this.#flags);
-    if (this.#ownsProcess && handlersOf(layers).some(({ runs }) => isPlugin(runs)))
-      this.#endGuard ??= guardProcess((text) => void this.#logPluginError(text));
+    const hasPlugins = handlersOf(layers).some(({ runs }) => isPlugin(runs));
+    if (!this.#ownsProcess || !hasPlugins || this.#endGuard !== undefined) return layers;
+    this.#endGuard = guardProcess((text) => void this.#logPluginError(text));
+    // Loading plugins and passing files on would make V8 keep up to 40 MB for short-lived objects. This stops the growth, and costs a
+    // sixth more CPU time in a flood of events.
+    (await import('node:v8')).setFlagsFromString('--semi-space-growth-factor=1');
     return layers;
   }
 

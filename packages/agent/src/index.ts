@@ -24,4 +24,3 @@ export { type RunOptions, runAgent } from './run-agent.js';
 export type { SignalSource } from './signals.js';
 export { type AgentOptions, type StartOptions, startAgent } from './start-agent.js';
 export { AgentStartError } from './start-error.js';
-export type { RolloutReport } from './view/rollout-report.js';

@@ -15,3 +15,4 @@ export {
 export { reasonOf } from './plugins/reason-of.js';
 export { CommandError, type CommandOptions, runCommand } from './processes/run-command.js';
 export { type JobOptions, runJob } from './processes/run-job.js';
+export type { RolloutReport } from './view/rollout-report.js';

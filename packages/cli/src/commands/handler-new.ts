@@ -98,7 +98,7 @@ async function installCommand(
 }
 
 function pluginText(name: string): string {
-  return `import { defineHandler } from '@tserf/agent';
+  return `import { defineHandler } from '@tserf/agent/plugin';
 import { z } from 'zod';
 
 export default defineHandler({
