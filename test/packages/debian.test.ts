@@ -62,6 +62,15 @@ test('the group tserf controls the agent, and other users only read', () => {
   expect(asNobody('nogroup', 'event hello')).toContain("lacks the right 'event:hello'");
 });
 
+test('the folder of the socket stays while the agent is stopped', async () => {
+  inside(one, 'systemctl stop tserf');
+
+  expect(inside(one, 'stat -c %U /run/tserf')).toBe('tserf');
+
+  inside(one, 'systemctl start tserf');
+  await eventually(() => expect(membersOf(one)).toEqual([`${one} alive`]), { withinMs: 30_000 });
+});
+
 test('members notice nothing of an upgrade, which keeps the configuration', async () => {
   inside(other, install);
   for (const each of [one, other]) {

@@ -70,6 +70,8 @@ export const connectToAgent: Connect = async (target) => {
     if (!(error instanceof RpcError)) throw error;
     switch (error.code) {
       case 'CONNECT_FAILED':
+        if (error.cause === undefined)
+          throw withRemedy(error, `See "systemctl status tserf", or use -rpc-addr=${address}.`);
         if (isSocketPath(address))
           throw withRemedy(
             new RpcError('CONNECT_FAILED', `dial unix ${address}: ${systemErrorText(error.cause)}`),

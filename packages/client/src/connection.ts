@@ -3,6 +3,7 @@ import { connect, type Socket } from 'node:net';
 import { DecodeError } from '@msgpack/msgpack';
 import { checkRequest } from './check-request.js';
 import { ObjectReader } from './object-reader.js';
+import { checkPortOwner } from './port-owner.js';
 import {
   commandsWithReply,
   encodeMessage,
@@ -13,7 +14,7 @@ import {
   unsigned64,
 } from './protocol.js';
 import { clientClosed, RpcError } from './rpc-error.js';
-import { defaultAddress, isSocketPath, socketsFor } from './sockets.js';
+import { defaultAddress, isSocketPath, serviceFolder, socketsFor } from './sockets.js';
 
 /** A member list is one object, with 7 MB for 10,000 members with the longest tags. */
 const objectLimitBytes = 64 * 1024 * 1024;
@@ -150,6 +151,8 @@ export class Connection implements Link {
       // An agent that starts opens its port first, and its socket before it answers there.
       const opened = local ? undefined : await dialLocal(address, attempt.signal);
       if (opened !== undefined) connection = await greet(opened);
+      else if (!local && address === undefined)
+        await checkPortOwner(connection.#socket, serviceFolder);
       if (authKey !== '') refuse(await connection.call('auth', { AuthKey: authKey }, attempt));
       return connection;
     } catch (error) {
@@ -356,7 +359,8 @@ async function dial(address: string, signal: AbortSignal): Promise<Socket> {
 
 function connectTcp({ hostname, port }: URL): Socket {
   return connect({
-    host: hostname.replace(/^\[(.*)\]$/, '$1'),
+    // The name also stands for ::1, where any user can listen while the agent runs.
+    host: hostname === 'localhost' ? '127.0.0.1' : hostname.replace(/^\[(.*)\]$/, '$1'),
     port: Number(port || defaultPort),
     noDelay: true,
     // A stream may be silent for days, so TCP must detect that the agent is gone.

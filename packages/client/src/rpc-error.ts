@@ -1,7 +1,7 @@
 import type { KeyReport } from './records.js';
 
 export type RpcErrorCode =
-  /** The connection failed; `cause` is the error of Node.js. */
+  /** The connection failed; `cause` is the error of Node.js, if there is one. */
   | 'CONNECT_FAILED'
   /** The connection ended before the reply (`client closed`) or within it (`EOF`). */
   | 'CLOSED'

@@ -1,8 +1,9 @@
 import { existsSync, lstatSync, readlinkSync } from 'node:fs';
 import { isIP } from 'node:net';
 
-/** Where the systemd unit of tserf has its socket. Only root can create this folder. */
-const serviceSocket = '/run/tserf/rpc.sock';
+/** Where the systemd unit of tserf has its socket. Only root can create this folder, and it stays when the service stops. */
+export const serviceFolder = '/run/tserf';
+const serviceSocket = `${serviceFolder}/rpc.sock`;
 
 export const defaultAddress = '127.0.0.1:7373';
 

@@ -1,0 +1,34 @@
+import { readFile, stat } from 'node:fs/promises';
+import type { Socket } from 'node:net';
+import { RpcError } from './rpc-error.js';
+
+/**
+ * While the service is stopped, any user can listen on its port. So if the folder of the service exists, the other end of this
+ * connection to 127.0.0.1 must belong to the owner of that folder, to root, or to this user. Only Linux can tell.
+ *
+ * Call it after the first reply: until then, the connection may have no owner.
+ *
+ * @throws {RpcError}
+ */
+export async function checkPortOwner(socket: Socket, serviceFolder: string): Promise<void> {
+  const { remotePort = 0, localPort = 0 } = socket;
+  const service = await stat(serviceFolder).catch(() => undefined);
+  if (service === undefined) return;
+  // The established connection counts: by now, the real agent may be the listener again.
+  const row = new RegExp(`${end(remotePort)} ${end(localPort)} 01 \\S+ \\S+ \\S+ +(\\d+)`);
+  const table = await tableOf('tcp');
+  if (table === undefined) return;
+  const [, owner] = row.exec(table) ?? row.exec((await tableOf('tcp6')) ?? '') ?? [];
+  if ([0, service.uid, process.geteuid?.()].includes(Number(owner))) return;
+  const address = `127.0.0.1:${remotePort}`;
+  throw new RpcError(
+    'CONNECT_FAILED',
+    `${address} belongs to ${owner ? `user ${owner}` : 'an unknown user'}, not to the service tserf (if you trust that user, give this address explicitly)`,
+  );
+}
+
+/** 127.0.0.1 in either byte order, also as the end of an IPv6 address. */
+const end = (port: number) =>
+  `\\w*(?:0100007F|7F000001):${port.toString(16).toUpperCase().padStart(4, '0')}`;
+
+const tableOf = (name: string) => readFile(`/proc/net/${name}`, 'latin1').catch(() => undefined);
