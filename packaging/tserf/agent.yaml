@@ -22,7 +22,7 @@ bind: 127.0.0.1
 
 # Programs that run when something happens, as the user tserf.
 # handlers:
-#   - { name: log, script: 'echo "$SERF_EVENT"', on: "member-join,member-failed" }
+#   - { name: log, script: 'echo "$SERF_EVENT"', on: [member-join, member-failed] }
 
 # Root and the group tserf control the agent by its socket. Other users only read, unless they have a token: tserf token new
 rpc_anonymous: read
