@@ -26,6 +26,9 @@ async function startAgent(node: string, settings: object = {}, port?: number) {
   return { agent, port, url: `http://127.0.0.1:${port}/` };
 }
 
+const linkOf = async ({ rpc }: Agent) =>
+  (await call(tserf, 'dashboard', `-rpc-addr=${rpc}`)).stdout.trim();
+
 test('a node with a hostile name joins, confirms, answers, shows its log and leaves', async () => {
   const hostile = '<img/src=x>?#%';
   const { agent, url } = await startAgent('one');
@@ -102,14 +105,29 @@ test('the link of "tserf dashboard" turns a reader into a sender, and its token 
   await page.goto(`${url}#/ask`);
   await expectText(page.locator('form')).toContain('This page may not do that.');
 
-  await page.goto((await call(tserf, 'dashboard', `-rpc-addr=${agent.rpc}`)).stdout.trim());
-  await page.waitForURL(`${url}#/overview`);
+  const link = await linkOf(agent);
+  await page.goto(link);
+  await page.waitForURL(new URL('#/overview', link).href);
   await page.keyboard.press('5');
   await page.getByLabel('Name').fill('unknown');
   await click(page, 'Ask');
 
   await expectText(page.getByLabel('Answers')).toContain('no handler answered');
 });
+
+test.skipIf(process.platform === 'darwin')(
+  'each link has an origin of its own, and a token that does not give the key',
+  async () => {
+    const { agent } = await startAgent('one', { rpc_anonymous: 'read' });
+
+    const [first, second] = [new URL(await linkOf(agent)), new URL(await linkOf(agent))];
+
+    expect(first.origin).not.toBe(second.origin);
+    const token = first.hash.replace('#token=', '-rpc-auth=');
+    const keys = await call(tserf, 'keys', '-list', `-rpc-addr=${agent.rpc}`, token);
+    expect(keys.stdout + keys.stderr).toContain("lacks the right 'keys'");
+  },
+);
 
 test('a page of another origin can neither read, nor send, nor frame', async () => {
   const { url, port } = await startAgent('victim');

@@ -28,7 +28,8 @@ export function refuseOtherSites({ origin, host, ...headers }: IncomingHttpHeade
 
 /** A website can give its own name the address of this machine (DNS rebinding), but the browser then sends that name. */
 export function hasLocalHost({ host = '' }: IncomingHttpHeaders): boolean {
-  return URL.canParse(`http://${host}`) && isLoopback(new URL(`http://${host}`).hostname);
+  const name = URL.canParse(`http://${host}`) ? new URL(`http://${host}`).hostname : '';
+  return isLoopback(name) || name.endsWith('.localhost');
 }
 
 /** The rights of a request's token. Only a local request may come without one. */

@@ -1,7 +1,8 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, createServer as createListener } from 'node:net';
 import {
+  errorCode,
   isLoopback,
   joinHostPort,
   parsePort,
@@ -16,6 +17,9 @@ import { AgentStartError } from '../start-error.js';
 import { Connections } from './connections.js';
 import type { Site } from './site.js';
 
+/** Browsers try both addresses for `localhost` and its subdomains, so another user must not get the second one. */
+const otherLoopback: Readonly<Record<string, string>> = { '127.0.0.1': '::1', '::1': '127.0.0.1' };
+
 /** The dashboard, its interface, and the metrics. All but the recording of the history is loaded by the first request. */
 export async function startHttp(agent: Agent): Promise<Service> {
   const { httpAddr } = agent.config;
@@ -26,10 +30,19 @@ export async function startHttp(agent: Agent): Promise<Service> {
     const { host, port } = splitHostPort(httpAddr);
     await once(server.listen({ host: host || undefined, port: parsePort(port) }), 'listening');
   } catch (cause) {
-    const message = `Error starting HTTP listener at ${httpAddr}: ${systemErrorText(cause)}`;
-    throw new AgentStartError('HTTP_FAILED', message, { cause });
+    throw startError(httpAddr, cause);
   }
   const { address: host, port } = server.address() as AddressInfo;
+  const second = createListener({ allowHalfOpen: true, noDelay: true });
+  second.on('connection', (socket) => server.emit('connection', socket));
+  const other = otherLoopback[host];
+  if (other !== undefined)
+    await once(second.listen(port, other), 'listening').catch((cause) => {
+      // This machine may have no IPv6.
+      if (errorCode(cause) !== 'EADDRINUSE') return;
+      server.close();
+      throw startError(joinHostPort(other, port), cause);
+    });
   const address = joinHostPort(host, port);
   const recorder = new Recorder(dataFolder(agent.config), agent.local, agent.log);
   agent.subscribe((event) => recorder.take(event));
@@ -46,10 +59,16 @@ export async function startHttp(agent: Agent): Promise<Service> {
   return {
     stats: () => ({ http: { address } }),
     async stop() {
+      second.close();
       server.close();
       server.closeAllConnections();
       await (await site)?.stop();
       await recorder.stop();
     },
   };
+}
+
+function startError(address: string, cause: unknown): AgentStartError {
+  const message = `Error starting HTTP listener at ${address}: ${systemErrorText(cause)}`;
+  return new AgentStartError('HTTP_FAILED', message, { cause });
 }

@@ -1,7 +1,8 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { get } from 'node:http';
-import { connect } from 'node:net';
+import { type AddressInfo, connect, createServer } from 'node:net';
+import { networkInterfaces } from 'node:os';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { Settings } from '../../src/config/agent-config.js';
 import { Recorder } from '../../src/history/recorder.js';
@@ -49,6 +50,22 @@ test('websites do not reach an agent without a token', async () => {
   response.resume();
 
   expect(response.statusCode).toBe(403);
+});
+
+const hasIpv6 = JSON.stringify(networkInterfaces()).includes('"::1"');
+
+test.runIf(hasIpv6)('holds both addresses of the names below localhost', async () => {
+  const { port } = new URL((await serve()).address);
+  await using other = createServer().listen(0, '::1');
+  await once(other, 'listening');
+  const taken = other.address() as AddressInfo;
+
+  const request = get(`http://[::1]:${port}/healthz`, { headers: { host: 'new.localhost' } });
+  const [response] = await once(request, 'response');
+  response.resume();
+
+  expect(response.statusCode).toBe(200);
+  await expect(serve({ httpAddr: `127.0.0.1:${taken.port}` })).rejects.toThrow('already in use');
 });
 
 test('only programs with the token get an answer', async () => {

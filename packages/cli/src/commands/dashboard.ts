@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,10 +12,13 @@ import { defineAgentCommand, rpcTarget } from '../rpc.js';
 /** How long a browser may take to start. */
 const browserMs = 10_000;
 
+/** All that the page can use. A stolen address must not give the encryption key. */
+const pageRights = ['read', 'monitor', 'event', 'query', 'plugin:deploy', 'plugin:config-push'];
+
 export const command = defineAgentCommand({
   usage: 'dashboard [options]',
   description:
-    'Prints the address of the web page of an agent, and opens it in a browser. The address contains a temporary token with your rights, so do not pass it on. The agent needs the setting http_addr.',
+    'Prints the address of the web page of an agent, and opens it in a browser. The address contains a temporary token, so do not pass it on. The agent needs the setting http_addr.',
   flags: {
     open: bool('Open a browser, if this is a terminal on a desktop.', true),
     ttl: duration('DURATION', 'How long the address works: 24h at most.', 12 * 3_600_000),
@@ -31,18 +35,34 @@ export const command = defineAgentCommand({
     const { host, port } = splitHostPort(address);
     const isEverywhere = host === '0.0.0.0' || host === '::';
     const shown = isEverywhere ? hostOf(rpcTarget(flags, io.env).address) : host;
-    const { token } = await client.temporaryToken({ ttlMs: flags.ttl });
-    const { origin } = new URL(`http://${joinHostPort(shown, parsePort(port))}`);
+    const { token } = await client
+      .temporaryToken({ may: pageRights, ttlMs: flags.ttl })
+      // A client with fewer rights passes on its own.
+      .catch(() => client.temporaryToken({ ttlMs: flags.ttl }));
+    const name = newName(host);
+    const { origin } = new URL(`http://${joinHostPort(name ?? shown, parsePort(port))}`);
+    const target = joinHostPort(shown, parsePort(port));
     const url = `${origin}/#token=${encodeURIComponent(token)}`;
     printResult(context, url, { url });
     if (io.stdout.isTTY !== true) return 0;
     if (io.env['SSH_CONNECTION'] === undefined) {
       if (flags.open) await openBrowser(url, io);
-    } else if (isLoopback(shown))
-      printLine(io.stderr, `To reach it, log in with: ssh -L ${port}:${new URL(url).host} …`);
+    } else if (isLoopback(shown)) {
+      printLine(io.stderr, `To reach it, log in with: ssh -L ${port}:${target} …`);
+      if (name) printLine(io.stderr, `In Safari, use a private window and 127.0.0.1 for ${name}.`);
+    }
     return 0;
   },
 });
+
+/**
+ * A user who has had the port while the agent was stopped may have left a service worker or cached files in the browser. They do not
+ * apply to a new name. Browsers know that it means 127.0.0.1 and ::1, except Safari.
+ */
+function newName(host: string): string | undefined {
+  const isPossible = ['127.0.0.1', '::1'].includes(host) && process.platform !== 'darwin';
+  return isPossible ? `tserf-${randomBytes(6).toString('hex')}.localhost` : undefined;
+}
 
 /** The address may also be the path of a socket. */
 function hostOf(rpcAddress: string | undefined): string {
