@@ -110,6 +110,22 @@ test('an agent without the plugin shows a rollout whose coordinator is gone', as
   expect(await refusal.text()).toContain('use an agent that has this plugin');
 });
 
+test('a reader does not see the output of a failed step', async () => {
+  const { agent, json, request } = await serve({ tokens });
+  const node = { name: 'web-1', state: 'failed', phase: '', output: 'password=secret' };
+  const rollout = {
+    ...{ id: 'r', action: 'order', version: '2', by: 'ada', coordinator: 'web-1', at: 1 },
+    ...{ away: [], nodes: [node], end: { at: 2, result: 'failed' } },
+  };
+  agent.onQuery('_serf_tserf_config-push', () => ({ items: [{ name: '/etc/a', rollout }] }));
+  const { events } = follow(await request('/api/changes'));
+
+  await vi.waitFor(() => expect(JSON.stringify(events)).toContain('output is hidden'), patient);
+
+  expect(JSON.stringify([events, await json('/api/state')])).not.toContain('secret');
+  expect(JSON.stringify(await json('/api/state', as('ci')))).toContain('secret');
+});
+
 test('a token allows what it allows over RPC, also for the history from before a restart', async () => {
   const options = { tokens, dataDir: temporaryFolder() };
   const { agent, request } = await serve(options);

@@ -38,10 +38,10 @@ class Message {
   json(): unknown {
     try {
       return JSON.parse(this.text);
-    } catch (cause) {
-      const reason = this.text === '' ? 'it is empty' : (cause as Error).message;
-      // The parser quotes the text, which another member chose: it must not add lines to a log.
-      throw new SyntaxError(printable(`payload of ${this.toString()} is not JSON: ${reason}`));
+    } catch {
+      // The parser's message quotes the payload, and the errors of handlers reach clients that may not see payloads.
+      const reason = this.text === '' ? ': it is empty' : '';
+      throw new SyntaxError(printable(`payload of ${this.toString()} is not JSON${reason}`));
     }
   }
 }

@@ -21,10 +21,10 @@ test('without a payload the text is empty', () => {
   );
 });
 
-test('an error about JSON cannot add lines to a log', () => {
+test('an error about JSON quotes no payload, and cannot add lines to a log', () => {
   const event = new QueryEvent({ name: 'a\nb', payload: 'x\n[ERR] forged' });
 
-  expect(() => event.json()).toThrow(/^payload of query 'a\\nb' is not JSON: [^\n]*$/);
+  expect(() => event.json()).toThrow(/^payload of query 'a\\nb' is not JSON$/);
 });
 
 test('a query event passes answers on, and clones into another thread as plain data', async () => {

@@ -36,7 +36,7 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
   name: 'config-push',
   privileged: true,
   takesOrders: true,
-  reads: ['status', 'progress', 'history', 'key'],
+  reads: ['status', 'history', 'key'],
   options,
   on: [
     'member-join',

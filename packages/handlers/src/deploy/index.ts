@@ -30,7 +30,7 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
   name: 'deploy',
   privileged: true,
   takesOrders: true,
-  reads: ['status', 'progress', 'history'],
+  reads: ['status', 'history'],
   options: optionsSchema,
   on: ['member-join', `query:${queryName}`, `query:${queryName}-file`, `query:${servicesQuery}`],
   async setup(context) {

@@ -21,7 +21,7 @@ export const commandSchemas = [
   z.object({ type: z.literal('signed'), orders: z.array(z.string()).max(ordersLimit) }),
   /** Gives the order of a rollout that has failed once more. */
   z.object({ type: z.literal('restart'), item, by, rollout: z.string(), coordinator: z.string() }),
-  /** The last rollout of an item that this agent coordinated. */
+  /** The last rollout of an item that this agent coordinated. Not for readers: it has the output of failed steps. */
   z.object({ type: z.literal('progress'), item }),
   z.object({ type: z.literal('status'), item: item.optional() }),
   z.object({ type: z.literal('unlock'), item }),

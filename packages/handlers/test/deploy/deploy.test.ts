@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { TestHandler } from '@tserf/agent/testing';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import configPush from '../../src/config-push/index.js';
 import deploy from '../../src/deploy/index.js';
 
 let folder: string;
@@ -91,4 +92,8 @@ test('a node deploys to itself, reports a dead app, and starts it again when the
   });
   expect(shop.day).toBeLessThan(1);
   await restarted.stop();
+});
+
+test('readers cannot ask for the progress, which has the output of failed steps', () => {
+  for (const { reads } of [deploy, configPush]) expect(reads).not.toContain('progress');
 });

@@ -1,4 +1,5 @@
 import {
+  type App,
   changeSchema,
   detailSchema,
   type Entry,
@@ -6,15 +7,17 @@ import {
   historyRequestSchema,
   historySchema,
   nodeSchema,
+  type State,
   stateSchema,
 } from '@tserf/client/http';
 import { readJson } from '@tserf/core/internal';
 import type { Rights } from '../../access/rights.js';
 import { searchHistory } from '../../history/search.js';
 import { nodeDetail } from '../../view/node-detail.js';
+import { rolloutPlugins } from '../../view/questions.js';
 import { closed, closing, HttpError, sendEvent } from '../exchange.js';
 import { refusalsOf } from './refusals.js';
-import { defineRoute } from './route.js';
+import { type Call, defineRoute } from './route.js';
 
 export const readRoutes = {
   state: defineRoute({
@@ -24,7 +27,7 @@ export const readRoutes = {
     output: stateSchema,
     async run(call) {
       await call.viewers.completeView();
-      return { ...call.viewers.state(), refusals: await refusalsOf(call) };
+      return stateFor(call, await refusalsOf(call));
     },
   }),
 
@@ -39,9 +42,10 @@ export const readRoutes = {
       const stop = viewers.listen((change) => {
         if (!rights.may('read')) return void response.destroy();
         const entries = change.entries && visible(change.entries, rights);
-        sendEvent(response, 'change', { ...change, entries });
+        const apps = change.apps?.map((app) => visibleApp(app, rights));
+        sendEvent(response, 'change', { ...change, entries, apps });
       });
-      sendEvent(response, 'state', { ...viewers.state(), refusals });
+      sendEvent(response, 'state', stateFor(call, refusals));
       await closed(response);
       stop();
     },
@@ -79,6 +83,20 @@ export const readRoutes = {
     },
   }),
 };
+
+function stateFor({ viewers, rights }: Call, refusals: State['refusals']): State {
+  const state = viewers.state();
+  return { ...state, apps: state.apps.map((app) => visibleApp(app, rights)), refusals };
+}
+
+/** A failed step may quote a file that the client cannot read. */
+function visibleApp(app: App, rights: Rights): App {
+  const { rollout, kind } = app;
+  if (!rollout || rights.may('monitor') || rights.may(`plugin:${rolloutPlugins[kind]}`)) return app;
+  const hidden = `The output is hidden: ${rights.name} lacks the right 'monitor'.`;
+  const nodes = rollout.nodes.map((node) => (node.output ? { ...node, output: hidden } : node));
+  return { ...app, rollout: { ...rollout, nodes } };
+}
 
 /** Payloads can be secrets. */
 function visible(entries: Entry[], rights: Rights): Entry[] {
