@@ -154,8 +154,8 @@ function placeOf(error: unknown, url: string): string {
 }
 
 /**
- * Finds the module of a plugin. Packages are looked up beside the configuration file, then beside the agent, where
- * `npm install -g` puts them.
+ * Finds the module of a plugin. Packages are looked up beside the agent, where `npm install -g` puts them, and only then beside the
+ * configuration file: that search includes all folders above it, and any user can create /tmp/node_modules.
  *
  * @throws {PluginError} that says what to install
  */
@@ -168,7 +168,7 @@ export function moduleUrl(use: string, folder: string): string {
     throw new PluginError(`there is no file ${file}`);
   }
   const name = use.split('/', use.startsWith('@') ? 2 : 1).join('/');
-  for (const from of [pathToFileURL(join(folder, 'agent.yaml')).href, import.meta.url]) {
+  for (const from of [import.meta.url, pathToFileURL(join(folder, 'agent.yaml')).href]) {
     let url: string | undefined;
     try {
       url = resolveModule(use, from);

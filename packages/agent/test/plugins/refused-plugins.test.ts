@@ -1,8 +1,9 @@
-import { writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { handlerConfig } from '../../src/handlers/handler-config.js';
 import type { Handlers } from '../../src/handlers/handlers.js';
+import { moduleUrl } from '../../src/plugins/load-plugin.js';
 import { FakeCluster } from './fake-cluster.js';
 
 let cluster: FakeCluster;
@@ -84,4 +85,13 @@ describe('a plugin that cannot be used is refused, and the old configuration sta
 
     await expect(configured).rejects.toThrow(message);
   });
+});
+
+test('a package in a folder above the configuration does not replace an installed one', () => {
+  const planted = join(folder, 'node_modules', '@tserf', 'handlers');
+  mkdirSync(planted, { recursive: true });
+  writeFileSync(join(planted, 'package.json'), '{ "exports": { "./uptime": "./index.js" } }');
+  writeFileSync(join(planted, 'index.js'), '');
+
+  expect(moduleUrl('@tserf/handlers/uptime', join(folder, 'private'))).not.toContain(planted);
 });
