@@ -16,6 +16,9 @@ import {
 import { dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
 import type { ReadEntry } from 'tar';
 
+/** Only the agent may write: it runs the scripts of a release, and archives from Windows make all files writable for everybody. */
+const keptModes = 0o755;
+
 /**
  * Writes the entries of an archive into a new folder. Symbolic links come last, when all folders exist. So no path leads through a link,
  * and its text shows whether it stays inside. The library's own writer has to examine the disk for each entry, which takes much longer.
@@ -41,13 +44,13 @@ export class EntryWriter {
       case 'OldFile':
       case 'ContiguousFile':
         this.#makeRoom(path);
-        this.#writeFile(path, mode & 0o777, entry);
+        this.#writeFile(path, mode & keptModes, entry);
         break;
       case 'Directory':
       case 'GNUDumpDir':
         mkdirSync(path, { recursive: true });
         // Its owner must be able to delete it later.
-        chmodSync(path, (mode & 0o777) | 0o700);
+        chmodSync(path, (mode & keptModes) | 0o700);
         break;
       case 'Link':
         // tar packs a file that is named twice as a link to itself.

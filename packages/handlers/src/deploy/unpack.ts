@@ -25,7 +25,7 @@ export interface UnpackOptions {
 }
 
 /**
- * Unpacks a `.tar.gz` into a new folder. Modes are those of the archive, without setuid, setgid and sticky bits.
+ * Unpacks a `.tar.gz` into a new folder. Modes are those of the archive, but at most 755.
  *
  * @throws {Error} when the archive is damaged, empty or too large, or has paths or links that lead out of the folder. The folder is deleted then
  */

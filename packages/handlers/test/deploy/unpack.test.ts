@@ -88,8 +88,8 @@ test('allows links to named places outside of the release', async () => {
   await expect(other).rejects.toThrow('all → ../../shared');
 });
 
-test('modes and times come from the archive, but no setuid, setgid or sticky bits', async () => {
-  const modes = { 'server.js': 0o6755, bin: 0o1777, 'bin/read-only': 0o444 };
+test('modes and times come from the archive, but no special bits, and only the owner may write', async () => {
+  const modes = { 'server.js': 0o6777, bin: 0o1777, 'bin/read-only': 0o444 };
   writeFileSync(join(folder, 'app', 'bin', 'read-only'), '');
   for (const [name, mode] of Object.entries(modes)) chmodSync(join(folder, 'app', name), mode);
   utimesSync(join(folder, 'app', 'server.js'), 1e9, 1e9);
@@ -99,7 +99,7 @@ test('modes and times come from the archive, but no setuid, setgid or sticky bit
   await unpack({ archive, folder: release, limits }).finally(() => process.umask(umask));
 
   const stats = Object.keys(modes).map((name) => statSync(join(release, name)));
-  expect(stats.map(({ mode }) => mode & 0o7777)).toEqual([0o755, 0o777, 0o444]);
+  expect(stats.map(({ mode }) => mode & 0o7777)).toEqual([0o755, 0o755, 0o444]);
   expect(stats[0]?.mtimeMs).toBe(1e12);
 });
 
