@@ -9,12 +9,16 @@ const turnBytes = 256;
 /** The clients with one token get a fifth of the time of the main thread. */
 const timeShare = 0.2;
 
+/** Unfinished requests to plugins, for one token. Each may hold a query, also when its client has gone. */
+const pluginRequestLimit = 64;
+
 /**
  * Limits the work that the clients with one token, or all without a token, cause together. Above the limit, they wait in turn. The methods
  * reject when `signal` is aborted meanwhile.
  */
 export class Budget {
   readonly #byHolder = new Map<string, Record<'local' | 'clusterWide', Turns>>();
+  readonly #pluginRequests = new Map<string, number>();
 
   /** Runs work that does not wait for other members. */
   local<T>(holder: string, signal: AbortSignal, work: () => Promise<T>): Promise<T> {
@@ -25,6 +29,19 @@ export class Budget {
   async clusterWide(holder: string, signal: AbortSignal, size = 0): Promise<void> {
     for (let paid = 0; paid <= size; paid += turnBytes)
       await this.#turnsOf(holder).clusterWide.take(signal, async () => {});
+  }
+
+  /** Runs a request to a plugin, or rejects if the holder has too many. */
+  async ofPlugin<T>(holder: string, request: () => Promise<T>): Promise<T> {
+    const count = () => this.#pluginRequests.get(holder) ?? 0;
+    if (count() >= pluginRequestLimit)
+      throw new Error(`More than ${pluginRequestLimit} requests to plugins at once`);
+    this.#pluginRequests.set(holder, count() + 1);
+    try {
+      return await request();
+    } finally {
+      this.#pluginRequests.set(holder, count() - 1);
+    }
   }
 
   #turnsOf(holder: string) {

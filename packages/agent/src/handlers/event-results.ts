@@ -3,7 +3,7 @@ import type { ClusterEvent, QueryEvent } from '@tserf/core';
 import { within } from '@tserf/core/internal';
 import type { Handled } from './ordered-handlers.js';
 
-/** How many questions may be open. Further ones stay without an answer. */
+/** How many questions may be open. A further one displaces the oldest, whose sender chose the deadline and may be long gone. */
 const questionLimit = 1_000;
 
 const longestError = 2_000;
@@ -12,14 +12,18 @@ const longestError = 2_000;
 export class EventResults {
   readonly #questions = new Set<{
     readonly name: string;
-    readonly answer: (results: Promise<EventResult[]>) => void;
+    readonly answer: (results: Promise<EventResult[]> | undefined) => void;
   }>();
 
   /** Resolves to the answer when the event was handled, and to undefined at the deadline of the query. */
   async answer({ text, deadline }: QueryEvent): Promise<string | undefined> {
-    if (this.#questions.size >= questionLimit) return undefined;
+    for (const oldest of this.#questions) {
+      if (this.#questions.size < questionLimit) break;
+      this.#questions.delete(oldest);
+      oldest.answer(undefined);
+    }
     let forget = () => {};
-    const results = new Promise<EventResult[]>((answer) => {
+    const results = new Promise<EventResult[] | undefined>((answer) => {
       const question = { name: text, answer };
       this.#questions.add(question);
       forget = () => this.#questions.delete(question);

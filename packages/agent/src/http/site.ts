@@ -63,7 +63,8 @@ export class Site {
     const rights = rightsOf(agent.access, headers, isLocal);
     this.#connections.assign(request.socket, rights.holder);
     // Most requests make other members work.
-    if (rights.isReadOnly && path !== '/healthz')
+    const isReading = rights.isReadOnly || (method !== 'POST' && !rights.may('all'));
+    if (isReading && path !== '/healthz')
       await this.#budget.clusterWide(rights.holder, closing(response));
     if (isApi) {
       this.#api ??= import('./api/api.js').then(

@@ -20,6 +20,7 @@ import { type KeyReport, KeysError, type LogLevel } from '@tserf/core';
 import { freeBytes } from '@tserf/core/free-bytes';
 import { errorText, GoRegexError, printable, wireMember } from '@tserf/core/internal';
 import { maySee } from '../access/actions.js';
+import type { Budget } from '../access/budget.js';
 import type { Rights } from '../access/rights.js';
 import type { Agent } from '../agent.js';
 import { type EventFilter, parseEventFilter } from '../events/event-pattern.js';
@@ -45,6 +46,7 @@ export interface Answer {
 export interface Session {
   readonly host: Agent;
   readonly subscriptions: Subscriptions;
+  readonly budget: Budget;
   /** For lines that the client can cause at will. */
   readonly log: Log;
   /** Of this connection. For a client without all rights: of all connections with its token. */
@@ -213,13 +215,14 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
         (sections = {}) => sections,
       ),
 
-    'handler-request': ({ Handler, Payload }, { host }) =>
+    'handler-request': ({ Handler, Payload }, { host, budget, rights }) =>
       attempt(
         () => {
           const request = [text(Handler), bytes(Payload)] as const;
           // Plugins get whole files in this way, as a copy.
           if (Payload instanceof Uint8Array) freeBytes(Payload);
-          return host.request(...request);
+          const ask = () => host.request(...request);
+          return rights.may('all') ? ask() : budget.ofPlugin(rights.holder, ask);
         },
         (answer) => ({ Payload: answer }),
       ),

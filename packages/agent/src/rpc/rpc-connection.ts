@@ -102,14 +102,14 @@ export class RpcConnection {
   readonly #closed = new AbortController();
 
   constructor(socket: Socket, options: RpcConnectionOptions) {
-    const { host, rights, log, client, authTimeoutMs, stallTimeoutMs } = options;
+    const { host, budget, rights, log, client, authTimeoutMs, stallTimeoutMs } = options;
     this.#socket = socket;
     this.#options = options;
     this.#outbox = new Outbox(socket);
     const subscriptions = new Subscriptions(host, this.#outbox, client);
     const held: Session['held'] = (what) =>
       this.#sharing.reduce((sum, each) => sum + each.#session.subscriptions[what], 0);
-    this.#session = { host, subscriptions, held, rights, log, hasShakenHands: false };
+    this.#session = { host, subscriptions, budget, held, rights, log, hasShakenHands: false };
 
     socket.on('data', (chunk) => {
       // Nothing more is read until this is answered, so a client that sends too much has to wait.
@@ -254,11 +254,13 @@ export class RpcConnection {
     // A client that is about to show its token does not wait behind those without one.
     const isGreeting = this.#requestCount++ < greetings.size && greetings.has(command);
     if (!this.rights.may('all') && !isGreeting) {
-      if (!clusterCommands.has(command)) {
+      const { holder, isReadOnly } = this.rights;
+      // The start of such a query counts, because every member spends about as much time on its patterns.
+      const hasPatterns = command === 'query' && Object.keys(body['FilterTags'] ?? {}).length > 0;
+      if (!clusterCommands.has(command) || (hasPatterns && !isReadOnly)) {
         await this.#events.settled;
         return this.#answer(seq, await this.#inTurn(execute));
       }
-      const { holder, isReadOnly } = this.rights;
       if (isReadOnly) await this.#options.budget.clusterWide(holder, this.#closed.signal, size);
       else await this.#inTurn(() => {});
     }

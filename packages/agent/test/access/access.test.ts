@@ -181,6 +181,33 @@ describe('a token', () => {
     expect(turns.mock.calls.map(([holder]) => holder)).toEqual(["token 'ci'", "token 'ci'"]);
   });
 
+  test('has one limit for its requests to plugins, also when their clients have gone', async () => {
+    await using client = await guarded.connectWith('plugin:power');
+    const { token } = await client.temporaryToken({ ttlMs: 600_000 });
+    let finish = () => {};
+    const slow = new Promise<undefined>((resolve) => {
+      finish = () => resolve(undefined);
+    });
+    using requests = vi.spyOn(guarded.agent, 'request').mockReturnValue(slow);
+    const others = await Promise.all(Array.from({ length: 64 }, () => guarded.connect(token)));
+    for (const other of others) other.request('power').catch(() => {});
+    await vi.waitFor(() => expect(requests).toHaveBeenCalledTimes(64), { timeout: 30_000 });
+    await Promise.all(others.map((other) => other.close()));
+
+    await expect(client.request('power')).rejects.toThrow('More than 64 requests');
+    finish();
+    await client.request('power');
+  });
+
+  test('pays for the time that the patterns of a query take', async () => {
+    await using client = await guarded.connectWith('query:x');
+    using turns = vi.spyOn(Budget.prototype, 'local');
+
+    await client.query('x', undefined, { filterTags: { role: '.{1000}' } });
+
+    expect(turns.mock.settledResults).toMatchObject([{ value: { whenQueued: expect.anything() } }]);
+  });
+
   test('cannot fill the log or the memory with requests that are too large', async () => {
     await using client = await guarded.connectWith('event:x');
     await using owner = await Client.connect({ address: guarded.socket });

@@ -31,3 +31,15 @@ test('the answer lists what each handler did with the next event of the name', a
     { handler: 'b', outcome: 'failed', error: 'no' },
   ]);
 });
+
+test('a thousand old questions do not keep a new one from its answer', async () => {
+  const results = new EventResults();
+  const ask = (payload: string) => results.answer(incomingQuery('results', { payload }));
+  const [oldest] = Array.from({ length: 1_000 }, () => ask('never'));
+
+  const answer = ask('deploy');
+  results.add(userEvent('deploy'), []);
+
+  expect(await answer).toBe('[]');
+  expect(await oldest).toBeUndefined();
+});

@@ -27,6 +27,7 @@ export async function memberSelector(to: Tags): Promise<MemberSelector> {
 
 /** The same as `memberSelector`, for those who need the reason. */
 export async function memberMismatch(to: Tags): Promise<MemberMismatch> {
+  await refuseCostly(Object.values(to).filter((pattern) => !isWord(pattern)));
   const tests = await Promise.all(
     Object.entries(to).map(async ([key, pattern]): Promise<MemberMismatch> => {
       const matches = await compileWhole(key, pattern);
@@ -64,9 +65,19 @@ export async function selectReceivers(
   return { names, filters: { filterNodes: name === undefined ? [] : names, filterTags } };
 }
 
+/** Most patterns are plain words. To load the library takes longer than all the rest. */
+const isWord = (pattern: string) => !/[\\.+*?()|[\]{}^$]/.test(pattern);
+
+/** Each pattern has a limit of its own, but clients and members also choose how many there are. */
+async function refuseCostly(patterns: readonly string[]): Promise<void> {
+  if (patterns.length < 2) return;
+  const { compileCost, compileCostLimit } = await import('../go/go-regex.js');
+  if (patterns.reduce((sum, pattern) => sum + compileCost(pattern), 0) > 2 * compileCostLimit)
+    throw new GoRegexError('the patterns are too long or have too many repetitions or classes');
+}
+
 async function compileWhole(key: string, pattern: string): Promise<(value: string) => boolean> {
-  // Most patterns are plain words. To load the library takes longer than all the rest.
-  if (!/[\\.+*?()|[\]{}^$]/.test(pattern)) return (value) => value === pattern;
+  if (isWord(pattern)) return (value) => value === pattern;
   const { compileGoRegex } = await import('../go/go-regex.js');
   try {
     return compileGoRegex(pattern).matchesWhole;

@@ -33,3 +33,10 @@ test('an invalid pattern is refused with its tag and Go’s message', async () =
 
   await expect(memberSelector({ role: 'web', dc: 'a[' })).rejects.toThrow(new GoRegexError(words));
 });
+
+test('many costly patterns are refused together', async () => {
+  const to = { a: '.{1000}'.repeat(3), b: '.{1000}'.repeat(3) };
+
+  await memberSelector(to);
+  await expect(memberSelector({ ...to, c: to.a })).rejects.toThrow('the patterns are too long');
+});

@@ -2,7 +2,7 @@ import { type Run, runSchema, type SendRequest, sendRequestSchema } from '@tserf
 import { errorText, within } from '@tserf/core/internal';
 import { queryAction } from '../../access/actions.js';
 import { carrierOf } from '../../view/runs.js';
-import { closed, HttpError, sendEvent } from '../exchange.js';
+import { closed, closing, HttpError, sendEvent } from '../exchange.js';
 import { demand } from '../guard.js';
 import { type Call, defineRoute } from './route.js';
 
@@ -41,10 +41,14 @@ export const sendRoutes = {
   }),
 };
 
-async function send({ runs, rights, by, response }: Call, kind: Run['kind'], request: SendRequest) {
+async function send(call: Call, kind: Run['kind'], request: SendRequest) {
+  const { runs, budget, rights, by, response } = call;
   const carrier = carrierOf(kind, request.name);
   demand(rights, queryAction(carrier.name, undefined, carrier));
-  const { run, over, stop } = await runs.start(kind, request, by).catch((error) => {
+  const starting = budget.local(rights.holder, closing(response), () =>
+    runs.start(kind, request, by),
+  );
+  const { run, over, stop } = await starting.catch((error) => {
     throw new HttpError(400, errorText(error));
   });
   void closed(response).then(stop);
