@@ -60,8 +60,14 @@ test('any agent shows the failed node, the failing check and the broken release'
   }, generous);
   await shopBecomes({
     order: { version: '1.1', previous: '1.0' },
-    rollout: { nodes: [{ state: 'failed', output: expect.stringContaining('discounts') }, {}] },
+    rollout: { nodes: [{ state: 'failed', output: expect.stringContaining('is hidden') }, {}] },
   });
+  const headers = { authorization: url.hash.replace('#token=', 'Bearer ') };
+  await eventually(async () => {
+    const answer = await fetch(`${url.origin}/api/state`, { headers });
+    const [app] = stateSchema.parse(await answer.json()).apps;
+    expect(app?.rollout?.nodes[0]?.output).toContain('discounts');
+  }, generous);
   expect(stateSchema.parse(await read('state')).refusals.rollouts).toContain('lacks the right');
   expect(await (await fetch(url)).text()).toContain('page.js');
 }, 240_000);
