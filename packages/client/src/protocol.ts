@@ -184,6 +184,10 @@ function isNil(value: unknown): value is null | undefined {
 }
 
 function unexpected(expected: string, value: unknown): DecodeError {
-  const found = typeof value === 'object' ? value?.constructor.name : String(value);
+  // The sender chooses the value, also a key `constructor`, and the message goes into a log.
+  const isObject = typeof value === 'object' && value !== null;
+  const found = isObject
+    ? Object.getPrototypeOf(value).constructor.name
+    : String(value).slice(0, 64);
   return new DecodeError(`expected ${expected}, got ${found}`);
 }

@@ -1,6 +1,7 @@
 import { createServer, type Socket } from 'node:net';
 import { describe, expect, test } from 'vitest';
 import { Client, RpcError } from '../src/index.js';
+import { number } from '../src/protocol.js';
 import { header, ok, say, startFakeAgent } from './fake-agent.js';
 
 const emptyList = '81a74d656d6265727390';
@@ -378,4 +379,9 @@ test('a list that claims more than has arrived takes no memory', async () => {
   await using client = await Client.connect(agent);
 
   await expect(client.members()).rejects.toMatchObject({ code: 'PROTOCOL' });
+});
+
+test('an error about a field quotes little of what the sender has chosen', () => {
+  expect(() => number({ constructor: { name: 'forged' } })).toThrow(/got Object$/);
+  expect(() => number('x'.repeat(8_000))).toThrow(/got x{64}$/);
 });
