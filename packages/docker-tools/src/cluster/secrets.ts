@@ -18,7 +18,7 @@ export interface ClusterSecrets {
  * In a volume that all containers of the cluster share. Options and variables would be no place for secrets: everybody who can
  * inspect the containers sees them.
  */
-export const secretsFolder = '/run/tserf';
+export const secretsFolder = '/run/tserf-secrets';
 /** A configuration file for agents of tserf and Serf. */
 const configFile = 'secrets.json';
 /** Only the token, for the commands of tserf in the container. */

@@ -58,8 +58,8 @@ test('ports are published on this machine only, and RPC gets its token from a fi
     '7373/tcp': [{ HostIp: '127.0.0.1', HostPort: '' }],
   });
   expect(Cmd).toContain('-rpc-addr=0.0.0.0:7373');
-  expect(Cmd).toContain('-config-file=/run/tserf/secrets.json');
-  expect(Env).toEqual(['TSERF_RPC_AUTH_FILE=/run/tserf/rpc-token']);
+  expect(Cmd).toContain('-config-file=/run/tserf-secrets/secrets.json');
+  expect(Env).toEqual(['TSERF_RPC_AUTH_FILE=/run/tserf-secrets/rpc-token']);
 });
 
 test('without further settings, nothing is published and no volume is needed', () => {
