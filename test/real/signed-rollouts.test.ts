@@ -60,7 +60,8 @@ async function force(order: string, step: string, isCatchUp: boolean) {
 /** The fields of a new order for 1.0. */
 function backTo(fields: object = {}, atMs = Date.now()) {
   const time = { atMs, number: atMs, expiresMs: atMs + 300_000 };
-  return { ...JSON.parse(first.split('\n')[0] ?? ''), id: randomUUID(), ...time, ...fields };
+  const { receiptSha256: _, ...old } = JSON.parse(first.split('\n')[0] ?? '');
+  return { ...old, id: randomUUID(), ...time, ...fields };
 }
 
 const byAda = (fields: object, atMs?: number) => () => site.ada.order(backTo(fields, atMs));
@@ -114,7 +115,7 @@ test('an order that has failed stays failed, whatever a member says', async () =
   );
 
   expect(result.end.result).toBe('failed');
-  expect(await force(result.order.text, 'apply', true)).toBe('the order has failed before');
+  expect(await force(result.order.text, 'apply', true)).toBe('the order has not succeeded');
 });
 
 test('a new node gets a rollback, and records who has signed it', async () => {

@@ -1,4 +1,5 @@
-import { orderLifeMs } from '@tserf/agent/orders';
+import { randomBytes } from 'node:crypto';
+import { orderLifeMs, payloadHash } from '@tserf/agent/orders';
 import { pause } from '@tserf/core/internal';
 import type { Draft, SigningRule } from '@tserf/handlers/deploy';
 import type { Patterns } from '../flags.js';
@@ -57,8 +58,12 @@ export async function rolloutSigner(
       await waitUntil(draft.number, tell);
       const fields = fieldsOf(request, draft);
       if (fields.isRollback) tell(`Back to ${fields.version} on ${receiversText(fields.to)}`);
-      const text = await sign({ action, item, ...fields } satisfies Unsigned);
-      orders.push([text, ...(fields.isKept || fields.isRollback ? draft.basis : [])].join('\n'));
+      // Without it, any member could claim that the rollout has succeeded. `forget` has no rollout.
+      const receipt = command.type === 'forget' ? undefined : randomBytes(16).toString('base64url');
+      const receiptSha256 = receipt && payloadHash(Buffer.from(receipt));
+      const text = await sign({ action, item, ...fields, receiptSha256 } satisfies Unsigned);
+      const basis = fields.isKept || fields.isRollback ? draft.basis : [];
+      orders.push([text, ...basis, receipt ?? []].flat().join('\n'));
     }
     return { type: 'signed', orders };
   };

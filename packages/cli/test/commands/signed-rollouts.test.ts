@@ -43,6 +43,7 @@ test.for([`deploy shop 1.2 -artifact=${file}`, `push ${file} -path=/a`])(
       cluster: 'test',
       to: { role: 'web' },
       content: { file: { sha256 } },
+      receiptSha256: expect.any(String),
     });
     expect(JSON.stringify(given)).not.toMatch(/"(evil|exec|db|6\.6|hook|isKept)"/);
   },

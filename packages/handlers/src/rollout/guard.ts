@@ -11,6 +11,7 @@ import {
   jsonOf,
   type Order,
   readOrder,
+  splitReceipt,
   type Version,
   withoutBasis,
 } from './order.js';
@@ -57,9 +58,9 @@ export class Guard {
     return verdict;
   }
 
-  /** Whether this node stores an order that has succeeded, as another member says. */
+  /** Whether this node stores an order that has succeeded, as another member says. A failure has no proof, so a success overrides it. */
   async believes(order: Order): Promise<boolean> {
-    if ((await this.check(order)).refusal !== undefined) return false;
+    if ((await this.#successRefusal(order)) !== undefined) return false;
     await this.#note(order, { end: 'succeeded' });
     return true;
   }
@@ -80,15 +81,26 @@ export class Guard {
     }
     // Going back belongs to the order, even if its key has been revoked since it began.
     if (seen.text === order.text && (step === undefined || step === 'undo')) return undefined;
+    if (seen.end === 'failed') return 'the order has failed before';
     // Otherwise a coordinator that ends neither of two orders could switch between them for ever.
     if (this.#seenOf(order.item).some(({ number, end }) => number > order.number && !end))
       return 'a newer order has begun here';
     return (await this.check(order)).refusal;
   }
 
+  async #successRefusal(order: Order): Promise<string | undefined> {
+    const { refusal } = await this.check(order);
+    if (refusal !== undefined) return refusal;
+    if (order.receiptSha256 === undefined || splitReceipt(order).receipt !== undefined)
+      return undefined;
+    const reason = 'the order has not succeeded';
+    await this.record(order, 'refused', reason);
+    return reason;
+  }
+
   /** The order of a catch-up has expired long ago. It counts only as long as it is the wanted one. */
   async #catchUpRefusal({ rollout, step }: WorkMessage, order: Order, wanted?: Order) {
-    const { refusal } = await this.check(order);
+    const refusal = await this.#successRefusal(order);
     if (refusal !== undefined) return refusal;
     const mismatch = (await memberMismatch(order.to))(this.#host.self);
     if (mismatch !== undefined) return `the order is not for this node: ${mismatch}`;
@@ -101,7 +113,7 @@ export class Guard {
     return undefined;
   }
 
-  /** A rollout has failed. Its order is refused from now on, also if a member claims that it has succeeded. */
+  /** A rollout has failed. This node does no further step for it, except going back. */
   async close(item: string, rollout?: string): Promise<void> {
     const seen = this.#seenOf(item).find((each) => each.rollout === rollout && !each.end);
     const order = readOrder(seen?.text);
@@ -160,7 +172,6 @@ export class Guard {
     const { item, version } = order;
     // So an order can never outrank one that is signed later.
     if (order.number !== order.atMs) return 'the number of the order is not its time';
-    if (this.#find(order)?.end === 'failed') return 'the order has failed before';
     // What the signer had to take from the coordinator must have been signed before.
     const basis = basisOf(order);
     if (order.isKept && !(await this.originalOf(item, order, basis)))

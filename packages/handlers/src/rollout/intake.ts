@@ -3,7 +3,7 @@ import { memberSelector } from '@tserf/core/internal';
 import type { SigningRule } from './commands.js';
 import type { Guard } from './guard.js';
 import type { RolloutHost } from './host.js';
-import { type Order, readOrder, type Version, versionBefore, withoutBasis } from './order.js';
+import { type Order, readOrder, splitReceipt, type Version, versionBefore, withoutBasis } from './order.js';
 import type { OrderBook } from './order-book.js';
 import type { Wish } from './rollout.js';
 
@@ -77,13 +77,14 @@ export class Intake {
 
   /** Each receiver checks the order again. This check keeps a bad one from taking their locks. */
   async signed(text: string): Promise<Wish & { readonly signed: Order }> {
-    const order = readOrder(text);
-    if (order === undefined) throw new Error('the order cannot be read');
+    const given = readOrder(text);
+    if (given === undefined) throw new Error('the order cannot be read');
+    const { order, receipt } = splitReceipt(given);
     const { refusal, signer = order.by } = await this.#guard.check(order);
     if (refusal !== undefined) throw new Error(refusal);
     if (this.#host.clockMs() - order.atMs > orderLifeMs)
       throw new Error('the order has expired (is the clock of the agent or of the signer wrong?)');
-    return { ...order, by: signer, signed: order };
+    return { ...order, by: signer, signed: order, receipt };
   }
 
   /** @throws {Error} when there is no order: probably, the name is misspelt */

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { signedOrderLimit } from '@tserf/agent/orders';
+import { payloadHash, signedOrderLimit } from '@tserf/agent/orders';
 import { z } from 'zod';
 import { jsonBytes, readJson } from '../shared/json.js';
 
@@ -45,13 +45,15 @@ export const orderSchema = versionSchema.extend({
   isRollback: z.boolean().optional(),
   /** The signer did not have the content, and took its hash from the cluster. */
   isKept: z.boolean().optional(),
+  /** The hash of the receipt: a random word that only the coordinator gets from the signer. It publishes the word after a success. */
+  receiptSha256: z.string().optional(),
 });
 
 /** "The members with these tags shall have this version of this item." */
 export type Order = Readonly<z.output<typeof orderSchema>> & {
   /**
-   * The order as a line of JSON. A line with its signature may follow, and then the earlier signed orders that it is based on. Members store
-   * and pass on these characters, so unknown fields survive.
+   * The order as a line of JSON. A line with its signature may follow, and then the earlier signed orders that it is based on. After a
+   * success, the last line is the receipt. Members store and pass on these characters, so unknown fields survive.
    */
   readonly text: string;
 };
@@ -84,6 +86,14 @@ export function basisOf({ text }: Order): readonly Order[] {
 export function withoutBasis({ text }: Order): string {
   const [json, signature = ''] = text.split('\n', 2);
   return `${json}\n${signature}`;
+}
+
+/** Separates the receipt from an order. It is undefined if the last line is not the one that the order names. */
+export function splitReceipt(order: Order): { readonly order: Order; readonly receipt?: string } {
+  const end = order.text.lastIndexOf('\n');
+  const receipt = order.text.slice(end + 1);
+  if (payloadHash(Buffer.from(receipt)) !== order.receiptSha256) return { order };
+  return { order: { ...order, text: order.text.slice(0, end) }, receipt };
 }
 
 /** Positive if `one` is newer. The clock decides only between orders of the same number, which did not know of each other. */

@@ -39,6 +39,8 @@ export type Wish = Pick<Order, 'item' | 'to' | 'by' | 'plan' | 'version' | 'isRo
   readonly fetchContent?: () => Promise<Order['content']>;
   /** The order itself, if an operator has signed it. */
   readonly signed?: Order;
+  /** Proves that the signed order has succeeded, so it is a secret until then. */
+  readonly receipt?: string | undefined;
 };
 
 type Result = HistoryEntry['result'];
@@ -57,6 +59,7 @@ class EarlyEnd extends Error {
 const savedSchema = z.object({
   id: z.string(),
   order: z.string(),
+  receipt: z.string().optional(),
   beganMs: z.number(),
   /** When it was saved, by the clock of this node. */
   savedMs: z.number(),
@@ -98,7 +101,7 @@ export class Rollout {
       const saved = name.startsWith(savedPrefix) ? readJson(savedSchema, text) : undefined;
       const order = readOrder(saved?.order);
       if (saved === undefined || order === undefined) return [];
-      const rollout = new Rollout(host, book, order);
+      const rollout = new Rollout(host, book, { ...order, receipt: saved.receipt });
       rollout.#id = saved.id;
       rollout.#beganMs = saved.beganMs;
       rollout.#nodes = saved.nodes.map((node) =>
@@ -331,13 +334,14 @@ export class Rollout {
 
   /** Tells all nodes that the rollout is over. After a success, they store the order. */
   async #end(result: Result, reason?: string): Promise<HistoryEntry> {
-    const order = result === 'succeeded' ? this.#order : undefined;
+    const lines = [this.#order?.text, this.#wish.receipt].filter((line) => line !== undefined);
+    const order = result === 'succeeded' ? lines.join('\n') : undefined;
     const entry = this.#entryOf(result, reason);
     const beganMs = this.#host.nowMs();
     let left = this.#nodes;
     let isSafe = false;
     for (;;) {
-      await this.#ask(left, (lock) => ({ ...lock, type: 'end', order: order?.text, entry }));
+      await this.#ask(left, (lock) => ({ ...lock, type: 'end', order, entry }));
       left = left.filter((node) => node.report === undefined || node.isMine);
       isSafe = order === undefined || left.length < this.#nodes.length / 2;
       // After a restart, this node has to meet the others first.
@@ -346,7 +350,7 @@ export class Rollout {
       await this.#host.pause(roundMs);
     }
     const heard = this.#nodes.length - left.length;
-    if (order !== undefined && heard > 0) await this.#book.learn([order.text]);
+    if (order !== undefined && heard > 0) await this.#book.learn([order]);
     await this.#host.write(savedPrefix + this.#wish.item, undefined);
     const doubt = `only ${heard} nodes have heard that it succeeded`;
     this.#entry = isSafe ? entry : { ...entry, result: 'interrupted', reason: doubt };
@@ -402,7 +406,7 @@ export class Rollout {
     const { id, beganMs } = this.#about;
     const rollout = { id, beganMs, order, seq: this.#seq, savedMs: this.#host.clockMs() };
     // The schema takes those fields of the nodes that are needed after a restart.
-    const saved = savedSchema.parse({ ...rollout, nodes: this.#nodes });
+    const saved = savedSchema.parse({ ...rollout, receipt: this.#wish.receipt, nodes: this.#nodes });
     await this.#host.write(savedPrefix + this.#wish.item, JSON.stringify(saved));
   }
 }

@@ -1,3 +1,4 @@
+import { payloadHash } from '@tserf/agent/orders';
 import { expect, test, vi } from 'vitest';
 import { z } from 'zod';
 import { readOrder } from '../../src/rollout/order.js';
@@ -27,6 +28,24 @@ test('an order that has succeeded neither overwrites a change by hand nor is rec
 
   expect(started).toEqual([1]);
   expect(audit).toHaveLength(1);
+});
+
+const receiptSha256 = payloadHash(Buffer.from('receipt'));
+
+test('an order has succeeded only with its receipt, and then also after a claim that it failed', async () => {
+  const { send, steps, started } = await startVictim();
+  const order = signed(1, { receiptSha256 });
+
+  for (const claim of [order, `${order}\nguess`]) await steps(claim, ['apply'], catchUp);
+  await send({ type: 'end' });
+  await steps(order, ['prepare'], { rollout: 'false' });
+  await send({ type: 'end', rollout: 'false' });
+  await steps(order, ['apply'], { rollout: 'false' });
+  await send({ type: 'end', rollout: 'false' });
+  expect(started).toEqual([]);
+
+  await steps(`${order}\nreceipt`, ['apply'], { ...catchUp, rollout: 'true' });
+  expect(started).toEqual([1]);
 });
 
 test('a catch-up cannot mark its order as failed', async () => {
