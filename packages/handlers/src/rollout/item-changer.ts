@@ -82,7 +82,7 @@ export class ItemChanger {
     this.#trying = record?.trying && { ...record.trying, order: readOrder(record.trying.order) };
   }
 
-  /** The order that was carried out last. */
+  /** The order that has brought the present version. */
   get has(): Order | undefined {
     return this.#has;
   }
@@ -237,8 +237,7 @@ export class ItemChanger {
   }
 
   async #confirm(order: Order | undefined): Promise<void> {
-    if (!isSame(this.#has, order)) this.#before = this.#has;
-    this.#has = order;
+    if (!isSame(this.#has, order)) [this.#before, this.#has] = [this.#has, order];
     this.#trying = undefined;
     await this.#save();
   }

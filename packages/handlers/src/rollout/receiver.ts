@@ -226,7 +226,9 @@ export class Receiver {
     if (step === 'prepare' || step === 'apply') return isWanted && compare(order, wanted) === 0;
     // A catch-up checks what it has just brought.
     const isNew = step === 'check' && this.#applied === this.#lock.token;
-    return !isSame(has, order) || (isWanted && !isNew);
+    // Another order for the same version has changed nothing here. Going back from it would bring an older one.
+    const isFromOrder = has !== undefined && jsonOf(has) === jsonOf(order);
+    return !isFromOrder || (isWanted && !isNew);
   }
 
   async #carryOut(step: StepName, order: Order, job: Job): Promise<void> {

@@ -19,6 +19,21 @@ test('an order that has succeeded is not undone while the node lacks the next on
   expect(started).toEqual([1, 2]);
 });
 
+test.for([undefined, 'changed by hand'])(
+  'undoing an order for the version that runs does not bring an older one (%s)',
+  async (difference) => {
+    const { deploy, send, steps, started, item } = await startVictim();
+    await deploy(signed(1));
+    await deploy(signed(2));
+    Object.assign(item, { difference: async () => difference });
+
+    await send({ type: 'behind', order: signed(3) });
+    await steps(signed(4, { version: '2' }), ['apply', 'undo']);
+
+    expect(started).toEqual([1, 2]);
+  },
+);
+
 test('an order that has succeeded neither overwrites a change by hand nor is recorded again', async () => {
   const { deploy, steps, started, item, audit } = await startVictim();
   await deploy(signed(1));
