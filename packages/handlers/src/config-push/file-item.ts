@@ -15,7 +15,7 @@ import { decryptSecret, hasHint } from './secret/index.js';
 import type { NodeKey } from './secret/node-key.js';
 import { renderTemplate } from './template.js';
 import type { TemplateMembers } from './template-members.js';
-import { checkTrustFile, trustFileAt } from './trust-file.js';
+import { checkTrustFile, refuseOlder, trustFileAt, withStamp } from './trust-file.js';
 
 export interface FileItemHost {
   readonly context: Pick<
@@ -83,7 +83,10 @@ class FileItem implements Item {
 
   async prepare(order: Order, context: StepContext): Promise<void> {
     await this.#protect(order);
-    await this.#file.check(await this.#change(order, context));
+    const change = await this.#change(order, context);
+    if (trustFileAt(order.item, this.#host.context))
+      await refuseOlder(order, this.#file.path, change.content);
+    await this.#file.check(change);
   }
 
   async place(order: Order | undefined, context: StepContext): Promise<void> {
@@ -186,6 +189,7 @@ class FileItem implements Item {
       enter(`fetching ${Math.floor((100 * bytes) / Math.max(1, file.sizeBytes))} %`);
     const content = await readFile(await files.fetch(file, { from: sources, signal, onProgress }));
     if (secretFor !== undefined) return decryptSecret(order.item, content, (await key()).identity);
+    if (trustFileAt(order.item, context)) return withStamp(content, order);
     if (!isTemplate) return content;
     await members.ready(signal);
     const cluster = { self: context.self, members: () => members.current(), signal };

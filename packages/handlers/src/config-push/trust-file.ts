@@ -1,3 +1,4 @@
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { HandlerContext } from '@tserf/agent';
 import { parseTrust, readTrustFiles, type TrustFiles, verifyOrder } from '@tserf/agent/orders';
@@ -21,4 +22,20 @@ export async function checkTrustFile(order: Order, draft: string, context: Conte
   const trust = parseTrust(await readTrustFiles({ ...files, [name]: draft }), files);
   const { refusal } = verifyOrder(order.text, trust);
   if (refusal !== undefined) throw new Error(`the new file would lock you out: ${refusal}`);
+}
+
+const stampLine = /^# tserf: signed at (\S+)\n/gm;
+
+/** Ends such a file with the time of its order. So a copy, such as that in an invitation, knows how new it is. */
+export function withStamp(content: Buffer, { atMs }: Order): Buffer {
+  const lines = content.toString('latin1').replace(stampLine, '').replace(/\n$/, '');
+  return Buffer.from(`${lines}\n# tserf: signed at ${new Date(atMs).toISOString()}\n`, 'latin1');
+}
+
+/** A new node knows no orders yet. A member could give it an old one, with keys that were removed since. */
+export async function refuseOlder(order: Order, path: string, next: Uint8Array): Promise<void> {
+  const present = await readFile(path).catch(() => Buffer.alloc(0));
+  const [, time = ''] = [...present.toString('latin1').matchAll(stampLine)].at(-1) ?? [];
+  if (Date.parse(time) >= order.atMs && !present.equals(next))
+    throw new Error('the file here is newer than the order (to replace it, push again)');
 }

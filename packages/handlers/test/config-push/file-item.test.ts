@@ -5,6 +5,7 @@ import { testMember } from '@tserf/agent/testing';
 import type { SerfMember } from '@tserf/core';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { z } from 'zod';
+import { TestKey } from '../../../agent/test/orders/keys.js';
 import { sha256Of } from '../../src/config-push/draft.js';
 import type { FileContent } from '../../src/config-push/file-content.js';
 import { fileItem } from '../../src/config-push/file-item.js';
@@ -33,7 +34,7 @@ afterEach(() => fs.rm(root, { recursive: true }));
 
 type Rule = Partial<NonNullable<z.input<typeof optionsSchema>['files']>[number]>;
 
-function find(rule: Rule) {
+function find(rule: Rule, more = {}) {
   const options = optionsSchema.parse({ root, files: [{ path: '/*.yaml', ...rule }] });
   const context = {
     options,
@@ -41,6 +42,7 @@ function find(rule: Rule) {
     folder: join(root, 'data'),
     self: testMember({ name: 'self' }),
     members: () => members,
+    ...more,
   };
   return fileItem(path, {
     context,
@@ -237,4 +239,24 @@ test('accepts a command of the order if the configuration allows it', async () =
 
 test('refuses secrets where orders need no signature', async () => {
   expect(await open().refuses(await order('x', { secretFor: '' }))).toContain('takes no secrets');
+});
+
+test('a copy of the operators file is not replaced by an older order', async () => {
+  const ada = TestKey.make(root, 'ada');
+  const operators = { policy: { files: { operators: join(root, path) } } };
+  const push = async (text: string, atMs: number) => {
+    const fields = { ...(await order(`ada ${ada.line}\n${text}`)), atMs, text: undefined };
+    const signed = ada.order({ ...fields, action: 'admin' }, 'admin@tserf');
+    await apply(find({}, { operators }) as Item, { ...fields, text: signed });
+  };
+  const becomeNewNode = () => fs.rm(join(root, 'data'), { recursive: true });
+  await push('# without Bob', 2_000);
+  await becomeNewNode();
+
+  await expect(push('# with Bob', 1_000)).rejects.toThrow('newer than the order');
+  await push('# without Bob', 2_000);
+  await becomeNewNode();
+  await push(`${await read()}# with Carol\n`, 3_000);
+
+  expect(await read()).toMatch(/Bob\n# with Carol\n# tserf: signed at \S+:03.000Z\n$/);
 });
