@@ -1,11 +1,19 @@
 import { defineHandler, type HandlerDefinition } from '@tserf/agent';
-import { serviceName, servicesQuery } from '@tserf/core/internal';
+import { parseNetwork, serviceName, servicesQuery } from '@tserf/core/internal';
 import { z } from 'zod';
 import { checkSchema, resultOf, runCheck } from '../shared/checks/check.js';
 import { Services } from '../shared/checks/services.js';
 import type { Service } from '../shared/checks/watcher.js';
 import { machine, measures } from './machine.js';
 import { OutsideChecks } from './outside.js';
+
+const network = z.string().refine((text) => {
+  try {
+    return Boolean(parseNetwork(text));
+  } catch {
+    return false;
+  }
+}, 'must be a network, such as 10.0.0.0/8');
 
 const options = z.strictObject({
   /** The file system that `disk` reports: any path on it. */
@@ -17,8 +25,8 @@ const options = z.strictObject({
       error: 'names of services have 1 to 64 letters, digits, dots, dashes and underscores',
     })
     .default({}),
-  /** Whether this node runs checks for other members. They can then contact addresses that only this node reaches. */
-  help_others: z.boolean().default(true),
+  /** Whether this node runs checks for other members: of public addresses, and of the networks in a list. */
+  help_others: z.union([z.boolean(), z.array(network)]).default(true),
 });
 
 /** The queries of `tserf top`. The second one comes from agents of Serf, which do not send the first one. */
@@ -57,7 +65,7 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
         const { disk, help_others } = context.options;
         if (query.name === servicesQuery) {
           if (query.text === '') return services.answer();
-          if (help_others) outside.answer(query);
+          if (help_others) outside.answer(query, help_others === true ? [] : help_others);
           return undefined;
         }
         if (machineQueries.includes(query.name)) return JSON.stringify(await machine(disk));

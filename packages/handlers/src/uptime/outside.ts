@@ -10,6 +10,7 @@ import {
   targetShape,
 } from '../shared/checks/check.js';
 import { readJson } from '../shared/json.js';
+import { refusalFor } from './allowed-addresses.js';
 
 /** A check for another member takes no longer. */
 const longestMs = 30_000;
@@ -65,7 +66,7 @@ export class OutsideChecks {
   }
 
   /** Checks for another member. The answer follows later, because other queries must not wait for it. */
-  answer(query: QueryEvent): void {
+  answer(query: QueryEvent, networks: readonly string[]): void {
     const request = readJson(requestSchema, query.text);
     const nowMs = performance.now();
     while ((this.#starts[0] ?? nowMs) < nowMs - 1_000) this.#starts.shift();
@@ -73,7 +74,8 @@ export class OutsideChecks {
     if (request === undefined || isBusy) return;
     this.#starts.push(nowMs);
     this.#running += 1;
-    void resultOf(runCheck(request, this.#context))
+    const { self, signal } = this.#context;
+    void resultOf(runCheck(request, { signal, refusal: refusalFor(self.address, networks) }))
       .then((result) => query.respond(JSON.stringify(result)))
       .catch(() => undefined)
       .finally(() => {

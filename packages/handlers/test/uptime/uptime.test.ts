@@ -196,3 +196,13 @@ test('checks for other members, but runs no commands for them, and not too much 
   expect(new Set(answers)).toEqual(new Set(['{}']));
   expect(readdirSync(folder)).toEqual([]);
 });
+
+test('refuses to check an address that is not public', async () => {
+  await using handler = await TestHandler.start(uptime);
+  const payload = JSON.stringify({ timeout: 1_000, http: address.replace('127.0.0.1', '0.0.0.0') });
+  const respond = vi.fn(async () => undefined);
+
+  await handler.handle(new QueryEvent({ name: '_serf_tserf_uptime', payload, respond }));
+
+  await vi.waitFor(() => expect(`${respond.mock.calls}`).toContain('not a public address'));
+});

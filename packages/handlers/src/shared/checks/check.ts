@@ -1,7 +1,7 @@
 import { CommandError, type CommandOptions, duration, reasonOf, runCommand } from '@tserf/agent';
 import { printable } from '@tserf/core/internal';
 import { z } from 'zod';
-import { contact } from './contact.js';
+import { contact, type Refusal } from './contact.js';
 
 /** A text is the short form of a check. Something like `ftp://HOST` is a mistake, not a command. */
 function expandText(value: unknown): unknown {
@@ -60,7 +60,9 @@ export const checkSchema = z.preprocess(
 
 export type Check = Readonly<z.output<typeof checkSchema>>;
 
-interface RunOptions extends Pick<CommandOptions, 'signal' | 'file' | 'folder' | 'environment'> {}
+interface RunOptions extends Pick<CommandOptions, 'signal' | 'file' | 'folder' | 'environment'> {
+  readonly refusal?: Refusal;
+}
 
 /**
  * Runs a check once. Resolves when the service is fine.
@@ -69,12 +71,12 @@ interface RunOptions extends Pick<CommandOptions, 'signal' | 'file' | 'folder' |
  */
 export async function runCheck(
   { http, tcp, command, headers, timeout }: Omit<Check, 'every' | 'failures' | 'recoveries'>,
-  options: RunOptions,
+  { refusal, ...options }: RunOptions,
 ): Promise<void> {
   const address = http ?? tcp;
   if (command !== undefined) await runCommand(command, { ...options, timeoutMs: timeout });
   else if (address !== undefined)
-    await contact(address, { headers, timeoutMs: timeout, signal: options.signal });
+    await contact(address, { headers, timeoutMs: timeout, signal: options.signal, refusal });
 }
 
 /** What a check has shown. */

@@ -9,10 +9,15 @@ import {
   systemErrorText,
 } from '@tserf/core/internal';
 
+/** Why an IP address must not be contacted; undefined if it may. */
+export type Refusal = (address: string) => string | undefined;
+
 interface Options {
   readonly headers: Readonly<Record<string, string>>;
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
+  /** A name is checked by the addresses that the connection then uses. */
+  readonly refusal?: Refusal | undefined;
 }
 
 /** The status must come within so many bytes. */
@@ -26,12 +31,13 @@ const headLimit = 16 * 1_024;
  *
  * @throws {Error} with the reason in a few words, never with bytes of the server
  */
-export function contact(address: string, { headers, timeoutMs, signal }: Options): Promise<void> {
+export function contact(address: string, options: Options): Promise<void> {
+  const { headers, timeoutMs, signal, refusal = () => undefined } = options;
   return new Promise((resolve, reject) => {
     signal.throwIfAborted();
     const url = new URL(address);
     const fields = url.protocol === 'tcp:' ? undefined : fieldsOf(url, headers);
-    const socket = open(url, fields?.get('host'));
+    const socket = open(url, refusal, fields?.get('host'));
     const timer = after(timeoutMs, () => end(`no answer within ${formatGoDuration(timeoutMs)}`));
     const abort = () => end('aborted');
     function end(problem?: string): void {
@@ -75,8 +81,12 @@ function fieldsOf({ host, username, password }: URL, headers: Options['headers']
 }
 
 /** `site` is the header `Host`. The certificate must be for it. */
-function open({ protocol, hostname, port }: URL, site = ''): Socket {
+function open({ protocol, hostname, port }: URL, refusal: Refusal, site = ''): Socket {
   const host = withoutBrackets(hostname);
+  // Node.js looks up only names.
+  const reason = isIP(host) ? refusal(host) : undefined;
+  if (reason !== undefined) throw new Error(reason);
+  const lookup = lookupWith(refusal);
   if (protocol !== 'https:') return connect({ host, port: Number(port || 80), lookup });
   const name = withoutBrackets(site.replace(/:\d+$/, ''));
   return connectTls({
@@ -106,14 +116,18 @@ function readStatus(socket: Socket, end: (problem?: string) => void): void {
 const resolver = new Resolver();
 
 /** Node's own lookups share few threads with files. With a dead name server, many checks would occupy all of them. */
-const lookup: LookupFunction = (host, { all }, callback) => {
-  resolver.addressesOf(host).then(
-    (found) => {
-      const addresses = found.map((address) => ({ address, family: isIPv6(address) ? 6 : 4 }));
-      const [{ address, family } = { address: '', family: 4 }] = addresses;
-      if (all) callback(null, addresses);
-      else callback(null, address, family);
-    },
-    (error) => callback(error, ''),
-  );
-};
+const lookupWith =
+  (refusal: Refusal): LookupFunction =>
+  (host, { all }, callback) => {
+    resolver.addressesOf(host).then(
+      (found) => {
+        const reason = found.map(refusal).find((each) => each !== undefined);
+        if (reason !== undefined) return callback(new Error(reason), '');
+        const addresses = found.map((address) => ({ address, family: isIPv6(address) ? 6 : 4 }));
+        const [{ address, family } = { address: '', family: 4 }] = addresses;
+        if (all) callback(null, addresses);
+        else callback(null, address, family);
+      },
+      (error) => callback(error, ''),
+    );
+  };

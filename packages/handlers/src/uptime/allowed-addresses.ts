@@ -1,0 +1,34 @@
+import { networkInterfaces } from 'node:os';
+import { Networks } from '@tserf/core/internal';
+import type { Refusal } from '../shared/checks/contact.js';
+
+const loopback = new Networks(['127.0.0.0/8', '::1']);
+
+/** All of IPv4, the global part of IPv6, and its gateway to IPv4. */
+const routed = new Networks(['0.0.0.0/0', '2000::/3', '64:ff9b::/96']);
+
+/** The parts of `routed` that are not public. They include the metadata services of clouds; that of Azure has an address of its own. */
+const internal = new Networks([
+  ...['0.0.0.0/8', '127.0.0.0/8', '169.254.0.0/16', '168.63.129.16', '192.0.0.0/24', '224.0.0.0/3'],
+  ...['10.0.0.0/8', '100.64.0.0/10', '172.16.0.0/12', '192.168.0.0/16', '198.18.0.0/15'],
+]);
+
+/** Connections to it do not pass the firewall. */
+function isOwn(address: string): boolean {
+  const own = Object.values(networkInterfaces()).flatMap((each = []) => each);
+  return new Networks(own.map((each) => each.address)).includes(address);
+}
+
+/**
+ * What a node contacts for other members: public addresses of other machines, and `networks`. If it gossips on loopback, all members
+ * are on this machine and reach its loopback anyway.
+ */
+export function refusalFor(gossipAddress: string, networks: readonly string[]): Refusal {
+  const allowed = new Networks(networks);
+  return (address) => {
+    const isPublic = routed.includes(address) && !internal.includes(address);
+    const isLocal = loopback.includes(gossipAddress) && loopback.includes(address);
+    if (isLocal || allowed.includes(address) || (isPublic && !isOwn(address))) return undefined;
+    return "not a public address of another machine (see the option 'help_others')";
+  };
+}
