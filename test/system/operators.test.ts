@@ -158,7 +158,7 @@ test('what one receiver knows neither starts nor reads the command on another', 
 });
 
 test('history -verify reads long logs of members, and finds a changed record', async () => {
-  const verify = () => command('history', '-verify', `-operators=${operators}`);
+  const verify = () => command('history', '-verify', `-operators=${operators}`, ...signer);
   await exec('-to=name=b', `echo ${'long'.repeat(1_000)}`);
   const record = `${lastRecord('b')}\n`;
   appendFileSync(auditOf('b'), record.repeat(100));
@@ -178,7 +178,7 @@ test('a node that does not answer makes each of the commands fail', async () => 
   const results = await Promise.all([
     exec('-to=role=web', 'true'),
     command('operators'),
-    command('history', '-verify', `-operators=${operators}`),
+    command('history', '-verify', `-operators=${operators}`, ...signer),
   ]);
 
   for (const { code, stdout, stderr } of results) {

@@ -1,5 +1,8 @@
 import { open } from 'node:fs/promises';
-import { errorCode, systemErrorText } from '@tserf/core/internal';
+import { errorCode, readJson, systemErrorText } from '@tserf/core/internal';
+import * as z from 'zod';
+import { expiry, type Operators } from './operators.js';
+import { ticketRefusal } from './tickets.js';
 
 /** The answer of a node to `auditQuery`. */
 export interface AuditPage {
@@ -12,17 +15,32 @@ export interface AuditPage {
 
 const pageBytes = 256 * 1_024;
 
-/** Any member may ask, and must not fill the memory. */
+/** The order to read the log. It needs a signature, because the log contains the commands of `exec`. */
+export const auditSubject = { action: 'audit', item: '' } as const;
+
+const requestSchema = z.object({
+  offset: z.int().nonnegative(),
+  order: z.string().default(''),
+  ticket: z.string().default(''),
+});
+
+/** Readers must not fill the memory. */
 const readingLimit = 4;
 
-/** Makes the responder for `auditQuery`. It ignores what is not `{"offset":BYTES}`. */
-export function auditResponder(path: string) {
+/** Makes the responder for `auditQuery`. */
+export function auditResponder(path: string, node: string, operators: Operators) {
   let reading = 0;
   return async ({ text }: { readonly text: string }): Promise<string | undefined> => {
-    const [, offset] = /^\{"offset":(\d{1,15})\}$/.exec(text) ?? [];
-    if (offset === undefined || reading >= readingLimit) return undefined;
+    const request = readJson(requestSchema, text);
+    if (request === undefined) return undefined;
+    const { refusal } = await operators.verify(request.order, {
+      ...auditSubject,
+      check: (order) => expiry(order) ?? ticketRefusal(order, node, request.ticket),
+    });
+    if (refusal !== undefined) return JSON.stringify({ bytes: '', problem: refusal });
+    if (reading >= readingLimit) return undefined;
     reading += 1;
-    const page = await readPage(path, Number(offset)).catch((error): AuditPage => {
+    const page = await readPage(path, request.offset).catch((error): AuditPage => {
       // The first record creates the file.
       if (errorCode(error) === 'ENOENT') return { bytes: '' };
       return { bytes: '', problem: `cannot read ${path}: ${systemErrorText(error)}` };

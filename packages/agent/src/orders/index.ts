@@ -1,7 +1,7 @@
 /** The entry point `@tserf/agent/orders`: the format of signed orders, for programs that give or check them. */
 
 export { type AuditEntry, type AuditRecord, recordedItem } from './audit-log.js';
-export type { AuditPage } from './audit-page.js';
+export { type AuditPage, auditSubject } from './audit-page.js';
 export type { OperatorsReport } from './open-operators.js';
 export { type Expected, Operators, type OrderPolicy } from './operators.js';
 export {
@@ -16,5 +16,6 @@ export {
 } from './signed-order.js';
 export { payloadHash, wrapPayload } from './signed-payload.js';
 export { fingerprintOf, readKeyLine, type SshKey } from './ssh/key.js';
+export { newTickets, ticketRefusal } from './tickets.js';
 export { parseTrust, readTrustFiles, type TrustFiles } from './trust-files.js';
 export { checkKey, type Trust, type Verdict, verifyOrder } from './verify-order.js';

@@ -39,11 +39,12 @@ export async function openOperators(agent: Agent, folder: string): Promise<Opera
       return agent.config.operators ? { orders: { cluster, signatures, audit_log: path } } : {};
     },
   });
-  agent.onQuery(auditQuery, auditResponder(path));
+  const operators = new Operators({ policy, self: () => agent.local, used, audit });
+  agent.onQuery(auditQuery, auditResponder(path, config.node, operators));
   agent.onQuery(operatorsQuery, async () =>
     agent.config.operators ? JSON.stringify(await reportOf(policy())) : undefined,
   );
-  return new Operators({ policy, self: () => agent.local, used, audit });
+  return operators;
 }
 
 async function openUsedOrders(folder: string): Promise<UsedOrders> {

@@ -93,9 +93,7 @@ export class Operators {
   async #use(order: OrderFields, text: string, signer: string): Promise<string | undefined> {
     const mismatch = (await memberMismatch(order.to))(this.#host.self());
     if (mismatch !== undefined) return `the order is not for this node: ${mismatch}`;
-    const lateMs = Date.now() - Math.min(order.expiresMs, order.atMs + orderLifeMs);
-    if (lateMs > 0) return `the order expired ${timeText(lateMs)} ago${clocks}`;
-    return this.#host.used.add(order.atMs, splitOrder(text).json, signer);
+    return expiry(order) ?? this.#host.used.add(order.atMs, splitOrder(text).json, signer);
   }
 
   #trust(): Promise<Trust> {
@@ -107,6 +105,12 @@ export class Operators {
     this.#last = { atMs, files, trust };
     return trust;
   }
+}
+
+/** Why it is too late to begin an order; undefined if it is not. */
+export function expiry({ atMs, expiresMs }: OrderFields): string | undefined {
+  const lateMs = Date.now() - Math.min(expiresMs, atMs + orderLifeMs);
+  return lateMs > 0 ? `the order expired ${timeText(lateMs)} ago${clocks}` : undefined;
 }
 
 const clocks = ' (is the clock of this node or of the signer wrong?)';

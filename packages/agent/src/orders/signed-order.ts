@@ -6,7 +6,7 @@ export const signedOrderLimit = 32_768;
 
 /** What an order asks for. It decides which role the signer needs. */
 export interface Subject {
-  /** `deploy`, `push`, `event`, `query`, `exec`, `admin`, or the word of another plugin. */
+  /** `deploy`, `push`, `event`, `query`, `exec`, `admin`, `audit`, or the word of another plugin. */
   readonly action: string;
   /** The app, the path of the file, the name of the event or query, or the command. */
   readonly item: string;
@@ -27,7 +27,9 @@ export interface OrderFields extends Subject {
 
 /** The namespace of the signature, as the operators file names it: `deploy.shop@tserf`, `exec@tserf`. */
 export function roleFor({ action, item }: Subject): string {
-  return action === 'exec' || action === 'admin' ? `${action}@tserf` : `${action}.${item}@tserf`;
+  return ['exec', 'admin', 'audit'].includes(action)
+    ? `${action}@tserf`
+    : `${action}.${item}@tserf`;
 }
 
 /** A signed order is a text of two lines: the order as JSON, and the signature of exactly this line in base64. */

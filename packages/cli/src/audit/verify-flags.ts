@@ -1,4 +1,5 @@
 import { bool, type FlagTable, text } from '../flags.js';
+import { signerFlags } from '../signing/sign-flags.js';
 
 export const verifyFlags = {
   verify: bool(
@@ -13,5 +14,6 @@ export const verifyFlags = {
     'FILE',
     'For -verify: all orders of these keys are invalid, whatever their time.',
   ),
-  'orders-for': text('NAME', 'For -verify: orders for other clusters are invalid.'),
+  identity: signerFlags.identity,
+  'orders-for': text('NAME', 'For -verify: your cluster. Orders for others are invalid.'),
 } satisfies FlagTable;

@@ -1,6 +1,12 @@
 import { createReadStream } from 'node:fs';
 import { join } from 'node:path';
-import { type AuditPage, parseTrust, readTrustFiles } from '@tserf/agent/orders';
+import {
+  type AuditPage,
+  auditSubject,
+  newTickets,
+  parseTrust,
+  readTrustFiles,
+} from '@tserf/agent/orders';
 import { auditQuery } from '@tserf/client/protocol';
 import { errorText } from '@tserf/core/internal';
 import { type AskNode, nodeAsker } from '../ask-node.js';
@@ -11,6 +17,7 @@ import { CommandError, printResult, showValue } from '../output.js';
 import { readAnswer } from '../plugin-answer.js';
 import { type AgentContext, withAgent } from '../rpc.js';
 import { askAllOperators, type NodeReport } from '../signing/operator-reports.js';
+import { signOrder } from '../signing/signer.js';
 import { checkLog, type LogReport } from './check-log.js';
 import type { verifyFlags } from './verify-flags.js';
 
@@ -34,10 +41,13 @@ export async function verifyHistory(context: Context, sinceMs: number): Promise<
   if (args.length > 0) return print(context, logs, []);
 
   return withAgent(context, 'Error asking for the audit logs', async (client) => {
-    const ask = nodeAsker(client, auditQuery);
     const members = await askAllOperators(client);
     const hasLog = ({ report, problem }: NodeReport) => (report ?? problem) !== undefined;
     if (!members.some(hasLog)) throw new CommandError("no member has the setting 'operators'");
+    const { ticketKey, ticketFor } = newTickets();
+    const order = await signOrder(context, client, { ...auditSubject, to: {}, ticketKey });
+    const send = nodeAsker(client, auditQuery);
+    const ask: AskNode = (node, page) => send(node, { ...page, order, ticket: ticketFor(node) });
     const checks = members
       .filter(hasLog)
       .map((each) => checkLog(each.node, pagesOf(each, ask), rules));

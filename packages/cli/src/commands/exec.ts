@@ -1,4 +1,4 @@
-import { generateKeyPairSync, sign } from 'node:crypto';
+import { newTickets } from '@tserf/agent/orders';
 import { execQuery } from '@tserf/client/protocol';
 import { memberSelector, shellWord } from '@tserf/core/internal';
 import type { ExecEnd, ExecTerms } from '@tserf/handlers/exec';
@@ -50,8 +50,7 @@ export const command = defineAgentCommand({
       throw new CommandError(
         `it has more than ${commandLimitBytes} bytes (send a script with "tserf push")`,
       );
-    const { publicKey, privateKey } = generateKeyPairSync('ed25519');
-    const { x: ticketKey = '' } = publicKey.export({ format: 'jwk' });
+    const { ticketKey, ticketFor } = newTickets();
     const terms: ExecTerms = { timeoutMs: flags.timeout, ticketKey };
     const order = await signOrder(context, client, {
       action: 'exec',
@@ -72,8 +71,7 @@ export const command = defineAgentCommand({
     const run = { ask: nodeAsker(client, execQuery), order, output, signal: ending.signal };
     await Promise.all(
       names.map(async (node) => {
-        const ticket = sign(null, Buffer.from(node), privateKey).toString('base64url');
-        ends.set(node, await follow(node, ticket, run));
+        ends.set(node, await follow(node, ticketFor(node), run));
       }),
     );
     const code = printEnds(context, ends);

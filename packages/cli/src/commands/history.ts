@@ -27,7 +27,7 @@ export const command = defineCommand({
   argument: 'file',
   description: [
     'Shows the deploys and pushes of the cluster: who changed what, when, and with which result. Asks all members; any agent with one of these plugins can answer.',
-    'With -verify, checks that operators have signed what the audit logs say. Files need no agent, and - is standard input. Exits with 1 when a record is invalid or a log cannot be read.',
+    'With -verify, checks that operators have signed what the audit logs say. To fetch the logs of members, your SSH key needs the role audit@tserf. Files need no agent, and - is standard input. Exits with 1 when a record is invalid or a log cannot be read.',
   ],
   flags: {
     since: duration(

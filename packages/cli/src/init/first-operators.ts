@@ -6,7 +6,7 @@ import { CommandError } from '../output.js';
 import { findIdentities } from '../signing/identities.js';
 
 const heading = `# Who may give orders to this node: NAME namespaces="ROLE,ROLE" KEY. A change needs no restart.
-# Roles: deploy.APP@tserf, push.PATH@tserf, event.NAME@tserf, query.NAME@tserf, exec@tserf, admin@tserf
+# Roles: deploy.APP@tserf, push.PATH@tserf, event.NAME@tserf, query.NAME@tserf, exec@tserf, audit@tserf, admin@tserf
 `;
 
 const noKey = `orders such as deploys are signed with an SSH key, and neither ssh-agent nor ~/.ssh has one. Either:

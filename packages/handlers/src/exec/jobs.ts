@@ -1,6 +1,5 @@
-import { verify } from 'node:crypto';
 import type { HandlerContext } from '@tserf/agent';
-import { type OrderFields, readOrderFields, splitOrder } from '@tserf/agent/orders';
+import { type OrderFields, readOrderFields, splitOrder, ticketRefusal } from '@tserf/agent/orders';
 import { after, type Timer } from '@tserf/core/internal';
 import type { z } from 'zod';
 import { Job } from './job.js';
@@ -79,11 +78,9 @@ export class Jobs {
 
   #refusal(order: OrderFields, ticket: string): string | undefined {
     const { options, self } = this.#context;
-    const terms = termsSchema.safeParse(order).data;
-    if (terms === undefined) return 'the order cannot be read';
-    const key = { format: 'jwk', key: { kty: 'OKP', crv: 'Ed25519', x: terms.ticketKey } } as const;
-    if (!verify(null, Buffer.from(self.name), key, Buffer.from(ticket, 'base64url')))
-      return 'the signer has not sent the order to this node';
+    if (!termsSchema.safeParse(order).success) return 'the order cannot be read';
+    const refusal = ticketRefusal(order, self.name, ticket);
+    if (refusal !== undefined) return refusal;
     if (!isAllowed(order.item, options.allow)) return "the command is not in the option 'allow'";
     const running = [...this.#byTicket.values()].filter(({ job }) => job.isRunning);
     return running.length < runningLimit
