@@ -354,6 +354,14 @@ const orders = {
     isOwn: true,
     about: 'File to which each order and its result are appended, as a line of JSON.',
   },
+  disable_log_sharing: {
+    field: 'disableLogSharing',
+    type: 'boolean',
+    isOwn: true,
+    isReloadable: true,
+    about: 'Do not send the end of the log to the dashboards of other members.',
+    more: 'Any member can ask for it, and it contains the output of scripts that have failed.',
+  },
 } as const satisfies SettingTable;
 
 const ec2 = {

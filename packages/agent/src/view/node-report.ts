@@ -6,15 +6,19 @@ export const nodeQuery = '_serf_tserf_node';
 
 const limits = { logLines: 100, characters: 500 };
 
+const notShared =
+  '[WARN] This node does not share its log (disable_log_sharing). Use its own dashboard, or "tserf monitor" there.';
+
 export function answerNodeQueries(agent: Agent): void {
   const startedAt = Date.now();
-  agent.onQuery(nodeQuery, ({ text }) =>
-    text === 'log' ? logOf(agent) : { startedAt, problems: problemsOf(agent) },
-  );
+  agent.onQuery(nodeQuery, ({ text }) => {
+    if (text !== 'log') return { startedAt, problems: problemsOf(agent) };
+    return agent.config.disableLogSharing ? [notShared] : logOf(agent);
+  });
 }
 
-/** Lower levels contain payloads and the output of scripts, which stay on this node. */
-function logOf({ logs }: Agent): string[] {
+/** Lower levels contain payloads and the output of all scripts, which stay on this node. */
+export function logOf({ logs }: Agent): string[] {
   const { replay, stop } = logs.follow('INFO', () => {});
   stop();
   return replay.slice(-limits.logLines).map(({ line }) => line.slice(0, limits.characters));

@@ -65,6 +65,15 @@ test('a query shows when each confirmation and each answer arrived', async () =>
   expect((await json('/api/state')).runs).toEqual([{ ...run, answers: [] }]);
 });
 
+test("with 'disable_log_sharing', only the node itself shows its log", async () => {
+  const [web, db] = await Promise.all([serve(), serve({ node: 'db', disableLogSharing: true })]);
+  await web.agent.join([`127.0.0.1:${db.agent.bindAddress.port}`]);
+  db.agent.log('ERR', 'agent: a secret');
+
+  expect((await web.json('/api/nodes/db')).log).toEqual([expect.stringContaining('not share')]);
+  expect((await db.json('/api/nodes/db')).log.join()).toContain('a secret');
+});
+
 test('shows the details of another node, and ignores what it cannot read', async () => {
   const { json, db } = await pair();
   db.log('WARN', 'agent: disk is slow');

@@ -103,6 +103,10 @@ revoked_keys: ${quote(join(folder, 'revoked_keys'))}
 # Other users of this machine may look at the cluster, but not change it or see the key.
 rpc_anonymous: read
 
+# Other members may neither read the log of this agent, nor stop it by claiming its name.
+disable_log_sharing: true
+disable_name_resolution: true
+
 # With these two, the node returns to its cluster after a restart.
 snapshot_path: ${quote(join(state, 'snapshot'))}
 rejoin_after_leave: true

@@ -32,6 +32,7 @@ test('the next machine gets the key, the address, and the present operators of t
   expect(code).toBe(0);
   expect(await configOf('next')).toMatchObject({
     ...{ encryptionKey, ordersFor: '2030', rpcAnonymous: 'read', retryJoin: ['127.0.0.1:7001'] },
+    ...{ disableLogSharing: true, disableNameResolution: true },
   });
   expect(read('next/operators')).toContain(`ada namespaces="*@tserf" ${ada.line.slice(0, -4)}\n`);
   expect(read('next/revoked_keys')).toBe(bob.line);
