@@ -60,6 +60,7 @@ export {
   withSignal,
 } from './common/timer.js';
 export { KeyringFileError, readKeyringFile } from './engine/files/keyring-file.js';
+export { compileCost } from './go/compile-cost.js';
 export { DurationError, formatGoDuration, parseGoDuration } from './go/go-duration.js';
 export { goEscape, goQuote } from './go/go-quote.js';
 export { GoRegexError } from './go/go-regex-error.js';

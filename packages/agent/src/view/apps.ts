@@ -1,6 +1,11 @@
 import type { App, AppNode, Entry, Order, Rollout } from '@tserf/client/http';
 import type { SerfMember } from '@tserf/core';
-import { byCodePoint, type MemberSelector, memberSelector } from '@tserf/core/internal';
+import {
+  byCodePoint,
+  compileCost,
+  type MemberSelector,
+  memberSelector,
+} from '@tserf/core/internal';
 import type { Agent } from '../agent.js';
 import { type EndedRollout, rolloutQuestions } from './questions.js';
 import { endEntry, startEntry } from './release-entries.js';
@@ -9,7 +14,14 @@ import { askNode, Survey } from './survey.js';
 
 type Item = RolloutReport['items'][number];
 
-const limits = { apps: 1_000, ended: 2_000, historiesAtOnce: 8 };
+/** Any member can report anything. `patternCost` is the `compileCost` of all orders together. */
+const limits = {
+  apps: 1_000,
+  ended: 2_000,
+  endedCharacters: 4_000_000,
+  historiesAtOnce: 8,
+  patternCost: 10_000,
+};
 
 /** The apps or the files of the whole cluster, put together from what each node reports. */
 export class Apps {
@@ -56,7 +68,7 @@ export class Apps {
       const answer = await askNode(this.#agent, rolloutQuestions(this.#kind).history, node);
       if (answer === undefined) return void this.#fetched.delete(id);
       const byId = new Map([...answer.history, ...this.#ended].map((each) => [each.id, each]));
-      this.#ended = [...byId.values()].sort((a, b) => a.endedMs - b.endedMs).slice(-limits.ended);
+      this.#ended = newest([...byId.values()]);
     });
     await Promise.all(fetching);
   }
@@ -69,10 +81,12 @@ export class Apps {
         byName.set(item.name, (byName.get(item.name) ?? new Map()).set(node, item));
     const selectors = new Map<string, MemberSelector>();
     const list: App[] = [];
+    let cost = 0;
     for (const [name, items] of [...byName].slice(0, limits.apps)) {
       const orders = [...items.values()].flatMap(({ order }) => order ?? []);
       const order = orders.sort((a, b) => a.number - b.number || a.at - b.at).at(-1);
-      if (order)
+      for (const pattern of Object.values(order?.to ?? {})) cost += 1 + compileCost(pattern);
+      if (order && cost <= limits.patternCost)
         selectors.set(order.id, this.#selectors.get(order.id) ?? (await selectorOf(order)));
       const nodes = this.#agent.members().flatMap((member) => {
         const wanted = order && selectors.get(order.id)?.(member) ? order.version : undefined;
@@ -99,6 +113,17 @@ export class Apps {
     const endOf = ({ end }: Rollout) => end?.at ?? Number.MAX_VALUE;
     return all.sort((a, b) => endOf(a) - endOf(b)).at(-1);
   }
+}
+
+/** As many as the limits allow, the oldest first. */
+function newest(ended: EndedRollout[]): EndedRollout[] {
+  const sorted = ended.sort((a, b) => a.endedMs - b.endedMs).slice(-limits.ended);
+  let characters = 0;
+  const tooOld = sorted.findLastIndex((each) => {
+    characters += JSON.stringify(each).length;
+    return characters > limits.endedCharacters;
+  });
+  return sorted.slice(tooOld + 1);
 }
 
 /** Without tags, it is not known which of the silent members have the plugin. */

@@ -1,4 +1,5 @@
-import { compileCost, compileCostLimit, compileGoRegex, type GoRegex } from '../../go/go-regex.js';
+import { compileCost } from '../../go/compile-cost.js';
+import { compileCostLimit, compileGoRegex, type GoRegex } from '../../go/go-regex.js';
 import { GoRegexError } from '../../go/go-regex-error.js';
 import { DecodeError } from '../../wire/decode-error.js';
 import { decodeFilter, encodeFilter, type QueryFilter } from '../../wire/serf-codec.js';
