@@ -14,6 +14,9 @@ export function joinCells(cells: readonly Cell[], columns = Number.POSITIVE_INFI
   return line;
 }
 
+/** A longer cell does not widen its column. It comes from a member, and padding all rows to it could take gigabytes. */
+const widthLimit = 1_000;
+
 /** Pads the cells of a table, so that its columns have the same width in all rows. `isRight` tells which ones are aligned at the right. */
 export function alignCells(
   rows: readonly (readonly Cell[])[],
@@ -23,11 +26,12 @@ export function alignCells(
   const widths: number[] = [];
   for (const row of rows)
     for (const [column, cell] of row.entries())
-      widths[column] = Math.max(widths[column] ?? 0, lengthOf(cell));
+      if (lengthOf(cell) <= widthLimit)
+        widths[column] = Math.max(widths[column] ?? 0, lengthOf(cell));
   return rows.map((row) =>
     row.map((cell, column): Cell => {
       const [text, paint] = cell;
-      const padding = ' '.repeat((widths[column] ?? 0) - lengthOf(cell));
+      const padding = ' '.repeat(Math.max(0, (widths[column] ?? 0) - lengthOf(cell)));
       const padded = isRight(column) ? padding + text : text + padding;
       return [column === row.length - 1 ? text : `${padded}  `, paint];
     }),

@@ -9,6 +9,10 @@ test('all fields except the last are padded and followed by two blanks', () => {
   );
 });
 
+test('a huge field of a member does not widen its column', () => {
+  expect(formatColumns(['a|1', `${'x'.repeat(5_000)}|2`])).toMatch(/^a {2}1\nx+ {2}2$/);
+});
+
 test('the width is in code points, not in bytes, UTF-16 units or cells', () => {
   expect(formatColumns(['ä|x', '😀😀|x', 'abc|x'])).toBe('ä    x\n😀😀   x\nabc  x');
 });

@@ -7,7 +7,7 @@ import type { Member, RolloutHost } from './host.js';
 import { admit, compare, type Order, readOrder, remember } from './order.js';
 
 /** Far more than a cluster needs. Further items are ignored. */
-const itemsLimit = 10_000;
+export const itemsLimit = 10_000;
 
 const fileName = 'orders';
 

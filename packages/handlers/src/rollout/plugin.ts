@@ -25,10 +25,12 @@ import {
   type Answer,
   answerSchema,
   type HistoryEntry,
+  type ItemState,
   type Message,
   messageSchema,
 } from './messages.js';
 import { type Order, readOrder, type Version } from './order.js';
+import { itemsLimit } from './order-book.js';
 import type { Progress, Wish } from './rollout.js';
 import { Rollouts } from './rollouts.js';
 import { Store } from './store.js';
@@ -307,10 +309,15 @@ export class RolloutPlugin {
     for (const order of this.rollouts.orders)
       if (order.item === (item ?? order.item))
         refusals.set(order, (await this.rollouts.guard.verify(order)).refusal);
+    const states = new Map<string, Map<string, ItemState>>();
+    for (const [node, { items = [] }] of answers)
+      for (const state of items)
+        if (states.size < itemsLimit || states.has(state.item))
+          states.set(state.item, (states.get(state.item) ?? new Map()).set(node, state));
     const stateOf = (name: string, member: SerfMember): StatusReport[number]['nodes'] => {
       const order = this.rollouts.wantedBy(member, name);
       const wanted = order?.content && order.version;
-      const answer = answers.get(member.name)?.items?.find((each) => each.item === name);
+      const answer = states.get(name)?.get(member.name);
       if (answer === undefined)
         return member.status === 'failed' && wanted !== undefined
           ? [{ name: member.name, wanted, isCurrent: false, problem: 'this member has failed' }]
@@ -320,9 +327,8 @@ export class RolloutPlugin {
       const problem = state.problem ?? (isCurrent ? undefined : refusals.get(order));
       return [{ name: member.name, ...state, wanted: wanted ?? state.wanted, isCurrent, problem }];
     };
-    const names = [...answers.values()].flatMap(({ items = [] }) => items.map((each) => each.item));
     const members = this.#context.members().toSorted((a, b) => byCodePoint(a.name, b.name));
-    return [...new Set(names)].sort(byCodePoint).map((name) => ({
+    return [...states.keys()].sort(byCodePoint).map((name) => ({
       item: name,
       nodes: members.flatMap((member) => stateOf(name, member)),
     }));

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { existsSync, mkdtempSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { TestHandler } from '@tserf/agent/testing';
+import { TestHandler, testMember } from '@tserf/agent/testing';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import configPush from '../../src/config-push/index.js';
 import deploy from '../../src/deploy/index.js';
@@ -96,4 +96,21 @@ test('a node deploys to itself, reports a dead app, and starts it again when the
 
 test('readers cannot ask for the progress, which has the output of failed steps', () => {
   for (const { reads } of [deploy, configPush]) expect(reads).not.toContain('progress');
+});
+
+test('a member that reports many apps neither blocks the status nor hides the real ones', async () => {
+  const items = Array.from({ length: 30_000 }, (_, index) => ({
+    item: `${index}`,
+    isCurrent: true,
+  }));
+  await using handler = await TestHandler.start(deploy, {
+    options: { root: join(folder, 'shop'), unsigned: true },
+    members: [testMember({ name: 'evil' })],
+    answer: () => ({ evil: JSON.stringify({ items }) }),
+  });
+
+  const report = JSON.parse((await handler.request('{"type":"status"}')) ?? '');
+
+  expect(report).toHaveLength(10_000);
+  expect(report.at(-1)).toMatchObject({ item: 'shop' });
 });
