@@ -39,7 +39,7 @@ export interface UserStream {
   readonly deadlineMs: number;
 }
 
-/** The receiver chooses the deadline, and must not occupy a stream for hours. */
+/** The receiver chooses the deadline, and must not occupy a stream or the queue for hours. */
 const longestUserStreamMs = 60_000;
 
 /** The streams that this node opens. Each has one request and its answer (protocol/wire §10.3). */
@@ -148,12 +148,13 @@ export class DialledStreams {
       fail('too many other messages are being sent');
       return;
     }
+    const endMs = Math.min(deadlineMs, this.#world.nowMs() + longestUserStreamMs);
     await turn;
     let connection: Connection | undefined;
     try {
-      const leftMs = deadlineMs - this.#world.nowMs();
+      const leftMs = endMs - this.#world.nowMs();
       if (leftMs <= 0) throw new ConnectionError('its deadline has passed');
-      connection = await this.#world.dial(to, Math.min(leftMs, longestUserStreamMs));
+      connection = await this.#world.dial(to, leftMs);
       await this.#writeUser(connection, message);
       connection.finish();
       metrics.add('sent_user_streams');

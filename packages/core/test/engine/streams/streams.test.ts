@@ -369,6 +369,17 @@ test('a user message is not sent after its deadline', async () => {
   expect(world.lines).toEqual([expect.stringMatching(/by stream: its deadline has passed$/)]);
 });
 
+test('a user message waits for at most a minute, whatever its deadline', async () => {
+  const { dialled, world } = setUp();
+  world.connection = new FakeConnection();
+
+  const sending = dialled.sendUser({ ...toRemote, message: large, deadlineMs: 2 ** 50 });
+  world.nowMs = () => 100_000;
+  await sending;
+
+  expect(world.dialled).toEqual([]);
+});
+
 test('user messages that wait are limited by size, and messages to one address leave room for others', async () => {
   const { dialled, world, metrics } = setUp();
   const stuck = new FakeConnection();
