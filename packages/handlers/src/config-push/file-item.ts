@@ -91,6 +91,10 @@ class FileItem implements Item {
 
   async place(order: Order | undefined, context: StepContext): Promise<void> {
     const { replaced, order: current } = this.#file;
+    // Any member can make a rollout fail, and would so bring back the keys that it removes.
+    const wouldChange = order === undefined ? replaced !== undefined : current !== keyOf(order);
+    if (context.isGoingBack && wouldChange && trustFileAt(this.#rule.path, this.#host.context))
+      throw new Error('this file never goes back by itself (push the one that you want)');
     if (order === undefined) return this.#file.putBack();
     if (context.isGoingBack) {
       // A template may have another result by now.

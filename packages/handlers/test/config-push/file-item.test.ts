@@ -241,7 +241,7 @@ test('refuses secrets where orders need no signature', async () => {
   expect(await open().refuses(await order('x', { secretFor: '' }))).toContain('takes no secrets');
 });
 
-test('a copy of the operators file is not replaced by an older order', async () => {
+test('the operators file neither goes back, nor is a copy of it replaced by an older order', async () => {
   const ada = TestKey.make(root, 'ada');
   const operators = { policy: { files: { operators: join(root, path) } } };
   const push = async (text: string, atMs: number) => {
@@ -257,6 +257,7 @@ test('a copy of the operators file is not replaced by an older order', async () 
   await push('# without Bob', 2_000);
   await becomeNewNode();
   await push(`${await read()}# with Carol\n`, 3_000);
+  await expect((find({}, { operators }) as Item).place(undefined, back)).rejects.toThrow('never');
 
   expect(await read()).toMatch(/Bob\n# with Carol\n# tserf: signed at \S+:03.000Z\n$/);
 });
