@@ -16,7 +16,8 @@ export const listIndex = -1;
 /** Asks a member for a chunk of a file, as JSON. The answer is the chunk, `later`, or empty. */
 export const requestSchema = z.strictObject({
   sha256: fileRefSchema.shape.sha256,
-  index: z.int().min(listIndex),
+  /** Node.js would read from the beginning of a file at an offset above 2^53. */
+  index: z.int32().min(listIndex),
   /** The exact size of the chunk. */
   bytes: z.int().positive().max(chunkBytes),
 });
@@ -94,6 +95,10 @@ export class Fetch {
     return this.#next * chunkBytes >= this.#parts.ref.sizeBytes;
   }
 
+  get #isStuck(): boolean {
+    return performance.now() - this.#progressAtMs > patienceMs;
+  }
+
   /** Continues a fetch that was interrupted. A complete file is verified in this way, too. */
   async #useEarlierChunks(): Promise<void> {
     const { ref, store } = this.#parts;
@@ -120,9 +125,10 @@ export class Fetch {
       const alive = host.members().filter(({ status }) => status === 'alive');
       const names = new Set(alive.map(({ name }) => name));
       for (const name of [...senders, ...others])
-        if (names.has(name)) await this.#askOne(name, file, senders.includes(name));
+        if (names.has(name) && !this.#isStuck)
+          await this.#askOne(name, file, senders.includes(name));
       if (this.#isComplete) return;
-      if (performance.now() - this.#progressAtMs > patienceMs) {
+      if (this.#isStuck) {
         const asked = [...senders, ...others].slice(0, 5).join(', ');
         throw new Error(
           `no member has sent the file for ${patienceMs / 1_000} s (asked: ${asked})`,

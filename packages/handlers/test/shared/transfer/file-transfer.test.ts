@@ -4,7 +4,7 @@ import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { QueryEvent } from '@tserf/core';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { FileTransfer } from '../../../src/shared/transfer/file-transfer.js';
 import { FakeNetwork } from './fake-network.js';
 
@@ -237,4 +237,17 @@ test('deletes all files except those that are wanted or new', async () => {
 
   expect(await readdir(join(folder, 'web'))).toEqual([kept.sha256, `${kept.sha256}.list`]);
   expect(old.sha256).not.toBe(kept.sha256);
+});
+
+test('a long list of silent sources does not prolong a fetch beyond a minute', async () => {
+  const [web, db] = [await member('web'), await member('db')];
+  const ref = await web.add([randomBytes(1)]);
+  vi.useFakeTimers({ toFake: ['performance'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const from = Array.from({ length: 100 }, (_, index) => `silent-${index}`);
+  for (const name of from) network.answer(name, async () => void vi.advanceTimersByTime(5_000));
+
+  await expect(db.fetch(ref, { from, signal })).rejects.toThrow('no member has sent the file');
+
+  expect(network.asked).toHaveLength(13);
 });
