@@ -1,4 +1,5 @@
 import { spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import {
   existsSync,
   mkdirSync,
@@ -6,6 +7,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  watch,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -72,6 +74,29 @@ test.runIf(existsSync('/dev/fuse'))(
 
     await eventually(async () => expect((await run('deploy', 'status')).code).toBe(0), generous);
     await site.deploy('web-1', '3');
+  },
+  300_000,
+);
+
+test.runIf(existsSync('/dev/fuse'))(
+  'a disk that dies while an old release is deleted does not block other disks',
+  async () => {
+    const old = join(server, 'releases', '.tserf-old');
+    mkdirSync(old);
+    for (let file = 0; file < 5_000; file += 1) writeFileSync(join(old, `${file}`), '');
+    const watcher = watch(old);
+    const deploy = site.run('web-1', 'deploy', 'shop', '4', '-artifact', site.pack('4'));
+    await once(watcher, 'change');
+
+    disk.signal('SIGSTOP');
+
+    watcher.close();
+    await site.push('web-1', '/local.conf', 'still works');
+    expect(JSON.stringify(await deploy)).toMatch(/disk of \S+ does not answer/);
+
+    disk.signal('SIGCONT');
+
+    await eventually(() => expect(existsSync(old)).toBe(false), generous);
   },
   300_000,
 );

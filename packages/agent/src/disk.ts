@@ -1,5 +1,5 @@
-import { execFile } from 'node:child_process';
-import { statfs } from 'node:fs/promises';
+import { type ChildProcess, execFile } from 'node:child_process';
+import { rm, statfs } from 'node:fs/promises';
 import { errorCode, within } from '@tserf/core/internal';
 
 /*
@@ -63,6 +63,20 @@ async function awaitSlowRead(path: string): Promise<void> {
   if (!(await within(busyMs, ended, false))) throw new DeadDiskError(path);
 }
 
+/**
+ * Deletes a folder with all that it contains, if it exists. Another process does it: the `rm` of Node.js uses all threads at once.
+ *
+ * @throws {Error} `the disk of PATH does not answer`; the folder is then deleted when the disk is back. Or why it cannot be deleted
+ */
+export async function removeFolder(path: string): Promise<void> {
+  const removal = new Promise<boolean>((resolve) =>
+    detach(execFile('rm', ['-rf', '--', path], (error) => resolve(error === null))),
+  );
+  while ((await within(slowMs, removal, undefined)) === undefined) await refuseDead(path);
+  // Windows has no `rm`. Node.js also has the better errors, and tries again if somebody still writes into the folder.
+  if (!(await removal)) await rm(path, { recursive: true, force: true, maxRetries: 5 });
+}
+
 /** An error, such as a missing file, is an answer of the disk. */
 async function refuseDead(path: string): Promise<void> {
   await diskUsage(path).catch((error) => {
@@ -122,8 +136,12 @@ function runDf(path: string): Promise<Usage> {
         );
       else reject(new Error(problem.trim() || `df cannot read the disk of ${path}`));
     });
-    // It must not keep the agent from ending.
-    child.unref();
-    for (const stream of [child.stdout, child.stderr]) (stream as { unref?(): void }).unref?.();
+    detach(child);
   });
+}
+
+/** A process that hangs must not keep the agent from ending. */
+function detach(child: ChildProcess): void {
+  child.unref();
+  for (const stream of [child.stdout, child.stderr]) (stream as { unref?(): void }).unref?.();
 }

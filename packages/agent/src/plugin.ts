@@ -2,7 +2,7 @@
 
 export { duration } from './config/duration-schema.js';
 export { createFolder } from './create-folder.js';
-export { diskUsage, fromDisk } from './disk.js';
+export { diskUsage, fromDisk, removeFolder } from './disk.js';
 export {
   defineHandler,
   type EventContext,

@@ -43,7 +43,10 @@ export async function readConfigFiles(
     }
   }
   const ofFiles = files.flatMap(({ layer }) => (layer ? [layer.settings] : []));
-  const others = await Promise.all([ofFlags, ...ofFiles].flatMap(filesNamedBy).map(identityOf));
+  const others: string[] = [];
+  // One after another: on a dead disk, each call would occupy a thread.
+  for (const path of [ofFlags, ...ofFiles].flatMap(filesNamedBy))
+    others.push(await identityOf(path));
   return files.filter(({ identity }) => identity === undefined || !others.includes(identity));
 }
 

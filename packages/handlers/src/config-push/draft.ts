@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { Stats } from 'node:fs';
 import { type FileHandle, open, readlink, realpath, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { runCommand } from '@tserf/agent';
+import { fromDisk, runCommand } from '@tserf/agent';
 import { errorCode } from '@tserf/core/internal';
 import { writingTo } from '../shared/disk-full.js';
 
@@ -106,15 +106,19 @@ export class Draft {
     }
   }
 
+  /** The disk may have died while the draft was validated. Then the next draft replaces it. */
   async discard(): Promise<void> {
-    await rm(this.path, { force: true });
+    await fromDisk(this.path).then(
+      () => rm(this.path, { force: true }),
+      () => undefined,
+    );
   }
 
   async #write(): Promise<this> {
     const existing = await statOf(this.#target);
     if (existing?.isFile() === false) throw new Error(`${this.#target} is not a file`);
     // A draft that a crash left behind may belong to somebody else, or be a link.
-    await this.discard();
+    await rm(this.path, { force: true });
     const file = await open(this.path, 'wx', 0o600).catch((cause) => {
       if (errorCode(cause) !== 'ENOENT') throw cause;
       throw new Error(`there is no folder ${dirname(this.path)}`, { cause });

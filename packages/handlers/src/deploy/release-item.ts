@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { access, mkdir, readdir, readlink, rename, rm, symlink } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
-import { createFolder, fromDisk, runCommand } from '@tserf/agent';
+import { createFolder, fromDisk, removeFolder, runCommand } from '@tserf/agent';
 import { errorCode } from '@tserf/core/internal';
 import { z } from 'zod';
 import { type Health, type Item, type StepContext, StepError } from '../rollout/item.js';
@@ -246,8 +246,7 @@ export class ReleaseItem implements Item {
 
   /** Deletes also what a crash left behind. A thread that was ended may still write there for a moment. */
   async #deleteDrafts(): Promise<void> {
-    for (const name of await readdir(this.#folder))
-      if (name.startsWith(draftPrefix))
-        await rm(join(this.#folder, name), { recursive: true, force: true, maxRetries: 5 });
+    for (const name of await fromDisk(this.#options.folder, () => readdir(this.#folder)))
+      if (name.startsWith(draftPrefix)) await removeFolder(join(this.#folder, name));
   }
 }

@@ -54,7 +54,7 @@ export class CheckedFile {
       throw error;
     }
     if (reload !== undefined) await runCommand(reload, limits);
-    await rm(this.#previous);
+    await fromDisk(path, () => rm(this.#previous));
     return true;
   }
 }
@@ -85,6 +85,7 @@ async function textOf(path: string): Promise<string | undefined> {
 
 async function replace(path: string, content: string): Promise<void> {
   try {
+    await fromDisk(path);
     await replaceFile(path, content, newFileMode);
   } catch (error) {
     throw new Error(`cannot write ${path}: ${systemErrorText(error)}`, { cause: error });
