@@ -7,7 +7,7 @@ import {
   within,
   withSignal,
 } from '@tserf/core/internal';
-import { eventText } from '../events/event-pattern.js';
+import { eventText, isPluginQuery } from '../events/event-pattern.js';
 import { reasonOf } from '../plugins/reason-of.js';
 import { RareLog } from '../rare-log.js';
 import type { HandlerConfig } from './handler-config.js';
@@ -95,6 +95,8 @@ export class HandlerQueue {
   #isHung = false;
   #hasWarned = false;
   #isRemoved = false;
+  /** Whether the last result is the failure of a query between plugins. */
+  #hasQuestionFailed = false;
   #last: Pick<HandlerState, 'lastResult' | 'lastResultAt' | 'lastError' | 'lastErrorAt'> = {
     lastResult: undefined,
     lastResultAt: undefined,
@@ -209,7 +211,7 @@ export class HandlerQueue {
     try {
       if (ready !== undefined) await ready();
     } catch (error) {
-      return this.#ended('failed', error);
+      return this.#ended(event, 'failed', error);
     }
     const hasLimit = Math.min(timeoutMs, hungMs) < Infinity;
     const timers = [
@@ -223,19 +225,24 @@ export class HandlerQueue {
           const late = `which still runs ${formatGoDuration(abortLimitMs)} after its timeout`;
           this.#host.log('WARN', `agent: Not waiting any longer for ${this.#label}, ${late}`);
         }
-        return this.#ended(signal.aborted ? 'timed out' : 'succeeded');
+        return this.#ended(event, signal.aborted ? 'timed out' : 'succeeded');
       } catch (error) {
-        return this.#ended(signal.aborted ? 'timed out' : 'failed', error);
+        return this.#ended(event, signal.aborted ? 'timed out' : 'failed', error);
       } finally {
         for (const timer of timers) timer.cancel();
       }
     });
   }
 
-  #ended(result: Result, error?: unknown): Result {
+  #ended(event: ClusterEvent, result: Result, error?: unknown): Result {
     this.#isHung = false;
     // The end of the agent aborted it: that is no failure.
     if (this.#host.ending.aborted) return result;
+    const isQuestion =
+      event.type === 'query' && isPluginQuery({ event: 'query', name: event.name });
+    // Dashboards and other members ask all the time. That must neither raise the counters nor hide the failure of an event.
+    if (isQuestion && result === 'succeeded' && !this.#hasQuestionFailed) return result;
+    this.#hasQuestionFailed = isQuestion && result !== 'succeeded';
     const nowMs = Date.now();
     this.#last = { ...this.#last, lastResult: result, lastResultAt: nowMs };
     this.#counters[result === 'timed out' ? 'timedOut' : result] += 1;

@@ -45,6 +45,25 @@ function openRuns() {
 
 const never: RunHandler = () => new Promise(() => {});
 
+test('queries between agents count only when they fail or recover, and hide no failure', async () => {
+  let isBroken = false;
+  const { queue } = makeQueue(async () => {
+    if (isBroken) throw new Error('broken');
+  });
+  const question = incomingQuery('_serf_tserf_machine');
+  const handle = async (event: Parameters<RunHandler>[0], fails = false) => {
+    isBroken = fails;
+    await queue.add(event);
+    return queue.state;
+  };
+
+  await handle(userEvent('deploy'), true);
+  expect(await handle(question)).toMatchObject({ succeeded: 0, lastResult: 'failed' });
+  expect(await handle(question, true)).toMatchObject({ failed: 2 });
+  await handle(question);
+  expect(await handle(question)).toMatchObject({ succeeded: 1, lastResult: 'succeeded' });
+});
+
 test('events are handled one after another, and `add` resolves when its event was handled', async () => {
   const { run, started, end } = openRuns();
   const { queue } = makeQueue(run);
