@@ -1,5 +1,5 @@
 import { validateHeaderName, validateHeaderValue } from 'node:http';
-import { connect, isIP, isIPv6, type LookupFunction, type Socket } from 'node:net';
+import { connect, isIP, isIPv6, type LookupFunction, type OnReadOpts, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import {
   after,
@@ -37,7 +37,7 @@ export function contact(address: string, options: Options): Promise<void> {
     signal.throwIfAborted();
     const url = new URL(address);
     const fields = url.protocol === 'tcp:' ? undefined : fieldsOf(url, headers);
-    const socket = open(url, refusal, fields?.get('host'));
+    const socket = open(url, refusal, statusReader(end), fields?.get('host'));
     const timer = after(timeoutMs, () => end(`no answer within ${formatGoDuration(timeoutMs)}`));
     const abort = () => end('aborted');
     function end(problem?: string): void {
@@ -54,7 +54,7 @@ export function contact(address: string, options: Options): Promise<void> {
       end(errorCode(first) === undefined ? first.message : systemErrorText(first));
     });
     if (fields === undefined) return void socket.on('connect', end);
-    readStatus(socket, end);
+    socket.on('end', () => end('connection closed without an answer'));
     let request = `GET ${url.pathname}${url.search} HTTP/1.1\r\n`;
     for (const [name, value] of fields) request += `${name}: ${value}\r\n`;
     socket.write(`${request}\r\n`, 'latin1');
@@ -81,36 +81,36 @@ function fieldsOf({ host, username, password }: URL, headers: Options['headers']
 }
 
 /** `site` is the header `Host`. The certificate must be for it. */
-function open({ protocol, hostname, port }: URL, refusal: Refusal, site = ''): Socket {
+function open(url: URL, refusal: Refusal, onread: OnReadOpts, site = ''): Socket {
+  const { protocol, hostname, port } = url;
   const host = withoutBrackets(hostname);
   // Node.js looks up only names.
   const reason = isIP(host) ? refusal(host) : undefined;
   if (reason !== undefined) throw new Error(reason);
-  const lookup = lookupWith(refusal);
-  if (protocol !== 'https:') return connect({ host, port: Number(port || 80), lookup });
+  const options = { host, lookup: lookupWith(refusal), onread };
+  if (protocol !== 'https:') return connect({ ...options, port: Number(port || 80) });
   const name = withoutBrackets(site.replace(/:\d+$/, ''));
-  return connectTls({
-    host,
-    port: Number(port || 443),
-    lookup,
-    servername: isIP(name) ? '' : name,
-  });
+  return connectTls({ ...options, port: Number(port || 443), servername: isIP(name) ? '' : name });
 }
 
 const withoutBrackets = (host: string) => host.replace(/^\[|\]$/g, '');
 
-function readStatus(socket: Socket, end: (problem?: string) => void): void {
+/** All checks read into it, which is cheaper than a stream with a new buffer for each answer. */
+const buffer = Buffer.alloc(headLimit);
+
+function statusReader(end: (problem?: string) => void): OnReadOpts {
   let received = '';
-  socket.on('end', () => end('connection closed without an answer'));
-  socket.on('data', (bytes: Buffer) => {
-    received += bytes.toString('latin1', 0, headLimit);
+  const callback = (length: number) => {
+    received += buffer.toString('latin1', 0, length);
     // Answers such as "103 Early Hints" come before the real one.
     const answer = received.replace(/HTTP\/1\.\d 1\d\d.*?\n\r?\n/gsy, '');
     const status = Number(/^HTTP\/1\.\d (\d{3})\s/.exec(answer)?.[1]);
     if (status >= 200) end(status < 400 ? undefined : `status ${status}`);
     else if (received.length >= headLimit || (!status && answer.includes('\n')))
       end('the answer is not HTTP');
-  });
+    return true;
+  };
+  return { buffer, callback };
 }
 
 const resolver = new Resolver();

@@ -17,6 +17,9 @@ interface Watched {
 /** The first checks are spread over this time at most. */
 const firstCheckMs = 5_000;
 
+/** Checks are due at multiples of this time, or of a fifth of a short interval. Several in a row need half the CPU time of as many for which the agent wakes up. */
+const slotMs = 1_000;
+
 /** Checks services for as long as they are configured. Those that are down are in the tag `down` of this node, and all are in its metrics. */
 export class Watcher {
   /** By name. It may be filled before `watch` with what was known before a restart. */
@@ -64,7 +67,9 @@ export class Watcher {
   async #run(name: string, watched: Watched): Promise<void> {
     const { signal } = watched.ending;
     const { every } = watched.service;
-    let dueMs = performance.now() + Math.random() * Math.min(every, firstCheckMs);
+    const stepMs = Math.min(slotMs, every / 5);
+    const randomMs = performance.now() + Math.random() * Math.min(every, firstCheckMs);
+    let dueMs = stepMs * Math.floor(randomMs / stepMs);
     for (;;) {
       await pause(dueMs - performance.now(), signal);
       if (signal.aborted) return;
