@@ -10,7 +10,8 @@ await build({
   outdir: 'dist',
   bundle: true,
   minify: true,
-  format: 'esm',
+  // Chromium then compiles all functions in another thread while the file loads, instead of each one at its first call.
+  banner: { js: '//# allFunctionsCalledOnLoad' },
   target: 'es2023',
   logLevel: 'warning',
 });

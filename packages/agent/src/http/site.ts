@@ -47,6 +47,13 @@ export class Site {
     (await this.#api)?.stop();
   }
 
+  #loadApi(): Promise<Api> {
+    this.#api ??= import('./api/api.js').then(
+      ({ Api }) => new Api(this.#agent, this.#recorder, this.#budget),
+    );
+    return this.#api;
+  }
+
   async #route(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const agent = this.#agent;
     const { headers, method, url = '' } = request;
@@ -57,7 +64,12 @@ export class Site {
     const isApi = path.startsWith('/api/');
     if (!isApi && method !== 'GET' && method !== 'HEAD') throw new HttpError(405, 'use GET');
     const file = pageFiles.get(path);
-    if (file !== undefined) return sendPageFile(file, request, response);
+    if (file !== undefined) {
+      await sendPageFile(file, request, response);
+      // The script will ask for the state. The interface loads while the browser compiles it.
+      if (path === '/page.js') setImmediate(() => this.#loadApi());
+      return;
+    }
 
     refuseOtherSites(headers);
     const rights = rightsOf(agent.access, headers, isLocal);
@@ -66,12 +78,7 @@ export class Site {
     const isReading = rights.isReadOnly || (method !== 'POST' && !rights.may('all'));
     if (isReading && path !== '/healthz')
       await this.#budget.clusterWide(rights.holder, closing(response));
-    if (isApi) {
-      this.#api ??= import('./api/api.js').then(
-        ({ Api }) => new Api(agent, this.#recorder, this.#budget),
-      );
-      return (await this.#api).answer(path, request, response, rights);
-    }
+    if (isApi) return (await this.#loadApi()).answer(path, request, response, rights);
     demand(rights, 'read');
     if (path === '/healthz') return sendHealth(agent, response);
     if (path === '/metrics') return sendMetrics(agent, response);
