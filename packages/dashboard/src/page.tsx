@@ -1,9 +1,12 @@
-import { render } from 'preact';
+import { options, render } from 'preact';
 import { stayConnected } from './agent/connection.js';
+import { inNextTask } from './browser/next-task.js';
 import { followAddress } from './browser/route.js';
 import { Frame } from './frame/frame.js';
 import { handleKey } from './frame/keys.js';
 
+// Otherwise, rendering would prolong the task that has changed the state, or the frame that has scrolled.
+options.debounceRendering = inNextTask;
 followAddress();
 stayConnected();
 addEventListener('keydown', handleKey);

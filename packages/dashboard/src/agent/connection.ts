@@ -1,5 +1,6 @@
 import { batch } from '@preact/signals';
 import type { Change, State } from '@tserf/client/http';
+import { inNextTask } from '../browser/next-task.js';
 import { addEntries } from './history.js';
 import { AgentError, stream, token } from './request.js';
 import { connection, now, update } from './state.js';
@@ -42,6 +43,9 @@ async function follow(signal: AbortSignal): Promise<void> {
     for await (const message of stream<State | Change>('changes', { signal })) {
       schedule(lose, silenceLimitMs);
       aheadMs = message.at - Date.now();
+      // With 1,000 nodes, parsing and updating each take a part of a frame.
+      await new Promise<void>(inNextTask);
+      if (signal.aborted) return;
       batch(() => {
         update(message);
         if ('entries' in message && message.entries) addEntries(message.entries);

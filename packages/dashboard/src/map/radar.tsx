@@ -1,5 +1,6 @@
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { isDark } from '../browser/media.js';
+import { inNextTask } from '../browser/next-task.js';
 import { useWidth } from '../browser/width.js';
 import { type Member, members, stateWord } from '../model/members.js';
 import { roleKey, siteKey } from '../model/tags.js';
@@ -36,7 +37,8 @@ export function Radar({ centre, spread, onPick }: Props) {
   };
   useEffect(() => {
     const context = width > 0 && canvas.current?.getContext('2d');
-    if (context) new Painter(context, { width, height }).paint(layout, markOf);
+    // The next rendering may run this effect, and painting 1,000 nodes takes as long as that.
+    if (context) inNextTask(() => new Painter(context, { width, height }).paint(layout, markOf));
   }, [layout, width, spread, shownMs, isDark.value, devicePixelRatio]);
 
   const spotAt = ({ offsetX, offsetY }: MouseEvent) => {

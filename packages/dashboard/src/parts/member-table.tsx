@@ -40,6 +40,7 @@ export function MemberTable(props: {
   const rowPixels = isPhone.value ? 56 : 36;
   const { body, first, size, capacity } = useVisibleRows(rowPixels);
   const start = Math.max(0, Math.min(first, rows.length - size));
+  const firstKey = useFirstKey(start, size, capacity);
   return (
     <table class="members" aria-label={props.label} aria-rowcount={rows.length + 1}>
       <thead>
@@ -58,7 +59,7 @@ export function MemberTable(props: {
         }}
       >
         {rows.slice(start, start + size).map((member, index) => (
-          <tr key={(start + index) % capacity} aria-rowindex={start + index + 2}>
+          <tr key={(firstKey + index) % capacity} aria-rowindex={start + index + 2}>
             {columns.map(({ id, cell }) => (
               <td key={id} class={id}>
                 {cell(member)}
@@ -100,21 +101,34 @@ function Heading({ id, title, descends }: Column) {
   );
 }
 
+/** A row that stays in the window keeps its key. After a jump, all elements keep their order, because moving them is slow. */
+function useFirstKey(start: number, size: number, capacity: number): number {
+  const last = useRef({ start, key: 0 }).current;
+  const moved = start - last.start;
+  if (Math.abs(moved) < size) last.key = (last.key + moved + capacity) % capacity;
+  last.start = start;
+  return last.key;
+}
+
 /** Rows beyond each edge of the window, to which the keyboard can move. */
-const spareRows = 4;
+const spareRows = 2;
+
+/** New elements are slow to draw, so a frame adds at most so many rows. */
+const newRows = 6;
 
 function useVisibleRows(rowPixels: number) {
   const body = useRef<HTMLTableSectionElement>(null);
   const [fitting, setFitting] = useState(10);
   const [first, setFirst] = useState(0);
-  const [visible, setVisible] = useState(10);
+  const [visible, setVisible] = useState(4);
   // After each drawing, because what stands above the table may have changed its height.
   useEffect(() => {
     const measure = () => {
       const top = body.current?.getBoundingClientRect().top ?? 0;
       setFirst(Math.max(0, Math.floor(-top / rowPixels) - spareRows));
       setFitting(Math.ceil(innerHeight / rowPixels));
-      setVisible(Math.max(0, Math.ceil((innerHeight - Math.max(0, top)) / rowPixels)));
+      const room = Math.max(0, Math.ceil((innerHeight - Math.max(0, top)) / rowPixels));
+      setVisible(Math.min(room, visible + newRows));
     };
     measure();
     const listening = new AbortController();
