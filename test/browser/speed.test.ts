@@ -1,4 +1,5 @@
 import { statSync } from 'node:fs';
+import { availableParallelism, loadavg } from 'node:os';
 import type { Entry } from '@tserf/client/http';
 import type { Browser, Page } from 'playwright-core';
 import { expect, test } from 'vitest';
@@ -18,28 +19,34 @@ test('the page is smaller than 60 kB', () => {
   expect(sum(sizes)).toBeLessThan(60_000);
 });
 
-test('the page has drawn the nodes 100 ms after it is opened', async () => {
+test('with an empty cache, the page needs less than 100 ms more than a blank one', async () => {
+  await expectBelow(100, async () => (await openingMs(false)) - (await openingMs(true)));
+});
+
+/** From the navigation of a new tab to the first frame with a table. */
+async function openingMs(isBlank: boolean): Promise<number> {
   const page = await newTab();
   const agent = await SampleAgent.start(page);
+  if (isBlank)
+    await page.route('**', (route) =>
+      route.fulfill({ contentType: 'text/html', body: '<table><tbody>' }),
+    );
   await page.addInitScript(`
-    window.shown = new Promise((resolve) => new MutationObserver(() => document.querySelector('tbody') && resolve())
-      .observe(document, { childList: true, subtree: true })).then(() => console.timeStamp())`);
-  await page.goto(agent.url());
-  await settle(page);
-
-  await expectBelow(100, async () => {
-    const tasks = await tasksDuring(page, async () => {
-      await page.reload();
-      // Each call into the page would count as its work.
-      await page.waitForTimeout(1_000);
-      await page.evaluate('shown');
-      await settle(page);
-    });
-    const firstFrame = tasks.findIndex(({ draws, stamps }) => draws && stamps > 0);
-    expect(firstFrame).toBeGreaterThan(0);
-    return [sum(tasks.slice(0, firstFrame + 1).map(({ ms }) => ms))];
+    new MutationObserver((_, observer) => {
+      if (!document.querySelector('tbody')) return;
+      observer.disconnect();
+      console.timeStamp();
+      requestAnimationFrame(() => setTimeout(() => console.info('drawn')));
+    }).observe(document, { childList: true, subtree: true })`);
+  // Each call into the page would count as its work, so a message says when it is done.
+  const tasks = await tasksDuring(page, async () => {
+    await Promise.all([page.waitForEvent('console'), page.goto(agent.url())]);
   });
-});
+  await page.close();
+  const firstFrame = tasks.findIndex(({ draws, stamps }) => draws && stamps > 0);
+  expect(firstFrame).toBeGreaterThan(0);
+  return sum(tasks.slice(0, firstFrame + 1).map(({ ms }) => ms));
+}
 
 const keys = [...'web-1', 'Escape', ...'!fr', 'Escape'];
 const type = (page: Page, step: number) => page.keyboard.press(keys[step] as string);
@@ -51,10 +58,11 @@ test.each([
   { view: 'map', doing: 'playing', act: (page: Page) => page.keyboard.press('Enter') },
   { view: 'time', doing: 'filtering', act: type },
   { view: 'releases', doing: 'scrolling', act: scroll },
+  { view: 'node?name=web-1', doing: 'scrolling', act: scroll },
+  { view: 'ask', doing: 'scrolling', act: scroll },
 ])(
   '1,000 nodes change without a frame over 50 ms while $doing in $view',
   async ({ view, doing, act }) => {
-    const page = await newTab({ reducedMotion: 'no-preference' });
     const sample = sampleCluster(1_000);
     const { nodes, apps } = sample.state;
     let lastId = 0;
@@ -67,13 +75,15 @@ test.each([
       facts: {},
     });
     const entries = nodes.map(({ name }, index) => failureOf(name, sampleTime - index * 60_000));
-    const agent = await SampleAgent.start(page, { ...sample, entries });
-    await page.goto(agent.url(view));
-    await page.locator('h1').waitFor();
-    if (doing === 'filtering') await page.keyboard.press('/');
-    if (doing === 'playing') await click(page, 'Play again');
 
     await expectBelow(50, async () => {
+      const page = await newTab({ reducedMotion: 'no-preference' });
+      const agent = await SampleAgent.start(page, { ...sample, entries });
+      await page.goto(agent.url(view));
+      await page.locator('h1').waitFor();
+      if (doing === 'filtering') await page.keyboard.press('/');
+      if (doing === 'playing') await click(page, 'Play again');
+      await settle(page);
       const tasks = await tasksDuring(page, async () => {
         for (const step of keys.keys()) {
           // The worst case: each node has a new load, twenty fail, twenty return, and the rollout is sent again.
@@ -86,25 +96,26 @@ test.each([
           await settle(page);
           await act(page, step);
           await settle(page);
-          await page.evaluate('console.timeStamp()');
         }
+        await page.evaluate('console.timeStamp()');
       });
-      return keys.map((_, step) => longestFrameMs(tasks.filter(({ stamps }) => stamps === step)));
+      await page.close();
+      return longestFrameMs(tasks);
     });
   },
 );
 
 /**
- * `measure` returns a time for each of its steps, and the best attempt at each step counts. A busy machine slows the
- * processor's caches now and then, but code that is too slow is too slow in every attempt.
+ * One whole attempt of three must stay below the limit. On an overloaded machine, programs displace each other from the
+ * processor's caches, and the same work takes half as much CPU time again. `--reporter=verbose` shows the times.
  */
-async function expectBelow(limitMs: number, measure: () => Promise<number[]>): Promise<void> {
-  let bestMs = await measure();
-  for (let attempt = 1; attempt < 12 && Math.max(...bestMs) >= limitMs; attempt += 1) {
-    const timesMs = await measure();
-    bestMs = bestMs.map((ms, step) => Math.min(ms, timesMs[step] ?? ms));
-  }
-  expect(Math.max(...bestMs)).toBeLessThan(limitMs);
+async function expectBelow(quietMs: number, measure: () => Promise<number>): Promise<void> {
+  const limitMs = () => ((loadavg()[0] ?? 0) > 2 * availableParallelism() ? 1.5 : 1) * quietMs;
+  const timesMs: number[] = [];
+  do timesMs.push(await measure());
+  while (timesMs.length < 3 && Math.min(...timesMs) >= limitMs());
+  console.info(`${timesMs.map(Math.round).join(', ')} of ${limitMs()} ms`);
+  expect(Math.min(...timesMs)).toBeLessThan(limitMs());
 }
 
 interface Task {
