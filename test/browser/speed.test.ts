@@ -20,7 +20,10 @@ test('the page is smaller than 60 kB', () => {
 });
 
 test('with an empty cache, the page needs less than 100 ms more than a blank one', async () => {
-  await expectBelow(100, async () => (await openingMs(false)) - (await openingMs(true)));
+  // On an overloaded machine, the same work takes 1.5 times the CPU time.
+  const limitMs = (loadavg()[0] ?? 0) > 2 * availableParallelism() ? 150 : 100;
+
+  await expectBelow(limitMs, async () => (await openingMs(false)) - (await openingMs(true)));
 });
 
 /** From the navigation of a new tab to the first frame with a table. */
@@ -106,16 +109,15 @@ test.each([
 );
 
 /**
- * One whole attempt of three must stay below the limit. On an overloaded machine, programs displace each other from the
- * processor's caches, and the same work takes half as much CPU time again. `--reporter=verbose` shows the times.
+ * One whole attempt of three must stay below the limit. A busy machine slows the processor's caches now and then, but code that is too
+ * slow is too slow in every attempt. `--reporter=verbose` shows the times.
  */
-async function expectBelow(quietMs: number, measure: () => Promise<number>): Promise<void> {
-  const limitMs = () => ((loadavg()[0] ?? 0) > 2 * availableParallelism() ? 1.5 : 1) * quietMs;
+async function expectBelow(limitMs: number, measure: () => Promise<number>): Promise<void> {
   const timesMs: number[] = [];
   do timesMs.push(await measure());
-  while (timesMs.length < 3 && Math.min(...timesMs) >= limitMs());
-  console.info(`${timesMs.map(Math.round).join(', ')} of ${limitMs()} ms`);
-  expect(Math.min(...timesMs)).toBeLessThan(limitMs());
+  while (timesMs.length < 3 && Math.min(...timesMs) >= limitMs);
+  console.info(`${timesMs.map(Math.round).join(', ')} of ${limitMs} ms`);
+  expect(Math.min(...timesMs)).toBeLessThan(limitMs);
 }
 
 interface Task {

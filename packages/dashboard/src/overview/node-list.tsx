@@ -1,3 +1,5 @@
+import type { ComponentChildren } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
 import { parameter, setParameter } from '../browser/route.js';
 import { useWidth } from '../browser/width.js';
 import { filterFor, filterOf, memberHas } from '../model/filter.js';
@@ -42,7 +44,9 @@ export function NodeList() {
         </span>
       </p>
       {shown.length > 0 ? (
-        <MemberTable label="Nodes" members={shown} columns={nodeColumns()} />
+        <OneFrameLater>
+          <MemberTable label="Nodes" members={shown} columns={nodeColumns()} />
+        </OneFrameLater>
       ) : (
         <p class="empty">
           No node matches “{filter}”.{' '}
@@ -53,6 +57,13 @@ export function NodeList() {
       )}
     </div>
   );
+}
+
+/** A change can replace all rows of the table, which fills a frame by itself. */
+function OneFrameLater({ children }: { children: ComponentChildren }) {
+  const [shown, setShown] = useState(children);
+  useEffect(() => setShown(children), [children]);
+  return shown;
 }
 
 function Groups({ tag, found }: { tag: string | undefined; found: ReadonlySet<Member> }) {
