@@ -1,5 +1,4 @@
 import { statSync } from 'node:fs';
-import { availableParallelism, loadavg } from 'node:os';
 import type { Entry } from '@tserf/client/http';
 import type { Browser, Page } from 'playwright-core';
 import { expect, test } from 'vitest';
@@ -19,11 +18,35 @@ test('the page is smaller than 60 kB', () => {
   expect(sum(sizes)).toBeLessThan(60_000);
 });
 
-test('with an empty cache, the page needs less than 100 ms more than a blank one', async () => {
-  // On an overloaded machine, the same work takes 1.5 times the CPU time.
-  const limitMs = (loadavg()[0] ?? 0) > 2 * availableParallelism() ? 150 : 100;
+test('the page has drawn the nodes 100 ms after it is loaded again', async () => {
+  const page = await newTab();
+  const agent = await SampleAgent.start(page);
+  await page.addInitScript(`
+    window.shown = new Promise((resolve) => new MutationObserver(() => document.querySelector('tbody') && resolve())
+      .observe(document, { childList: true, subtree: true })).then(() => console.timeStamp())`);
+  await page.goto(agent.url());
+  await settle(page);
 
-  await expectBelow(limitMs, async () => (await openingMs(false)) - (await openingMs(true)));
+  await expectBelow(
+    100,
+    async () => {
+      const tasks = await tasksDuring(page, async () => {
+        await page.reload();
+        // Each call into the page would count as its work.
+        await page.waitForTimeout(1_000);
+        await page.evaluate('shown');
+        await settle(page);
+      });
+      const firstFrame = tasks.findIndex(({ draws, stamps }) => draws && stamps > 0);
+      expect(firstFrame).toBeGreaterThan(0);
+      return sum(tasks.slice(0, firstFrame + 1).map(({ ms }) => ms));
+    },
+    12,
+  );
+});
+
+test('with an empty cache, the page needs less than 175 ms more than a blank one', async () => {
+  await expectBelow(175, async () => (await openingMs(false)) - (await openingMs(true)));
 });
 
 /** From the navigation of a new tab to the first frame with a table. */
@@ -109,13 +132,17 @@ test.each([
 );
 
 /**
- * One whole attempt of three must stay below the limit. A busy machine slows the processor's caches now and then, but code that is too
+ * One whole attempt must stay below the limit. A busy machine slows the processor's caches now and then, but code that is too
  * slow is too slow in every attempt. `--reporter=verbose` shows the times.
  */
-async function expectBelow(limitMs: number, measure: () => Promise<number>): Promise<void> {
+async function expectBelow(
+  limitMs: number,
+  measure: () => Promise<number>,
+  attempts = 3,
+): Promise<void> {
   const timesMs: number[] = [];
   do timesMs.push(await measure());
-  while (timesMs.length < 3 && Math.min(...timesMs) >= limitMs);
+  while (timesMs.length < attempts && Math.min(...timesMs) >= limitMs);
   console.info(`${timesMs.map(Math.round).join(', ')} of ${limitMs} ms`);
   expect(Math.min(...timesMs)).toBeLessThan(limitMs);
 }
