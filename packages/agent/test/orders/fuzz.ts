@@ -1,9 +1,7 @@
-// npm run fuzz:orders -- 10000000
 import { randomBytes, randomInt } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { UserEvent } from '@tserf/core';
 import type { HandlerQueue } from '../../src/handlers/handler-queue.js';
 import { SignedEvents, unwrapEvent } from '../../src/handlers/signed-events.js';
@@ -14,37 +12,53 @@ import { TestKey } from './keys.js';
 /** Orders expire, so new ones are signed after this many inputs. */
 const roundInputs = 10_000;
 
-/**
- * Sends damaged copies of signed events all the way from their bytes to a handler. Resolves to how often each refusal came.
- *
- * @throws {Error} with the input, if one is accepted or causes an exception
- */
-export async function fuzzOrders(count: number): Promise<ReadonlyMap<string, number>> {
+/** Signs new orders. Each call of the result gives a node one damaged input, and resolves to the outcome. It rejects if that does harm. */
+export type FuzzTarget = (
+  keys: readonly TestKey[],
+  operators: Operators,
+) => Promise<() => Promise<string>>;
+
+/** Resolves to how often each outcome came. */
+export async function fuzz(target: FuzzTarget, count: number): Promise<Map<string, number>> {
   const folder = mkdtempSync(join(tmpdir(), 'tserf-fuzz-'));
-  const refusals = new Map<string, number>();
+  const outcomes = new Map<string, number>();
   try {
-    const { keys, refusalOf } = startNode(folder);
-    const payload = Buffer.from('now');
-    const fields = { action: 'event', item: 'restart', sha256: payloadHash(payload) };
+    const { keys, operators } = makeOperators(folder);
     for (let left = count; left > 0; left -= roundInputs) {
-      const good = keys.map((key) => Buffer.from(wrapPayload(key.order(fields), payload)));
-      for (const input of good)
-        if (await refusalOf(input)) throw new Error('an undamaged order was refused');
+      const attack = await target(keys, operators);
       for (let index = Math.min(left, roundInputs); index > 0; index -= 1) {
-        const input = damagedCopy(good);
-        const refusal = await refusalOf(input).catch((error) => void console.error(error));
-        if (refusal === undefined) throw new Error(`not refused: ${input.toString('base64')}`);
-        const kind = refusal.replace(/SHA256:\S+/, '…');
-        refusals.set(kind, (refusals.get(kind) ?? 0) + 1);
+        const outcome = (await attack()).replace(/SHA256:\S+/, '…');
+        outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1);
       }
     }
-    return refusals;
+    return outcomes;
   } finally {
     rmSync(folder, { recursive: true });
   }
 }
 
-function startNode(folder: string) {
+/** Sends damaged copies of signed events all the way from their bytes to a handler. Each must be refused. */
+export const signedEvents: FuzzTarget = async (keys, operators) => {
+  const events = new SignedEvents(() => operators);
+  const handler = { queue: { state: {} } as HandlerQueue, gate: { take: async () => false } };
+  async function refusalOf(payload: Buffer) {
+    const { event, order } = unwrapEvent(new UserEvent({ name: 'restart', payload }));
+    return (await events.take(event as UserEvent, order, [handler]))[0]?.refusal;
+  }
+  const payload = Buffer.from('now');
+  const fields = { action: 'event', item: 'restart', sha256: payloadHash(payload) };
+  const good = keys.map((key) => Buffer.from(wrapPayload(key.order(fields), payload)));
+  for (const input of good)
+    if (await refusalOf(input)) throw new Error('an undamaged order was refused');
+  return async () => {
+    const input = damagedCopy(good);
+    const refusal = await refusalOf(input).catch((error) => void console.error(error));
+    if (refusal === undefined) throw new Error(`not refused: ${input.toString('base64')}`);
+    return refusal;
+  };
+};
+
+function makeOperators(folder: string) {
   const plain = ['ed25519', 'ecdsa', 'rsa -b 2048'].map((type) =>
     TestKey.make(folder, type, `-t ${type}`),
   );
@@ -59,19 +73,13 @@ function startNode(folder: string) {
     used: { add: async () => undefined },
     audit: new AuditLog({ path: join(folder, 'audit'), node: 'web-1', log: () => {} }),
   });
-  const events = new SignedEvents(() => operators);
-  const handler = { queue: { state: {} } as HandlerQueue, gate: { take: async () => false } };
-  return {
-    keys: [...plain, authority.certify(TestKey.make(folder, 'bob'), '-n bob')],
-    async refusalOf(payload: Buffer) {
-      const { event, order } = unwrapEvent(new UserEvent({ name: 'restart', payload }));
-      return (await events.take(event as UserEvent, order, [handler]))[0]?.refusal;
-    },
-  };
+  return { keys: [...plain, authority.certify(TestKey.make(folder, 'bob'), '-n bob')], operators };
 }
 
-function damagedCopy(good: readonly Buffer[]): Buffer {
-  const pick = <Each>(list: readonly Each[]) => list[randomInt(list.length)] as Each;
+export const pick = <Each>(list: readonly Each[]) => list[randomInt(list.length)] as Each;
+
+/** One of the inputs, with changes in one or more places. */
+export function damagedCopy(good: readonly Buffer[]): Buffer {
   let bytes = pick(good);
   while (good.some((each) => each.equals(bytes)) || randomInt(2) === 0) {
     const at = randomInt(bytes.length + 1);
@@ -88,6 +96,3 @@ function damagedCopy(good: readonly Buffer[]): Buffer {
   }
   return bytes;
 }
-
-if (process.argv[1] === fileURLToPath(import.meta.url))
-  console.table(Object.fromEntries(await fuzzOrders(Number(process.argv[2] ?? 200_000))));

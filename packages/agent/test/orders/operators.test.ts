@@ -5,7 +5,7 @@ import { afterAll, expect, test, vi } from 'vitest';
 import { AuditLog, type AuditRecord } from '../../src/orders/audit-log.js';
 import { Operators, type OrderPolicy } from '../../src/orders/operators.js';
 import { UsedOrders } from '../../src/orders/used-orders.js';
-import { fuzzOrders } from './fuzz.js';
+import { fuzz, signedEvents } from './fuzz.js';
 import { TestKey } from './keys.js';
 
 const root = mkdtempSync(join(tmpdir(), 'tserf-operators-'));
@@ -133,7 +133,7 @@ test('a flood of forged orders neither fills the audit log nor keeps a real one 
 });
 
 test('no damaged order reaches a handler', async () => {
-  const refusals = await fuzzOrders(5_000);
+  const refusals = await fuzz(signedEvents, 5_000);
 
   expect(refusals.get('the signature does not match the order')).toBeGreaterThan(100);
 });

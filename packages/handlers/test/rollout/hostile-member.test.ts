@@ -1,8 +1,10 @@
 import { payloadHash } from '@tserf/agent/orders';
 import { expect, test, vi } from 'vitest';
 import { z } from 'zod';
+import { fuzz } from '../../../agent/test/orders/fuzz.js';
 import { readOrder } from '../../src/rollout/order.js';
 import { jsonBytes, readJson } from '../../src/shared/json.js';
+import { rolloutMessages } from './fuzz.js';
 import { plan, signed, startVictim } from './victim.js';
 import { Clock } from './world.js';
 
@@ -147,3 +149,9 @@ test('no sequence of messages starts a forged order, goes back behind a success,
     expect(audit.filter(({ result }) => result !== 'refused').length).toBeLessThan(20);
   }
 });
+
+test('no damaged message makes a node throw, or store what was not signed', async () => {
+  const outcomes = await fuzz(rolloutMessages, 1_000);
+
+  expect(outcomes.get('message: damaged, but read')).toBeGreaterThan(50);
+}, 60_000);
