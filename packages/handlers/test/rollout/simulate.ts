@@ -1,7 +1,9 @@
+import type { Intake } from '../../src/rollout/intake.js';
 import { lockLimitMs } from '../../src/rollout/lock.js';
 import type { Report } from '../../src/rollout/messages.js';
 import { type Order, readOrder, remember, writeOrder } from '../../src/rollout/order.js';
-import type { Rollout } from '../../src/rollout/rollout.js';
+import type { Rollout, Wish } from '../../src/rollout/rollout.js';
+import { signed } from './victim.js';
 import { item, minute, type SimulatedNode, second, World } from './world.js';
 
 const plan = { canary: 1, batch: '25%', maxFailures: 0 };
@@ -109,11 +111,11 @@ class Simulation {
   /** Sometimes two people do it at the same time. */
   #giveOrders(node: SimulatedNode): void {
     const { clock, nodes } = this.#world;
-    this.#giveOrder(node);
-    if (clock.chance(0.3)) this.#giveOrder(clock.pick(nodes));
+    void this.#giveOrder(node);
+    if (clock.chance(0.3)) void this.#giveOrder(clock.pick(nodes));
   }
 
-  #giveOrder(node: SimulatedNode): void {
+  async #giveOrder(node: SimulatedNode): Promise<void> {
     const { clock, badVersions } = this.#world;
     const to: Order['to'] = clock.chance(0.8) ? { role: 'web' } : { role: 'web', zone: 'a' };
     const wish = { item, by: 'ada', plan };
@@ -123,13 +125,25 @@ class Simulation {
     if (node.rollouts === undefined || isRunning(node.rollouts.last(item))) return;
     if (isBad && !isRollback) badVersions.set(version, undefined);
     try {
-      const rollout = isRollback
-        ? node.rollouts.begin(node.rollouts.intake.rollback(wish))
-        : node.rollouts.begin({ ...wish, to, version, fetchContent: async () => ({ version }) });
-      this.#running.add(rollout);
+      const { rollouts } = node;
+      const whole = isRollback
+        ? rollouts.intake.rollback(wish)
+        : { ...wish, to, version, fetchContent: async () => ({ version }) };
+      const given = this.#world.isSigned ? await this.#sign(rollouts.intake, whole) : whole;
+      this.#running.add(rollouts.begin(given));
     } catch {
       // There is nothing to which it could go back.
     }
+  }
+
+  /** Does what the command line does. */
+  async #sign(intake: Intake, wish: Wish): Promise<Wish> {
+    const { clock } = this.#world;
+    const { basis, number, ...draft } = await intake.draft(wish);
+    const { isRollback } = wish;
+    const fields = { ...draft, id: clock.newId(), isRollback, isKept: isRollback };
+    const text = signed(Math.max(number, Math.floor(clock.nowMs)), { ...fields, plan });
+    return intake.signed([text, ...(isRollback ? basis : [])].join('\n'));
   }
 
   /** Somebody who wants to do harm gives an order with a number that nobody can exceed. */

@@ -13,8 +13,8 @@ export function signed(number: number, fields: object = {}): string {
   return `${JSON.stringify({ ...about, to: {}, by: 'ada', content: {}, plan, ...fields })}\nada`;
 }
 
-function fakeOperators(audit: AuditEntry[]): Operators {
-  const used = new Set<string>();
+/** Takes each order of `signed`, once. */
+export function fakeOperators(audit: AuditEntry[], used = new Set<string>()): Operators {
   const operators: Pick<Operators, keyof Operators> = {
     policy: { signatures: 'require' } as OrderPolicy,
     record: async (entry) => void audit.push(entry),

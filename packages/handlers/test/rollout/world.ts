@@ -4,6 +4,7 @@ import { type Item, StepError } from '../../src/rollout/item.js';
 import type { Answer, Message } from '../../src/rollout/messages.js';
 import type { Order } from '../../src/rollout/order.js';
 import { Rollouts } from '../../src/rollout/rollouts.js';
+import { fakeOperators } from './victim.js';
 
 export const second = 1_000;
 export const minute = 60_000;
@@ -76,6 +77,8 @@ interface Recorded {
 /** A network of nodes that loses, delays and repeats messages, and falls into two parts. */
 export class World {
   readonly clock: Clock;
+  /** Whether the nodes take signed orders only. */
+  readonly isSigned: boolean;
   readonly nodes: readonly SimulatedNode[];
   readonly recorded: Recorded[] = [];
   /** Each version that does not work, with the node that tried it first. */
@@ -86,6 +89,7 @@ export class World {
 
   constructor(seed: number, size: number, tell?: (line: string) => void) {
     this.clock = new Clock(seed);
+    this.isSigned = seed % 3 === 0;
     this.#tell = tell;
     this.nodes = Array.from({ length: size + 2 }, (_, index) => {
       const tags = index < size ? { role: 'web', zone: index % 3 ? 'b' : 'a' } : { role: 'ops' };
@@ -157,6 +161,7 @@ export class SimulatedNode {
   isExcused = false;
   readonly #world: World;
   readonly #clockErrorMs: number;
+  readonly #usedOrders = new Set<string>();
   /** What belongs to an earlier life never goes on. */
   #life = 0;
 
@@ -165,7 +170,9 @@ export class SimulatedNode {
     this.name = name;
     this.tags = tags;
     const { clock } = world;
-    this.#clockErrorMs = clock.chance(0.2) ? clock.between(-60, 60) * minute : 0;
+    // Signed orders need clocks that agree within five minutes.
+    const limitMs = (world.isSigned ? 2 : 60) * minute;
+    this.#clockErrorMs = clock.chance(0.2) ? clock.between(-1, 1) * limitMs : 0;
   }
 
   start(): void {
@@ -213,7 +220,7 @@ export class SimulatedNode {
       },
       log: { debug: log, info: log, warn: log, error: log },
       members: () => world.nodes.map(member),
-      operators: undefined,
+      operators: world.isSigned ? fakeOperators([], this.#usedOrders) : undefined,
       action: () => 'deploy',
       items: () => [],
       item: () => (this.tags['role'] === 'web' ? shop : 'no such app here'),
