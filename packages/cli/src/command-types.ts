@@ -57,6 +57,11 @@ export interface CommandDefinition<T extends FlagTable> extends CommandText {
   readonly hasPayload?: boolean;
   /** The second argument begins the command line of another program, as in `aws ssh web ls -l`. Needs a row in `main.ts`. */
   readonly startsProgram?: boolean;
+  /**
+   * The arguments are the command line of another program, as in `exec -- df -h`. Without `--`, its flags are refused: to guess would run
+   * `exec shutdown -h` for somebody who wants help.
+   */
+  readonly isProgram?: boolean;
   /** Says what is wrong with the flags and arguments, if anything. Called before `run`. */
   check?(context: CommandContext<NoInfer<T>>): string | undefined;
   /** Explains the first argument that is too many, for example with the command that was probably meant. */

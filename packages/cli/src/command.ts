@@ -6,7 +6,7 @@ import type {
   CommandGroupDefinition,
   CommandWorld,
 } from './command-types.js';
-import { FlagError, type FlagTable, parseFlags } from './flags.js';
+import { FlagError, type FlagTable, ProgramFlagError, parseFlags } from './flags.js';
 import { formatJson } from './format/json.js';
 import { didYouMean, formatGroupHelp, formatHelp } from './help.js';
 import { CommandError, printFailure, printLine, showText } from './output.js';
@@ -35,7 +35,15 @@ export function defineCommand<const T extends FlagTable>(
       return printUsageError(context, error.message + guess);
     }
   };
-  return { flags, argument, help: async () => formatHelp(definition, flags), run };
+  const passesOn = (args: readonly string[]) => {
+    try {
+      parseFlags(flags, args, definition);
+      return false;
+    } catch (error) {
+      return error instanceof ProgramFlagError;
+    }
+  };
+  return { flags, argument, passesOn, help: async () => formatHelp(definition, flags), run };
 }
 
 /**

@@ -108,6 +108,9 @@ export class FlagError extends Error {
   }
 }
 
+/** An unknown flag behind the name of a program. */
+export class ProgramFlagError extends FlagError {}
+
 /** One flag of the command line. */
 export interface GivenFlag {
   readonly name: string;
@@ -128,6 +131,8 @@ interface Syntax {
   readonly hasPayload?: boolean | undefined;
   /** The second argument and everything behind it belongs to another program. */
   readonly startsProgram?: boolean | undefined;
+  /** The arguments are another program, whose flags need `--` before it. */
+  readonly isProgram?: boolean | undefined;
 }
 
 /** Reads `args` by `table`, up to a `--`. Throws `FlagError` at the first mistake. */
@@ -157,7 +162,8 @@ function addPattern(flag: string, given: Patterns, [key, pattern]: Pair): Patter
   throw new FlagError(`-${flag} has two patterns for ${key} (write one for both: ${both})`);
 }
 
-function scan(table: FlagTable, args: readonly string[], { hasPayload, startsProgram }: Syntax) {
+function scan(table: FlagTable, args: readonly string[], syntax: Syntax) {
+  const { hasPayload, startsProgram, isProgram } = syntax;
   const given: GivenFlag[] = [];
   const words: string[] = [];
   let at = 0;
@@ -176,6 +182,10 @@ function scan(table: FlagTable, args: readonly string[], { hasPayload, startsPro
 
     const { name, inline } = splitFlag(argument);
     const flag = Object.hasOwn(table, name) ? table[name] : undefined;
+    if (flag === undefined && isProgram && words.length > 0)
+      throw new ProgramFlagError(
+        `if ${argument} is for ${words[0]}, write the options of tserf first, then --, then the command`,
+      );
     if (flag === undefined)
       throw new FlagError(`flag provided but not defined: -${name}`, `-${name}`);
 

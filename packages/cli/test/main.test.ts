@@ -140,3 +140,17 @@ test('a program can add its own commands', async () => {
 
   expect(result).toEqual({ code: 3, stdout: 'Hi, all -x\n', stderr: '' });
 });
+
+test.for(['df -h', '-to role=web df --help', 'df -l /'])(
+  '"exec %s" runs nothing, and says where -- belongs',
+  async (line) => {
+    expect(await run(['exec', ...line.split(' ')])).toMatchObject({
+      code: 1,
+      stderr: expect.stringMatching(/^if -\S+ is for df, write .* then --/),
+    });
+  },
+);
+
+test('-h before the command of exec shows the help', async () => {
+  expect(await run(['exec', '-to', 'role=web', '-h'])).toMatchObject({ code: 0 });
+});

@@ -34,6 +34,7 @@ export const command = defineAgentCommand({
     ['tserf exec -to role=web -- df -h /', 'See how full the disks of the web servers are.'],
     ["tserf exec -- 'ps ax | wc -l'", 'Use the shell of each node.'],
   ],
+  isProgram: true,
   failure: 'Error running the command',
   check: ({ flags }) => ((flags.timeout ?? 1) > 0 ? undefined : '-timeout must be longer than 0'),
   async run(context, client) {
