@@ -71,6 +71,7 @@ const servers = {
   nutcracker: 'nutcracker',
   prometheus: 'prometheus',
   bindfs: 'bindfs',
+  sshd: 'openssh-server',
 };
 
 /**

@@ -43,8 +43,8 @@ const readings: readonly Reading[] = [
     left: {
       'sudo usermod': 'needs the service; tested in test/packages/debian.test.ts',
       'SERF_RPC_AUTH=': 'needs Serf; tested in test/interop/access.test.ts',
-      'ada@balancer': 'needs a server with sshd',
-      'ci@balancer': 'needs a server with sshd',
+      'ada@balancer': 'needs sshd; tested in test/real/ssh-tunnel.test.ts',
+      'ci@balancer': 'needs sshd; tested in test/real/ssh-tunnel.test.ts',
     },
   },
   { page: 'docs/performance.md' },

@@ -1,12 +1,12 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { tserf } from '../harness/agents.ts';
 import type { FaultyAws } from '../harness/aws-faults.ts';
 import { EmulatedAws } from '../harness/emulated-aws.ts';
-import { freePort } from '../harness/ports.ts';
-import { endAll, type Finished, Running, run } from '../harness/processes.ts';
+import { endAll, type Finished, Running } from '../harness/processes.ts';
+import { startSshd } from '../harness/sshd.ts';
 
 let emulator: EmulatedAws;
 let aws: FaultyAws;
@@ -313,26 +313,3 @@ async function living(): Promise<readonly { readonly state: string }[]> {
 }
 
 const lines = (text: string) => text.split('\n').filter((line) => line !== '');
-
-/** A real SSH server on a port of this machine, for the user of this process. */
-async function startSshd(folder: string): Promise<{ port: number; key: string }> {
-  const port = await freePort();
-  const [host, key] = [join(folder, 'host'), join(folder, 'key')];
-  for (const file of [host, key])
-    await run('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', file]);
-  // Started by root, OpenSSH's server needs this folder to give up its rights.
-  if (process.getuid?.() === 0) mkdirSync('/run/sshd', { recursive: true });
-  const settings = {
-    ListenAddress: `127.0.0.1:${port}`,
-    HostKey: host,
-    AuthorizedKeysFile: `${key}.pub`,
-    PidFile: 'none',
-    StrictModes: 'no',
-    UsePAM: 'no',
-  };
-  const text = Object.entries(settings).map((line) => `${line.join(' ')}\n`);
-  writeFileSync(join(folder, 'config'), text.join(''));
-  const server = new Running('/usr/sbin/sshd', ['-D', '-e', '-f', join(folder, 'config')]);
-  await server.printed(/Server listening/);
-  return { port, key };
-}

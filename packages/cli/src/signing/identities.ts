@@ -26,6 +26,14 @@ export async function findIdentities({ env }: Pick<Io, 'env'>): Promise<Identity
     const path = join(folder, name);
     identities.push({ path, line: (await readFile(path, 'utf8').catch(() => '')).trim() });
   }
+  // Jobs in CI often have only the private half, which is enough for ssh.
+  for (const name of names.filter((each) => /^id_\w+$/.test(each))) {
+    if (names.includes(`${name}.pub`)) continue;
+    const path = join(folder, name);
+    const args = ['-y', '-P', '', '-f', path];
+    const line = (await runOpenSsh('ssh-keygen', args, '', env).catch(() => '')).trim();
+    if (line) identities.push({ path, line });
+  }
   return identities;
 }
 

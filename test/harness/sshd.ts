@@ -1,0 +1,27 @@
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { freePort } from './ports.ts';
+import { Running, run } from './processes.ts';
+
+/** A real SSH server on a port of this machine, for the user of this process. */
+export async function startSshd(folder: string): Promise<{ port: number; key: string }> {
+  const port = await freePort();
+  const [host, key] = [join(folder, 'host'), join(folder, 'key')];
+  for (const file of [host, key])
+    await run('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', file]);
+  // Started by root, OpenSSH's server needs this folder to give up its rights.
+  if (process.getuid?.() === 0) mkdirSync('/run/sshd', { recursive: true });
+  const settings = {
+    ListenAddress: `127.0.0.1:${port}`,
+    HostKey: host,
+    AuthorizedKeysFile: `${key}.pub`,
+    PidFile: 'none',
+    StrictModes: 'no',
+    UsePAM: 'no',
+  };
+  const text = Object.entries(settings).map((line) => `${line.join(' ')}\n`);
+  writeFileSync(join(folder, 'config'), text.join(''));
+  const server = new Running('/usr/sbin/sshd', ['-D', '-e', '-f', join(folder, 'config')]);
+  await server.printed(/Server listening/);
+  return { port, key };
+}
