@@ -5,7 +5,7 @@ import type { Io } from '../io.js';
 export const signerFlags = {
   identity: text(
     'FILE',
-    'The SSH key or certificate that signs the order. Default: $TSERF_IDENTITY, else the first key in ssh-agent or ~/.ssh that has the role.',
+    'The SSH key that signs the order, with its certificate FILE-cert.pub if it needs one. Default: $TSERF_IDENTITY, else the first key in ssh-agent or ~/.ssh that has the role.',
   ),
   'orders-for': text(
     'NAME',

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
 import {
   checkKey,
   joinOrder,
@@ -48,7 +49,9 @@ export async function findSigner(
     );
   const role = roleFor(subject);
   const path = flags.identity || io.env['TSERF_IDENTITY'];
-  const identity = path ? { path } : choose(await findIdentities(io), role, trustOf(report));
+  const identity = path
+    ? await keyOrCertificate(path, role, report)
+    : choose(await findIdentities(io), role, trustOf(report));
   return async (fields) => {
     printLine(io.stderr, `Signing ${showValue(role)} for the cluster '${showValue(cluster)}'`);
     const { atMs = Date.now() } = fields;
@@ -95,6 +98,21 @@ function trustOf(report: OperatorsReport | undefined): Trust | undefined {
   } catch (error) {
     throw new CommandError(errorText(error));
   }
+}
+
+/** As for ssh, a key stands for the certificate beside it, too. The certificate signs, unless the key itself is known to have the role. */
+async function keyOrCertificate(path: string, role: string, report: OperatorsReport | undefined) {
+  const certificate = `${path}-cert.pub`;
+  try {
+    const line = (await readFile(certificate, 'utf8')).trim();
+    const { certificate: _, ...key } = readKeyLine(line);
+    const trust = trustOf(report);
+    if (trust === undefined || checkKey(key, role, Date.now(), trust).refusal !== undefined)
+      return { path: certificate, line };
+  } catch {
+    // There is no certificate that nodes can check.
+  }
+  return { path };
 }
 
 function choose(identities: readonly Identity[], role: string, trust: Trust | undefined): Identity {
