@@ -12,6 +12,7 @@ import { endAll, Running } from '../harness/processes.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'tserf-operators-'));
 const [ada, bob] = [TestKey.make(folder, 'ada'), TestKey.make(folder, 'bob')];
+const authority = TestKey.make(folder, 'authority');
 const operators = join(folder, 'operators');
 const auditOf = (node: string) => join(folder, node, 'audit.jsonl');
 const lastRecord = (node: string) => readFileSync(auditOf(node), 'utf8').split('\n').at(-2);
@@ -29,7 +30,12 @@ function start(node: string, role: string, more = {}, options = {}): Promise<Age
 }
 
 beforeAll(async () => {
-  writeFileSync(operators, `ada ${ada.line}\nbob namespaces="deploy.*@tserf" ${bob.line}`);
+  const lines = [
+    `ada namespaces="*@tserf,event.x" ${ada.line}`,
+    `bob namespaces="deploy.*@tserf" ${bob.line}`,
+    `carol cert-authority ${authority.line}`,
+  ];
+  writeFileSync(operators, lines.join('\n'));
   const limits = { allow: ['sleep *'], time_limit: '1s' };
   [laptop, ...nodes] = await Promise.all([
     Agent.start(tserf, { node: 'laptop' }),
@@ -65,13 +71,35 @@ test('operators shows who may do what, and where the nodes differ', async () => 
   ]);
 
   expect(text.stdout).toMatch(
-    /^bob +deploy\.\*@tserf +SHA256:\S+ +a, b\nbob +none: revoked .* db$/m,
+    /^bob +deploy\.\*@tserf +SHA256:\S+ +a, b\n(.*\n)?bob +none: revoked .* db$/m,
   );
   expect(JSON.parse(json.stdout)).toMatchObject({
     clusters: [{ name: 'test', nodes: ['a', 'b', 'db'] }],
     differences: ['operators', 'revoked', 'signatures'],
     without: ['laptop'],
   });
+});
+
+test('the start, config check and operators warn of a role that never matches', async () => {
+  const warning = 'the role "event.x" of ada never matches';
+
+  expect(nodes[0]?.process.stdout).toContain(warning);
+  expect((await call(tserf, 'config', 'check', join(folder, 'a.json'))).stderr).toContain(warning);
+  expect((await command('operators')).stdout).toContain(`all except laptop: ${warning}`);
+});
+
+test('-identity takes the certificate beside a key, unless the key has the role itself', async () => {
+  const carol = TestKey.make(folder, 'carol');
+  for (const key of [carol, ada]) authority.certify(key, '-n carol');
+  const signerOf = async ({ path }: TestKey) => {
+    const args = [`-rpc-addr=${nodes[0]?.rpc}`, `-identity=${path}`, '-to=name=a'];
+    return (await call(tserf, 'exec', ...args, 'echo $TSERF_SIGNER')).stdout;
+  };
+
+  const signers = [await signerOf(carol), await signerOf(ada)];
+  rmSync(`${ada.path}-cert.pub`);
+
+  expect(signers).toEqual(['a | carol\n', 'a | ada\n']);
 });
 
 test('arguments arrive unchanged, and the result is recorded', async () => {

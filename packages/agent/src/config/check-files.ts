@@ -34,7 +34,7 @@ export async function checkConfigFiles(
     files.length < 2 || ![needsOperators, needsClusterName].some((text) => problem.includes(text));
   for (const { file, layer, error } of files) {
     const problems = layer === undefined ? [] : await problemsOf([layer], options);
-    const warnings = layer === undefined ? [] : warningsOf([layer]);
+    const warnings = layer === undefined ? [] : await warningsOf([layer], options);
     if (layer !== undefined && !options.isElsewhere)
       warnings.push(...(await exposedSecrets(file, layer.settings)));
     reports.push({

@@ -9,7 +9,7 @@ import { accessProblems } from '../access/check-settings.js';
 import { discoveryProblems } from '../discovery/check-settings.js';
 import { handlerProblems, repeatedPlugin } from '../handlers/check-settings.js';
 import { httpProblems } from '../http/check-settings.js';
-import { orderProblems } from '../orders/check-settings.js';
+import { orderProblems, orderWarnings } from '../orders/check-settings.js';
 import { secretKeysIn } from '../providers/provider-address.js';
 import { syslogProblems } from '../syslog/check-settings.js';
 import { tagProblems } from '../tags/check-settings.js';
@@ -130,7 +130,10 @@ function* limitProblems(settings: Settings): Problems {
  * Describes settings that an agent starts with although they are probably mistakes (§5.1, 12 to 15; the last three are
  * tserf's own).
  */
-export function warningsOf(layers: readonly Layer[], ofFlags?: Layer): string[] {
+export async function warningsOf(
+  layers: readonly Layer[],
+  { ofFlags, isElsewhere }: { readonly ofFlags?: Layer | undefined } & CheckOptions,
+): Promise<string[]> {
   const settings = mergeLayers(layers);
   const { role, retry_interval: retry, broadcast_timeout: broadcast } = settings;
   const warnings: string[] = [];
@@ -156,5 +159,5 @@ export function warningsOf(layers: readonly Layer[], ofFlags?: Layer): string[] 
     const remedy = 'a role of the instance or a file of credentials is safer';
     warnings.push(`Warning: an address to join contains '${key}' (${remedy})`);
   }
-  return warnings;
+  return isElsewhere ? warnings : [...warnings, ...(await orderWarnings(settings))];
 }

@@ -24,7 +24,7 @@ export async function resolveLayers(
   layers: readonly Layer[],
   notice: (line: string) => void,
 ): Promise<AgentConfig> {
-  for (const warning of warningsOf(layers, layers.at(-1))) notice(warning);
+  for (const warning of await warningsOf(layers, { ofFlags: layers.at(-1) })) notice(warning);
   const problems: ConfigError[] = [];
   for await (const problem of settingsProblems(layers)) {
     // The start finds the others, and words them as Serf does.
@@ -71,7 +71,7 @@ export async function reloadConfig(
       kept = { logLevel: inUse.logLevel };
     }
     const joins = await joinLists(layers, refuse);
-    for (const warning of warningsOf(layers, layers.at(-1))) notice(warning);
+    for (const warning of await warningsOf(layers, { ofFlags: layers.at(-1) })) notice(warning);
     const config = { ...configOf(layers, inUse), ...joins, ...kept };
     return { settings: mergeLayers(layers), config };
   });

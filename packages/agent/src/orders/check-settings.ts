@@ -34,3 +34,15 @@ export async function* orderProblems(
     yield badValue(['operators'], errorText(error));
   }
 }
+
+/** Mistakes in the operators file that leave its other lines valid. `orderProblems` reports a file that cannot be used. */
+export async function orderWarnings({ operators }: Settings): Promise<string[]> {
+  if (!operators) return [];
+  const { parseTrust, readTrustFiles, roleMistakes } = await import('./index.js');
+  try {
+    const { signers } = parseTrust(await readTrustFiles({ operators }));
+    return roleMistakes(signers).map((mistake) => `Warning: ${operators}: ${mistake}`);
+  } catch {
+    return [];
+  }
+}

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { joinOrder, parseTrust, roleFor, splitOrder, verifyOrder } from '../../src/orders/index.js';
+import { roleMistakes } from '../../src/orders/role-mistakes.js';
 import { sshStrings } from '../../src/orders/ssh/reader.js';
 import { TestKey } from './keys.js';
 
@@ -123,4 +124,27 @@ test.for([
   `ada ${ada.line.slice(0, 50)}`,
 ])('a mistake in the operators file gives no roles, but an error with its line (%#)', (line) => {
   expect(() => parseTrust({ operators: `# people\n${line}` })).toThrow('operators:2: invalid line');
+});
+
+const mistakesIn = (roles: string) =>
+  roleMistakes(parseTrust({ operators: `ada namespaces="${roles}" ${ada.line}` }).signers);
+
+test.for([
+  ['deploy.shop', 'deploy.shop@tserf'],
+  ['!deploy.db', '!deploy.db@tserf'],
+  [' event.*@tserf', 'event.*@tserf'],
+  ['push./etc/a.conf@serf', 'push./etc/a.conf@tserf'],
+  ['deploy@tserf', 'deploy.*@tserf'],
+  ['exec.*@tserf', 'exec@tserf'],
+  ['admin', 'admin@tserf'],
+])('the role "%s" is reported, because it never matches', ([role, meant]) => {
+  expect(mistakesIn(`git,${role}`)).toEqual([
+    `the role "${role}" of ada never matches (write "${meant}")`,
+  ]);
+});
+
+test('wildcards and the namespaces of other programs are no mistakes', () => {
+  const own = '*,*@tserf,deploy.*,deploy.sh?p@*,!exec@tserf,push./a@b.service@tserf';
+
+  expect(mistakesIn(`${own},git,file,deploy@example.com`)).toEqual([]);
 });

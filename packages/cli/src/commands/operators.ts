@@ -1,4 +1,4 @@
-import { fingerprintOf, parseTrust } from '@tserf/agent/orders';
+import { fingerprintOf, parseTrust, roleMistakes } from '@tserf/agent/orders';
 import { errorText } from '@tserf/core/internal';
 import { formatTable } from '../format/columns.js';
 import { toJson } from '../format/json.js';
@@ -37,7 +37,8 @@ function read({ node, report, problem }: NodeReport) {
       validAfter: isoTime(signer.validAfterMs),
       validBefore: isoTime(signer.validBeforeMs),
     }));
-    return { node, rules: { ...report, operators, revoked: [...revoked] } };
+    const warnings = roleMistakes(trust.signers);
+    return { node, rules: { ...report, operators, revoked: [...revoked], warnings } };
   } catch (error) {
     return { node, problem: errorText(error) };
   }
@@ -63,6 +64,7 @@ function summarize(all: readonly Node[]) {
   return {
     ...{ nodes, ...rules, differences },
     without: all.filter(({ rules, problem }) => !rules && !problem).map(({ node }) => node),
+    warnings: collect(({ rules }) => rules?.warnings.map((warning) => ({ warning }))),
     problems: collect(({ problem }) => (problem ? [{ problem }] : [])),
   };
 }
@@ -98,6 +100,7 @@ function textOf(summary: ReturnType<typeof summarize>): string {
     ...signatures.map(({ mode, nodes }) => `Signatures: ${mode} on ${on(nodes)}`),
     differing && `The nodes differ in: ${differing}`,
     without.length > 0 ? `No setting 'operators' on ${on(without)}` : '',
+    ...summary.warnings.map(({ warning, nodes }) => `Warning on ${on(nodes)}: ${warning}`),
     ...problems.map(({ problem, nodes }) => `Problem on ${on(nodes)}: ${problem}`),
   ];
   const table = rows.length > 0 ? [formatTable(['NAME', 'ROLES', 'KEY', 'ON'], rows), ''] : [];
