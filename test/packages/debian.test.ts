@@ -163,15 +163,12 @@ test('the page leads from empty servers to a deploy, a broken release and a dead
   );
 }, 600_000);
 
-test('after tserf init, an admin can push a new operators file', async () => {
-  const handlers = JSON.stringify({ handlers: [{ use: '@tserf/handlers/config-push' }] });
-  inside(balancer, `echo '${handlers}' > /etc/tserf/push.json; systemctl reload tserf`);
-  await eventually(() => inside(balancer, 'tserf push status'), { withinMs: 60_000 });
-
+test('after tserf init, an admin can push a new operators file', () => {
   inside(balancer, '(cat /etc/tserf/operators; echo "# pushed") > /root/operators');
-  inside(balancer, 'tserf push /root/operators -to name=balancer -path /etc/tserf/operators');
+  inside(balancer, 'tserf push /root/operators -path /etc/tserf/operators');
 
-  expect(inside(balancer, 'cat /etc/tserf/operators')).toContain('# pushed');
+  for (const name of [balancer, ...webServers])
+    expect(inside(name, 'cat /etc/tserf/operators')).toContain('# pushed');
 });
 
 const words = (text: string) => text.replace(/\s+/g, ' ');

@@ -10,6 +10,7 @@ import { toFlag } from './receivers.js';
 import { countNodes, openRolloutView, resultText } from './rollout-view.js';
 import { type AgentContext, defineAgentCommand, failureText, rpcTarget } from './rpc.js';
 import type { RpcClient } from './rpc-client.js';
+import { withMissedNodes } from './signing/missed-nodes.js';
 import { type Request, rolloutSigner } from './signing/rollout-orders.js';
 import { signerFlags } from './signing/sign-flags.js';
 
@@ -127,13 +128,14 @@ export async function startRollout(
       if (latest?.id !== first.id) throw new CommandError(`the agent was restarted: ${hint}`);
       progress = latest;
     }
+    show(progress);
+    progress = await withMissedNodes(agent, progress);
   } finally {
     ignoreSignal();
     await agent.close();
   }
-  show(progress);
   printResult(context, resultText(progress), progress as unknown as JsonValue);
-  return progress.end.result === 'succeeded' && !progress.isRefused ? 0 : 1;
+  return progress.end?.result === 'succeeded' && !progress.isRefused ? 0 : 1;
 }
 
 const statusSample = [

@@ -38,7 +38,7 @@ type Context = CommandContext<typeof initFlags>;
 export const command = defineCommand({
   usage: 'init [options]',
   description: [
-    'Sets up the first machine of a cluster: writes agent.yaml with a new encryption key, and the file "operators" with your SSH keys. Then it prints the command that sets up each further machine.',
+    'Sets up the first machine of a cluster: writes agent.yaml with a new encryption key, the file "operators" with your SSH keys, and config-push.yaml, which lets you push changes of that file. Then it prints the command that sets up each further machine.',
     'It never replaces a file that somebody has changed. On a machine that is set up, it only prints that command again.',
   ],
   flags: initFlags,
@@ -74,7 +74,7 @@ async function init(context: Context): Promise<number> {
     // Both throw at mistakes, before anything is written.
     parseTrust(wanted.trust);
     await resolveConfig({ bind: own.address }, () => {});
-    written = await writeSetup(folder, wanted, own);
+    written = await writeSetup(folder, wanted, own, before);
   }
   const invitation = await invitationOf(await resolveConfig(files, () => {}), folder);
   const { name, key } = invitation;

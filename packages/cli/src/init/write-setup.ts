@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { chmod, chown, mkdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { readSettings } from '@tserf/agent';
 import { systemErrorText } from '@tserf/core/internal';
 import { CommandError } from '../output.js';
 import { serviceFolder } from './config-folder.js';
@@ -10,6 +11,18 @@ import type { OwnAddress } from './own-address.js';
 
 /** The packages copy this file into the folder of the service. */
 const packagedConfig = '/usr/lib/tserf/agent.yaml';
+
+const pushPlugin = '@tserf/handlers/config-push';
+
+/** A file of its own, because only one entry can use the plugin, and people add to it. */
+const pushYaml = `# Written by "tserf init". With this plugin, an admin can replace operators and revoked_keys by "tserf push".
+handlers:
+  - use: "${pushPlugin}"
+    # Further files that this node accepts:
+    # with:
+    #   files:
+    #     - { path: /etc/shop/settings.json }
+`;
 
 /** Undefined if the file cannot be read. */
 export const textOf = (path: string) => readFile(path, 'utf8').catch(() => undefined);
@@ -26,7 +39,8 @@ export function serviceUser(folder: string) {
 }
 
 /**
- * Writes the files of a new member, and returns their names. Writes nothing if it would have to replace what a person has written.
+ * Writes the files of a new member, and returns their names. Writes nothing if it would have to replace what a person has written. The last
+ * argument has the settings that are in the folder already.
  *
  * @throws {CommandError}
  */
@@ -34,14 +48,17 @@ export async function writeSetup(
   folder: string,
   invitation: Invitation,
   own: OwnAddress,
+  { handlers = [] }: Awaited<ReturnType<typeof readSettings>> = {},
 ): Promise<string[]> {
   const user = serviceUser(folder);
   // The key comes last: a folder with it counts as set up.
   const files = new Map([
     ['operators', invitation.trust.operators],
     ['revoked_keys', invitation.trust.revokedKeys ?? ''],
+    ['config-push.yaml', pushYaml],
     ['agent.yaml', agentYaml(invitation, own, folder, user ? '/var/lib/tserf' : folder)],
   ]);
+  if (handlers.some(({ use }) => use === pushPlugin)) files.delete('config-push.yaml');
   for (const [name, text] of files) {
     const path = join(folder, name);
     const before = await textOf(path);
@@ -61,7 +78,7 @@ export async function writeSetup(
     const trust = join(folder, 'trust');
     if (user) await mkdir(trust, { recursive: true }).then(() => share(trust, 0, user.gid, 0o750));
     for (const [name, text] of files) {
-      const isLinked = user !== undefined && name !== 'agent.yaml';
+      const isLinked = user !== undefined && !name.endsWith('.yaml');
       const path = join(isLinked ? trust : folder, name);
       // The old file may be readable for all.
       await rm(path, { force: true });

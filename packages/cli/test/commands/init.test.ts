@@ -66,6 +66,15 @@ test('handlers that need operators may be in another file, also before', async (
   expect(await run(['config', 'check', join(home, 'web')])).toMatchObject({ code: 0 });
 });
 
+test('an entry for config-push that is there already does not get a second one', async () => {
+  fs.mkdirSync(join(home, 'push'));
+  const handlers = 'handlers: [{ use: "@tserf/handlers/config-push" }]';
+  fs.writeFileSync(join(home, 'push/web.yaml'), handlers);
+
+  expect(await init('push')).toMatchObject({ code: 0 });
+  expect((await configOf('push')).handlers).toHaveLength(1);
+});
+
 test('mistakes are explained, and leave no files', async () => {
   const cut = (await invitationOf('whole')).slice(0, -3);
 

@@ -1,0 +1,46 @@
+import { createHash } from 'node:crypto';
+import { readOrderFields, splitOrder } from '@tserf/agent/orders';
+import { memberSelector } from '@tserf/core/internal';
+import type { Progress } from '@tserf/handlers/deploy';
+import type { RpcClient } from '../rpc-client.js';
+import { askAllOperators } from './operator-reports.js';
+
+/**
+ * Adds the nodes that keep their old file to a push of operators or revoked keys. The rollout does not know of nodes without the plugin or
+ * with another path, and a lost key would go on working there.
+ */
+export async function withMissedNodes(client: RpcClient, progress: Progress): Promise<Progress> {
+  const { order, end, item } = progress;
+  const signed = readOrderFields(splitOrder(order?.text ?? '').json);
+  if (signed?.action !== 'admin' || end?.result !== 'succeeded') return progress;
+  const { sha256 } = Object(order?.content?.['file']);
+  const isSelected = await memberSelector(signed.to);
+  const members = (await client.members()).filter(isSelected);
+  const nodes = new Map(progress.nodes.map((node) => [node.name, node]));
+  let { isRefused } = progress;
+  for (const { node: name, report, problem } of await askAllOperators(client)) {
+    const member = members.find((each) => each.name === name);
+    const known = nodes.get(name);
+    const isDone = known?.state === 'done' || known?.state === 'unchanged';
+    const hasIt = Object.values(report?.texts ?? {}).some((text) => hashOf(text) === sha256);
+    if (!member || isDone || hasIt || progress.away.includes(name) || !(report ?? problem))
+      continue;
+    if (member.status === 'alive') isRefused = true;
+    const reason =
+      member.status === 'alive'
+        ? (problem ?? whyMissed(item, Object.values(report?.files ?? {})))
+        : away;
+    nodes.set(name, known ?? { name, state: 'absent', phase: '', reason, output: undefined });
+  }
+  return { ...progress, nodes: [...nodes.values()], ...(isRefused && { isRefused }) };
+}
+
+const away = 'it is away (see "tserf operators" when it has returned)';
+
+const hashOf = (text: string) => createHash('sha256').update(text).digest('hex');
+
+function whyMissed(path: string, own: readonly string[]): string {
+  return own.includes(path)
+    ? 'the plugin config-push does not answer there'
+    : `it has ${own.join(' and ')} instead (push to that path, through its agent)`;
+}

@@ -1,0 +1,53 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, test } from 'vitest';
+import { TestKey } from '../../packages/agent/test/orders/keys.ts';
+import { Agent, call, tserf } from '../harness/agents.ts';
+import { endAll } from '../harness/processes.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'tserf-init-'));
+const ada = TestKey.make(folder, 'ada');
+const operatorsOf = (node: string) => join(folder, node, 'operators');
+
+afterAll(async () => {
+  await endAll();
+  rmSync(folder, { recursive: true });
+});
+
+async function start(node: string): Promise<Agent> {
+  const own = `-config-dir=${join(folder, node)}`;
+  await call(
+    tserf,
+    'init',
+    own,
+    '-orders-for=test',
+    `-operator=${ada.path}.pub`,
+    '-bind=127.0.0.1',
+  );
+  // Each has got a key of its own, and the nodes meet by a join.
+  const path = join(folder, node, 'agent.yaml');
+  writeFileSync(path, readFileSync(path, 'utf8').replace(/^(encrypt_key|retry_join).*/gm, ''));
+  return Agent.start(tserf, { node, flags: [own, `-data-dir=${folder}/data`] });
+}
+
+test('after init, an admin pushes the operators, and hears of nodes that keep their file', async () => {
+  const [a, b] = await Promise.all([start('a'), start('b')]);
+  await a.join(b);
+  const file = join(folder, 'new');
+  writeFileSync(file, `ada ${ada.line}\n`);
+  const push = ({ node, rpc }: Agent, ...more: string[]) =>
+    call(
+      ...[tserf, 'push', file, `-path=${operatorsOf(node)}`],
+      ...[`-rpc-addr=${rpc}`, `-identity=${ada.path}`, ...more],
+    );
+
+  const first = await push(a);
+  expect(first.stdout).toContain(`b  left out: it has ${operatorsOf('b')} and `);
+  expect(first.code).toBe(1);
+  expect(await push(a, '-to=name=a')).toMatchObject({ code: 0 });
+  expect(await push(b)).toMatchObject({ code: 0 });
+
+  for (const node of ['a', 'b'])
+    expect(readFileSync(operatorsOf(node))).toEqual(readFileSync(file));
+});
