@@ -1,5 +1,5 @@
 import { readdir, readFile } from 'node:fs/promises';
-import { pause } from '@tserf/core/internal';
+import { pause, within } from '@tserf/core/internal';
 
 /** Delay before the first check whether a group has ended. It doubles with each check. */
 const firstCheckMs = 10;
@@ -21,7 +21,8 @@ export async function endGroup(leader: number, graceMs: number): Promise<void> {
 async function hasEndedWithin(leader: number, limitMs: number): Promise<boolean> {
   const limit = performance.now() + limitMs;
   for (let checkMs = firstCheckMs; signalGroup(leader, 0); checkMs *= 2) {
-    if (await isDead(leader)) {
+    // On a busy machine, one look at all processes can take a minute.
+    if (await within(Math.max(0, limit - performance.now()), isDead(leader), false)) {
       // For a process that was started during the check.
       signalGroup(leader, 'SIGKILL');
       return true;
