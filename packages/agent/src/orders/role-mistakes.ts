@@ -2,7 +2,7 @@ import { roleFor } from './signed-order.js';
 import { type AllowedSigner, matchesPatterns } from './ssh/allowed-signers.js';
 
 /** What looks like a role. Other programs have other namespaces in the same file, such as `git` or `deploy@example.com`. */
-const likeRole = /^(deploy|push|event|query|exec|admin|\*)(?:\.([^@]+))?(?:@\w*)?$/;
+const likeRole = /^(deploy|push|event|query|exec|admin|audit|\*)(?:\.([^@]+))?(?:@\w*)?$/;
 
 /** A sentence for each role that is meant for tserf, and matches no order. */
 export function roleMistakes(signers: readonly AllowedSigner[]): string[] {
