@@ -1,4 +1,4 @@
-import { defineHandler, type HandlerDefinition } from '@tserf/agent';
+import { defineHandler, type HandlerDefinition } from '@tserf/agent/plugin';
 import { z } from 'zod';
 import { type BackEnd, backEndOptions } from '../shared/pool/back-ends.js';
 import { poolFile } from '../shared/pool/checked-file.js';

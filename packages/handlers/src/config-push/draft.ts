@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { Stats } from 'node:fs';
 import { type FileHandle, open, readlink, realpath, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { fromDisk, runCommand } from '@tserf/agent';
+import { fromDisk, runCommand } from '@tserf/agent/plugin';
 import { errorCode } from '@tserf/core/internal';
 import { writingTo } from '../shared/disk-full.js';
 

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { fromDisk, type HandlerContext, runCommand } from '@tserf/agent';
+import { fromDisk, type HandlerContext, runCommand } from '@tserf/agent/plugin';
 import type { Item, StepContext } from '../rollout/item.js';
 import type { Order } from '../rollout/order.js';
 import { healthOf } from '../rollout/service.js';

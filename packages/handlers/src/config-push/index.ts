@@ -1,4 +1,4 @@
-import { defineHandler, type HandlerDefinition } from '@tserf/agent';
+import { defineHandler, type HandlerDefinition } from '@tserf/agent/plugin';
 import { servicesQuery } from '@tserf/core/internal';
 import { z } from 'zod';
 import { commandSchemas, orderCommandShape } from '../rollout/commands.js';

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { fromDisk } from '@tserf/agent';
+import { fromDisk } from '@tserf/agent/plugin';
 import { errorCode, replaceFile } from '@tserf/core/internal';
 import { z } from 'zod';
 import { readJson } from '../shared/json.js';

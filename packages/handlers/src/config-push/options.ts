@@ -1,4 +1,4 @@
-import { duration } from '@tserf/agent';
+import { duration } from '@tserf/agent/plugin';
 import { z } from 'zod';
 import { serviceShape } from '../rollout/service.js';
 

@@ -1,4 +1,4 @@
-import type { HandlerContext } from '@tserf/agent';
+import type { HandlerContext } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import { after, pause, type Timer } from '@tserf/core/internal';
 import { Losses } from '../shared/pool/losses.js';

@@ -1,4 +1,4 @@
-import { type HandlerContext, runJob } from '@tserf/agent';
+import { type HandlerContext, runJob } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import type { render } from './render.js';
 

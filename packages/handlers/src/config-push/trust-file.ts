@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { HandlerContext } from '@tserf/agent';
 import { parseTrust, readTrustFiles, type TrustFiles, verifyOrder } from '@tserf/agent/orders';
+import type { HandlerContext } from '@tserf/agent/plugin';
 import type { Order } from '../rollout/order.js';
 import type { Options } from './options.js';
 

@@ -1,4 +1,4 @@
-import { runJob } from '@tserf/agent';
+import { runJob } from '@tserf/agent/plugin';
 import type { FileRef } from '../shared/transfer/file-ref.js';
 import type { Draft } from '../shared/transfer/file-store.js';
 import type { FetchOptions, FileTransfer } from '../shared/transfer/file-transfer.js';

@@ -1,4 +1,4 @@
-import { runCommand } from '@tserf/agent';
+import { runCommand } from '@tserf/agent/plugin';
 import { z } from 'zod';
 import { type Health, type Item, type StepContext, StepError } from '../rollout/item.js';
 import type { Order, Version } from '../rollout/order.js';

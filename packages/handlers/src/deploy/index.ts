@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { defineHandler, type HandlerDefinition } from '@tserf/agent';
+import { defineHandler, type HandlerDefinition } from '@tserf/agent/plugin';
 import { freeBytes } from '@tserf/core/free-bytes';
 import { servicesQuery } from '@tserf/core/internal';
 import type { z } from 'zod';

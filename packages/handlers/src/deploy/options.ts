@@ -1,6 +1,6 @@
 import { basename, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { duration } from '@tserf/agent';
+import { duration } from '@tserf/agent/plugin';
 import { z } from 'zod';
 import { serviceShape } from '../rollout/service.js';
 

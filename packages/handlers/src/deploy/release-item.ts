@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { access, mkdir, readdir, readlink, rename, rm, symlink } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
-import { createFolder, fromDisk, removeFolder, runCommand } from '@tserf/agent';
+import { createFolder, fromDisk, removeFolder, runCommand } from '@tserf/agent/plugin';
 import { errorCode } from '@tserf/core/internal';
 import { z } from 'zod';
 import { type Health, type Item, type StepContext, StepError } from '../rollout/item.js';

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { fromDisk } from '@tserf/agent';
+import { fromDisk } from '@tserf/agent/plugin';
 import { errorCode, replaceFile } from '@tserf/core/internal';
 import { z } from 'zod';
 import type { Version } from '../rollout/order.js';

@@ -1,4 +1,4 @@
-import { defineHandler, type HandlerDefinition } from '@tserf/agent';
+import { defineHandler, type HandlerDefinition } from '@tserf/agent/plugin';
 import { NameServer } from './name-server.js';
 import { options } from './options.js';
 import { Updates } from './update/updates.js';

@@ -1,4 +1,4 @@
-import type { HandlerContext, HandlerFunctions } from '@tserf/agent';
+import type { HandlerContext, HandlerFunctions } from '@tserf/agent/plugin';
 import { after, errorCode, joinHostPort, systemErrorText, type Timer } from '@tserf/core/internal';
 import { problemText } from '../shared/problem-text.js';
 import type { Options } from './options.js';

@@ -1,4 +1,4 @@
-import { defineHandler, type HandlerDefinition } from '@tserf/agent';
+import { defineHandler, type HandlerDefinition } from '@tserf/agent/plugin';
 import { readJson } from '../shared/json.js';
 import { Jobs } from './jobs.js';
 import { requestSchema } from './messages.js';

@@ -1,4 +1,4 @@
-import { CommandError, type CommandOptions, reasonOf, runCommand } from '@tserf/agent';
+import { CommandError, type CommandOptions, reasonOf, runCommand } from '@tserf/agent/plugin';
 import type { ExecAnswer, ExecEnd, ExecRequest } from './messages.js';
 
 /** The most output in one answer. With more unread output, the command waits. */

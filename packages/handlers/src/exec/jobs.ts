@@ -1,5 +1,5 @@
-import type { HandlerContext } from '@tserf/agent';
 import { type OrderFields, readOrderFields, splitOrder, ticketRefusal } from '@tserf/agent/orders';
+import type { HandlerContext } from '@tserf/agent/plugin';
 import { after, type Timer } from '@tserf/core/internal';
 import type { z } from 'zod';
 import { Job } from './job.js';

@@ -1,4 +1,4 @@
-import { defineHandler, type HandlerDefinition } from '@tserf/agent';
+import { defineHandler, type HandlerDefinition } from '@tserf/agent/plugin';
 import { printable } from '@tserf/core/internal';
 import { z } from 'zod';
 import { addressOf, type BackEnd, backEndOptions } from '../shared/pool/back-ends.js';

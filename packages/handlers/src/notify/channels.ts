@@ -1,4 +1,4 @@
-import { reasonOf } from '@tserf/agent';
+import { reasonOf } from '@tserf/agent/plugin';
 import { printable, within } from '@tserf/core/internal';
 import { z } from 'zod';
 import { type Message, type Notice, summaryOf } from './notices.js';

@@ -1,4 +1,4 @@
-import { defineHandler, duration, type HandlerDefinition, reasonOf } from '@tserf/agent';
+import { defineHandler, duration, type HandlerDefinition, reasonOf } from '@tserf/agent/plugin';
 import { printable, withSignal } from '@tserf/core/internal';
 import { z } from 'zod';
 import { mail, mailOptions, webhook } from './channels.js';

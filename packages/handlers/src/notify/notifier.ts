@@ -1,4 +1,4 @@
-import { reasonOf } from '@tserf/agent';
+import { reasonOf } from '@tserf/agent/plugin';
 import { after, type Timer, withSignal } from '@tserf/core/internal';
 import type { Notice } from './notices.js';
 

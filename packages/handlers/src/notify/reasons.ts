@@ -1,4 +1,4 @@
-import type { HandlerContext } from '@tserf/agent';
+import type { HandlerContext } from '@tserf/agent/plugin';
 import { onlyTserf, printable, servicesQuery } from '@tserf/core/internal';
 import { z } from 'zod';
 import { readJson } from '../shared/json.js';

@@ -1,4 +1,4 @@
-import { reasonOf } from '@tserf/agent';
+import { reasonOf } from '@tserf/agent/plugin';
 import type { RolloutHost } from './host.js';
 import { isSame, type Order } from './order.js';
 import type { OrderBook } from './order-book.js';

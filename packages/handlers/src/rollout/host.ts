@@ -1,5 +1,5 @@
-import type { HandlerLog } from '@tserf/agent';
 import type { Operators } from '@tserf/agent/orders';
+import type { HandlerLog } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import type { Item } from './item.js';
 import type { Answer, HistoryEntry, Message } from './messages.js';

@@ -3,7 +3,14 @@ import { memberSelector } from '@tserf/core/internal';
 import type { SigningRule } from './commands.js';
 import type { Guard } from './guard.js';
 import type { RolloutHost } from './host.js';
-import { type Order, readOrder, splitReceipt, type Version, versionBefore, withoutBasis } from './order.js';
+import {
+  type Order,
+  readOrder,
+  splitReceipt,
+  type Version,
+  versionBefore,
+  withoutBasis,
+} from './order.js';
 import type { OrderBook } from './order-book.js';
 import type { Wish } from './rollout.js';
 

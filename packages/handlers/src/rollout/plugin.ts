@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { basename, join } from 'node:path';
-import { type HandlerContext, reasonOf } from '@tserf/agent';
+import { type HandlerContext, reasonOf } from '@tserf/agent/plugin';
 import type { Payload, QueryEvent, SerfMember } from '@tserf/core';
 import {
   byCodePoint,

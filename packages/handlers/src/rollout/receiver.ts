@@ -1,4 +1,4 @@
-import { reasonOf } from '@tserf/agent';
+import { reasonOf } from '@tserf/agent/plugin';
 import type { Guard } from './guard.js';
 import type { RolloutHost } from './host.js';
 import { type Health, StepError } from './item.js';

@@ -1,4 +1,4 @@
-import { reasonOf } from '@tserf/agent';
+import { reasonOf } from '@tserf/agent/plugin';
 import { memberSelector } from '@tserf/core/internal';
 import { z } from 'zod';
 import { readJson } from '../shared/json.js';
@@ -406,7 +406,11 @@ export class Rollout {
     const { id, beganMs } = this.#about;
     const rollout = { id, beganMs, order, seq: this.#seq, savedMs: this.#host.clockMs() };
     // The schema takes those fields of the nodes that are needed after a restart.
-    const saved = savedSchema.parse({ ...rollout, receipt: this.#wish.receipt, nodes: this.#nodes });
+    const saved = savedSchema.parse({
+      ...rollout,
+      receipt: this.#wish.receipt,
+      nodes: this.#nodes,
+    });
     await this.#host.write(savedPrefix + this.#wish.item, JSON.stringify(saved));
   }
 }

@@ -1,4 +1,4 @@
-import { reasonOf } from '@tserf/agent';
+import { reasonOf } from '@tserf/agent/plugin';
 import { resultOf } from '../shared/checks/check.js';
 import type { Service } from '../shared/checks/watcher.js';
 import { CatchUp } from './catch-up.js';

@@ -1,4 +1,10 @@
-import { CommandError, type CommandOptions, duration, reasonOf, runCommand } from '@tserf/agent';
+import {
+  CommandError,
+  type CommandOptions,
+  duration,
+  reasonOf,
+  runCommand,
+} from '@tserf/agent/plugin';
 import { z } from 'zod';
 import { checkSchema, runCheck } from '../shared/checks/check.js';
 import { type Health, StepError } from './item.js';

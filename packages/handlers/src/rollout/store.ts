@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { createFolder } from '@tserf/agent';
+import { createFolder } from '@tserf/agent/plugin';
 import { replaceFile } from '@tserf/core/internal';
 import { z } from 'zod';
 import { readJson } from '../shared/json.js';

@@ -1,4 +1,4 @@
-import type { RolloutReport } from '@tserf/agent';
+import type { RolloutReport } from '@tserf/agent/plugin';
 import type { ItemState } from './messages.js';
 import type { Order } from './order.js';
 import { nodeCount } from './plan.js';

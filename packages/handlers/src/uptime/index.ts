@@ -1,4 +1,4 @@
-import { defineHandler, type HandlerDefinition } from '@tserf/agent';
+import { defineHandler, type HandlerDefinition } from '@tserf/agent/plugin';
 import { parseNetwork, serviceName, servicesQuery } from '@tserf/core/internal';
 import { z } from 'zod';
 import { checkSchema, resultOf, runCheck } from '../shared/checks/check.js';

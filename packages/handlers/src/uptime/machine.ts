@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { cpus, freemem, loadavg, release, totalmem, type, uptime } from 'node:os';
-import { diskUsage } from '@tserf/agent';
+import { diskUsage } from '@tserf/agent/plugin';
 
 /** All packages of tserf share it. */
 const { version: tserf } = JSON.parse(

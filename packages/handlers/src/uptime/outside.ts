@@ -1,4 +1,4 @@
-import type { HandlerContext } from '@tserf/agent';
+import type { HandlerContext } from '@tserf/agent/plugin';
 import type { QueryEvent } from '@tserf/core';
 import { onlyTserf } from '@tserf/core/internal';
 import { z } from 'zod';

@@ -1,4 +1,4 @@
-import type { HandlerContext } from '@tserf/agent';
+import type { HandlerContext } from '@tserf/agent/plugin';
 import { memberSelector, onlyTserf } from '@tserf/core/internal';
 import type { Order } from '../../rollout/order.js';
 

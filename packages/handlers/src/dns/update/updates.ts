@@ -1,4 +1,4 @@
-import type { HandlerContext, HandlerFunctions } from '@tserf/agent';
+import type { HandlerContext, HandlerFunctions } from '@tserf/agent/plugin';
 import { errorText, pause } from '@tserf/core/internal';
 import { problemText } from '../../shared/problem-text.js';
 import type { Options, UpdateOptions } from '../options.js';

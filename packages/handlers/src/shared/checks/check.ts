@@ -1,4 +1,10 @@
-import { CommandError, type CommandOptions, duration, reasonOf, runCommand } from '@tserf/agent';
+import {
+  CommandError,
+  type CommandOptions,
+  duration,
+  reasonOf,
+  runCommand,
+} from '@tserf/agent/plugin';
 import { printable } from '@tserf/core/internal';
 import { z } from 'zod';
 import { contact, type Refusal } from './contact.js';

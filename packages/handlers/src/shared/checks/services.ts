@@ -1,4 +1,4 @@
-import type { HandlerContext } from '@tserf/agent';
+import type { HandlerContext } from '@tserf/agent/plugin';
 import { History } from './history.js';
 import { newService, type ServiceState } from './service-state.js';
 import { type Service, Watcher } from './watcher.js';

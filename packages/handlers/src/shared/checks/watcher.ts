@@ -1,4 +1,4 @@
-import { type HandlerContext, reasonOf } from '@tserf/agent';
+import { type HandlerContext, reasonOf } from '@tserf/agent/plugin';
 import { byCodePoint, downTag, pause } from '@tserf/core/internal';
 import type { Check, Result } from './check.js';
 import { afterCheck, newService, type ServiceState } from './service-state.js';

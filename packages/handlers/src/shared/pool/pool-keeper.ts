@@ -1,4 +1,4 @@
-import type { HandlerContext, HandlerFunctions } from '@tserf/agent';
+import type { HandlerContext, HandlerFunctions } from '@tserf/agent/plugin';
 import { after, type Timer } from '@tserf/core/internal';
 import { problemText } from '../problem-text.js';
 import { BackEndTable } from './back-end-table.js';

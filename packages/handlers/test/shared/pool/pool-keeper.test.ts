@@ -1,4 +1,4 @@
-import { defineHandler } from '@tserf/agent';
+import { defineHandler } from '@tserf/agent/plugin';
 import { TestHandler, testMember } from '@tserf/agent/testing';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { z } from 'zod';

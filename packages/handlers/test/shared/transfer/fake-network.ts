@@ -1,4 +1,4 @@
-import type { HandlerContext } from '@tserf/agent';
+import type { HandlerContext } from '@tserf/agent/plugin';
 import { testMember } from '@tserf/agent/testing';
 import { type Payload, QueryEvent } from '@tserf/core';
 import type { FileTransfer } from '../../../src/shared/transfer/file-transfer.js';
