@@ -1,3 +1,4 @@
+import { compileCost } from '../go/compile-cost.js';
 import { GoRegexError } from '../go/go-regex-error.js';
 import type { SerfMember, Tags } from '../serf/member.js';
 
@@ -71,7 +72,7 @@ const isWord = (pattern: string) => !/[\\.+*?()|[\]{}^$]/.test(pattern);
 /** Each pattern has a limit of its own, but clients and members also choose how many there are. */
 async function refuseCostly(patterns: readonly string[]): Promise<void> {
   if (patterns.length < 2) return;
-  const { compileCost, compileCostLimit } = await import('../go/go-regex.js');
+  const { compileCostLimit } = await import('../go/go-regex.js');
   if (patterns.reduce((sum, pattern) => sum + compileCost(pattern), 0) > 2 * compileCostLimit)
     throw new GoRegexError('the patterns are too long or have too many repetitions or classes');
 }
