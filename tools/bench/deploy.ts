@@ -11,6 +11,8 @@ import { peakMiB } from './usage.ts';
 
 const nodes = 8;
 const runs = 3;
+/** The questions share two cores with the deploy. Asking every 20 ms would prolong it by seconds. */
+const askEveryMs = 200;
 
 /** A release of 100 MB for eight nodes with encryption, compared with copying, hashing and unpacking it eight times, two at a time. */
 export const deploy: Benchmark = async ({ tserf }) => {
@@ -109,9 +111,9 @@ async function measure(line: CommandLine, archive: string, folder: string) {
       handlers: [{ use: '@tserf/handlers/deploy', with: { apps, unsigned: true } }],
     };
     writeFileSync(config, JSON.stringify(settings));
-    // Each member has an address of its own, as on real servers.
-    const options = { node, host: `127.0.0.${index}`, flags: [`-config-file=${config}`] };
-    agents.push(await Agent.start(line, options));
+    // As on real servers, each member has an address of its own, and does not log each request.
+    const flags = [`-config-file=${config}`, '-log-level=info'];
+    agents.push(await Agent.start(line, { node, host: `127.0.0.${index}`, flags }));
   }
   const [first] = agents as [Agent];
   while ((await first.members()).length < nodes) await sleep(100);
@@ -135,7 +137,7 @@ async function sentChunks({ rpc }: Agent): Promise<number> {
   return handler?.counters['sent_chunks'] ?? Number.NaN;
 }
 
-/** Asks the plugin of an agent all the time until `end`, and resolves to the longest wait in milliseconds. */
+/** Asks the plugin of an agent again and again until `end`, and resolves to the longest wait in milliseconds. */
 async function slowestAnswer({ rpc }: Agent, end: Promise<unknown>): Promise<number> {
   await using client = await Client.connect({ address: rpc });
   let isOver = false;
@@ -147,7 +149,7 @@ async function slowestAnswer({ rpc }: Agent, end: Promise<unknown>): Promise<num
     const fromMs = performance.now();
     await client.request('deploy', JSON.stringify({ type: 'progress', item: 'shop' }));
     slowestMs = Math.max(slowestMs, performance.now() - fromMs);
-    await sleep(20);
+    await sleep(askEveryMs);
   }
   await over;
   return slowestMs;
