@@ -1,6 +1,6 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { open } from 'node:fs/promises';
-import { errorText } from '@tserf/core/internal';
+import { errorText, shellWord } from '@tserf/core/internal';
 import type { DeployCommand } from '@tserf/handlers/deploy';
 import { defineCommandGroup } from '../command.js';
 import { text } from '../flags.js';
@@ -80,7 +80,10 @@ async function upload(client: RpcClient, path: string, sha256: string | undefine
     throw new CommandError(`cannot read the artifact: ${errorText(error)}`);
   });
   try {
-    if (!(await file.stat()).isFile()) throw new CommandError(`${path} is not a file`);
+    if (!(await file.stat()).isFile())
+      throw new CommandError(
+        `${path} is not a file (pack it: tar -czf release.tar.gz -C ${shellWord(path)} .)`,
+      );
     const name = randomUUID();
     const hash = createHash('sha256');
     const part = new Uint8Array(partBytes);

@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { fromDisk, type HandlerContext, runCommand } from '@tserf/agent/plugin';
 import type { Item, StepContext } from '../rollout/item.js';
 import type { Order } from '../rollout/order.js';
@@ -41,7 +41,12 @@ export function fileItem(path: string, host: FileItemHost): FileItem | string {
   const rule = ruleFor(path, options);
   if (rule !== undefined) return pathProblem(path) ?? new FileItem(path, rule, host);
   const allowed = options.files.map((each) => each.path).join(', ') || 'none';
-  return `this node does not accept ${path} (its option 'files' allows: ${allowed})`;
+  const operators = host.context.operators?.policy.files.operators;
+  const hint =
+    operators && basename(operators) === basename(path)
+      ? `; its operators are in ${operators}`
+      : '';
+  return `this node does not accept ${path} (its option 'files' allows: ${allowed}${hint})`;
 }
 
 /**
