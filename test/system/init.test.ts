@@ -49,5 +49,7 @@ test('after init, an admin pushes the operators, and hears of nodes that keep th
   expect(await push(b)).toMatchObject({ code: 0 });
 
   for (const node of ['a', 'b'])
-    expect(readFileSync(operatorsOf(node))).toEqual(readFileSync(file));
+    expect(readFileSync(operatorsOf(node), 'utf8')).toContain(
+      `ada ${ada.line}\n# tserf: signed at `,
+    );
 });

@@ -1,4 +1,4 @@
-import { readFile, stat } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { RpcError } from './rpc-error.js';
 
@@ -12,6 +12,10 @@ import { RpcError } from './rpc-error.js';
  */
 export async function checkPortOwner(socket: Socket, serviceFolder: string): Promise<void> {
   const { remotePort = 0, localPort = 0 } = socket;
+  if (!existsSync(serviceFolder)) return;
+  // Most commands do not need this module.
+  const { readFile, stat } = await import('node:fs/promises');
+  const tableOf = (name: string) => readFile(`/proc/net/${name}`, 'latin1').catch(() => undefined);
   const service = await stat(serviceFolder).catch(() => undefined);
   if (service === undefined) return;
   // The established connection counts: by now, the real agent may be the listener again.
@@ -30,5 +34,3 @@ export async function checkPortOwner(socket: Socket, serviceFolder: string): Pro
 /** 127.0.0.1 in either byte order, also as the end of an IPv6 address. */
 const end = (port: number) =>
   `\\w*(?:0100007F|7F000001):${port.toString(16).toUpperCase().padStart(4, '0')}`;
-
-const tableOf = (name: string) => readFile(`/proc/net/${name}`, 'latin1').catch(() => undefined);

@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto';
 import { readOrderFields, splitOrder } from '@tserf/agent/orders';
 import { memberSelector } from '@tserf/core/internal';
 import type { Progress } from '@tserf/handlers/deploy';
@@ -13,17 +12,20 @@ export async function withMissedNodes(client: RpcClient, progress: Progress): Pr
   const { order, end, item } = progress;
   const signed = readOrderFields(splitOrder(order?.text ?? '').json);
   if (signed?.action !== 'admin' || end?.result !== 'succeeded') return progress;
-  const { sha256 } = Object(order?.content?.['file']);
   const isSelected = await memberSelector(signed.to);
   const members = (await client.members()).filter(isSelected);
   const nodes = new Map(progress.nodes.map((node) => [node.name, node]));
   let { isRefused } = progress;
-  for (const { node: name, report, problem } of await askAllOperators(client)) {
+  const isDone = (name: string) => ['done', 'unchanged'].includes(nodes.get(name)?.state ?? '');
+  const reports = await askAllOperators(client);
+  const pushed = reports.find(({ node, report }) => isDone(node) && report?.texts)?.report;
+  const file = pushed?.files.revokedKeys?.endsWith(item) ? 'revokedKeys' : 'operators';
+  for (const { node: name, report, problem } of reports) {
     const member = members.find((each) => each.name === name);
     const known = nodes.get(name);
-    const isDone = known?.state === 'done' || known?.state === 'unchanged';
-    const hasIt = Object.values(report?.texts ?? {}).some((text) => hashOf(text) === sha256);
-    if (!member || isDone || hasIt || progress.away.includes(name) || !(report ?? problem))
+    const hasIt =
+      pushed && report?.texts && rulesOf(report.texts[file]) === rulesOf(pushed.texts?.[file]);
+    if (!member || isDone(name) || hasIt || progress.away.includes(name) || !(report ?? problem))
       continue;
     if (member.status === 'alive') isRefused = true;
     const reason =
@@ -37,7 +39,8 @@ export async function withMissedNodes(client: RpcClient, progress: Progress): Pr
 
 const away = 'it is away (see "tserf operators" when it has returned)';
 
-const hashOf = (text: string) => createHash('sha256').update(text).digest('hex');
+/** Without comments: each push adds one with its time. */
+const rulesOf = (text = '') => text.replace(/^#.*\n?/gm, '').trim();
 
 function whyMissed(path: string, own: readonly string[]): string {
   return own.includes(path)
