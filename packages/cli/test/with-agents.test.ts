@@ -34,8 +34,9 @@ test('an agent with a token accepts only this token', async () => {
   expect((await run(['members', rpc, '-rpc-auth=bad'])).stdout).toBe(
     'Error connecting to Serf agent: Invalid authentication token\n',
   );
-  expect((await run(['members', rpc, '-rpc-auth=s3cret'])).stdout).toBe(
-    `two  ${gossipAddress(second)}  alive\n`,
+  // Its first check may have added the tag `down` by now.
+  expect((await run(['members', rpc, '-rpc-auth=s3cret'])).stdout).toContain(
+    `two  ${gossipAddress(second)}  alive`,
   );
 });
 
