@@ -72,7 +72,7 @@ async function source(client: RpcClient, artifact: string | undefined, sha256: s
     : upload(client, artifact, sha256);
 }
 
-const partBytes = 3_000_000;
+const partBytes = 1_000_000;
 
 /** Sends a file to the agent, which may run on another machine. */
 async function upload(client: RpcClient, path: string, sha256: string | undefined) {

@@ -44,9 +44,6 @@ const ackFlag = 1;
 /** A larger response does not fit into a datagram together with its framing. */
 const packetLimitBytes = 60_000;
 
-/** Programs of tserf send files as responses, whatever the limit for other queries is. */
-const programLimitBytes = 3 * 1_024 * 1_024;
-
 /**
  * In larger clusters, replies are delayed. The receive buffer of a socket has room for 185 small packets, and each
  * member may send an ack and a response.
@@ -92,8 +89,7 @@ export class Replies {
     if (this.#isFromImpostor(query)) return `the query did not come from ${query.sourceNode}`;
     const response = this.#response(query, 0, payload);
     const { queryResponseSizeLimit, queryResponseStreamLimit } = this.#context.options;
-    const ownLimit = query.name.startsWith(programPrefix) ? programLimitBytes : 0;
-    const limit = Math.max(queryResponseSizeLimit, queryResponseStreamLimit, ownLimit);
+    const limit = Math.max(queryResponseSizeLimit, queryResponseStreamLimit);
     const encoded = encodeSerfMessage(response);
     if (encoded.length > limit) return `response exceeds limit of ${limit} bytes`;
     this.#send(query, response, encoded);

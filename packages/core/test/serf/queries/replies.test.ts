@@ -24,9 +24,9 @@ const carried = (network: Network, type: SerfMessage['type']) =>
   network.carried.filter(({ message }) => message.type === type);
 
 describe('a response', () => {
-  const asked = (name = 'who') => {
+  const asked = () => {
     const all = three();
-    all.alpha.ask(name, { timeoutMs: 5_000 });
+    all.alpha.ask('who', { timeoutMs: 5_000 });
     all.network.runFor(3_000);
     const query = all.beta.queries[0]?.query ?? -1;
     const respond = (payload: Uint8Array, request = 7) => {
@@ -78,10 +78,6 @@ describe('a response', () => {
       'failed to respond to key query: response exceeds limit of 1048576 bytes',
     );
     expect(respond(bytes('short'), 8)).toBe('ok');
-  });
-
-  test('between programs of tserf has room for three megabytes of a file', () => {
-    expect(asked('_serf_tserf_file').respond(new Uint8Array(3_000_000))).toBe('ok');
   });
 });
 

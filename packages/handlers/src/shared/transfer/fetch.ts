@@ -13,28 +13,22 @@ export type TransferHost = Pick<HandlerContext, 'count' | 'members' | 'query' | 
 /** The place of the chunk list, which is fetched before the first chunk. */
 export const listIndex = -1;
 
-/** Each answer costs as much CPU time as a megabyte of its content. With more chunks in one, agents would need more memory. */
-const mostChunks = 3;
-
-/** Asks a member for the chunks of a file from `index` on, as JSON. The answer is their content, `later`, or empty. */
+/** Asks a member for a chunk of a file, as JSON. The answer is the chunk, `later`, or empty. */
 export const requestSchema = z.strictObject({
   sha256: fileRefSchema.shape.sha256,
   /** Node.js would read from the beginning of a file at an offset above 2^53. */
   index: z.int32().min(listIndex),
-  /** The exact size of the chunks. */
-  bytes: z
-    .int()
-    .positive()
-    .max(mostChunks * chunkBytes),
+  /** The exact size of the chunk. */
+  bytes: z.int().positive().max(chunkBytes),
 });
 
 export type FileRequest = z.output<typeof requestSchema>;
 
-/** The answer of a member that is fetching the file, and does not have these chunks yet. */
+/** The answer of a member that is fetching the file, and does not have this chunk yet. */
 export const later = Buffer.from('later');
 
-/** After an answer that took longer, the next question is for a single chunk. */
-const quickMs = 2_000;
+/** Chunks on their way at the same time. The network is never idle while one is written. */
+const parallelChunks = 3;
 
 /**
  * How long a member has to answer. The list is small, and some members do not have the plugin. By default, the engine closes a connection
@@ -111,7 +105,7 @@ export class Fetch {
     const list = (await store.readList(ref.sha256)) ?? new Uint8Array();
     if (!this.#accept(list)) return;
     while (!this.#isComplete) {
-      const { index, bytes } = this.#request(1);
+      const { index, bytes } = this.#request(this.#next);
       const chunk = await store.read(ref.sha256, index * chunkBytes, bytes);
       if (chunk === undefined || !this.#accept(chunk)) return;
       freeBytes(chunk);
@@ -148,20 +142,24 @@ export class Fetch {
   /** Gets chunks from a member for as long as it has them. With `mayWait`, also waits while the member gets them itself. */
   async #askOne(name: string, file: FileHandle, mayWait: boolean): Promise<void> {
     const { signal, ref, store } = this.#parts;
-    let chunks = 1;
+    let answers: Promise<Uint8Array | undefined>[] = [];
     let pauseMs = pollMs.first;
     while (!this.#isComplete) {
       signal.throwIfAborted();
-      const request = this.#request(chunks);
-      const askedMs = performance.now();
-      const answer = await this.#ask(name, request);
+      // One question is enough to find out whether the member has more.
+      const isWaiting = this.#next === listIndex || pauseMs > pollMs.first;
+      const end = Math.min(
+        this.#next + (isWaiting ? 1 : parallelChunks),
+        Math.ceil(ref.sizeBytes / chunkBytes),
+      );
+      for (let index = this.#next + answers.length; index < end; index += 1)
+        answers.push(this.#ask(name, index));
+      const answer = await answers.shift();
       if (answer === undefined) return;
-      if (answer.length === request.bytes && this.#accept(answer)) {
-        if (request.index === listIndex) await store.writeList(ref.sha256, answer);
-        else {
-          chunks = performance.now() - askedMs < quickMs ? mostChunks : 1;
-          await file.appendFile(answer).finally(() => freeBytes(answer));
-        }
+      const index = this.#next;
+      if (this.#accept(answer)) {
+        if (index === listIndex) await store.writeList(ref.sha256, answer);
+        else await file.appendFile(answer).finally(() => freeBytes(answer));
         pauseMs = pollMs.first;
         continue;
       }
@@ -169,7 +167,7 @@ export class Fetch {
       if (!mayWait || (answer.length > 0 && !hasFile)) return;
       const limitMs = hasFile ? waitMs.withFile : waitMs.withoutFile;
       if (performance.now() - this.#progressAtMs > limitMs) return;
-      chunks = 1;
+      answers = [];
       await pause(pauseMs, signal);
       pauseMs = Math.min(2 * pauseMs, pollMs.longest);
     }
@@ -181,37 +179,33 @@ export class Fetch {
     if (this.#next === listIndex) {
       if (!isListOf(ref, bytes)) return false;
       this.#list = bytes;
-      this.#next = 0;
     } else {
       const hash = this.#hash.copy().update(bytes);
-      const next = this.#next + Math.ceil(bytes.length / chunkBytes);
-      if (!isListed(this.#list, next - 1, hash)) return false;
+      if (!isListed(this.#list, this.#next, hash)) return false;
       this.#hash = hash;
-      this.#next = next;
     }
+    this.#next += 1;
     this.#progressAtMs = performance.now();
     onProgress?.(Math.min(ref.sizeBytes, this.#next * chunkBytes));
     return true;
   }
 
-  /** For the list, or for the next chunks. */
-  #request(chunks: number): FileRequest {
-    const index = this.#next;
+  #request(index: number): FileRequest {
     const { sha256, sizeBytes } = this.#parts.ref;
     const bytes =
       index === listIndex
         ? 32 * Math.ceil(sizeBytes / chunkBytes)
-        : Math.min(chunks * chunkBytes, sizeBytes - index * chunkBytes);
+        : Math.min(chunkBytes, sizeBytes - index * chunkBytes);
     return { sha256, index, bytes };
   }
 
   /** Undefined when the member does not answer. */
-  async #ask(name: string, request: FileRequest): Promise<Uint8Array | undefined> {
+  async #ask(name: string, index: number): Promise<Uint8Array | undefined> {
     const { host, queryName, signal } = this.#parts;
-    const timeoutMs = request.index === listIndex ? answerMs.list : answerMs.chunk;
+    const timeoutMs = index === listIndex ? answerMs.list : answerMs.chunk;
     const options = { filterNodes: [name], isDirect: true, timeoutMs, signal };
     try {
-      const query = await host.query(queryName, JSON.stringify(request), options);
+      const query = await host.query(queryName, JSON.stringify(this.#request(index)), options);
       for await (const { from, payload } of query.responses())
         if (from === name) return payload ?? new Uint8Array();
     } catch {

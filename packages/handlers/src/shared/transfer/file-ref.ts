@@ -1,7 +1,7 @@
 import { createHash, type Hash } from 'node:crypto';
 import { z } from 'zod';
 
-/** Files are checked in chunks of this size; the last one is shorter. */
+/** Files travel in chunks of this size; the last one is shorter. The answer to a query may have 1 MiB, its header included. */
 export const chunkBytes = 1_000_000;
 
 /** The size of a SHA-256. */

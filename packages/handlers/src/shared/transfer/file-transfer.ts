@@ -152,8 +152,7 @@ export class FileTransfer {
       index === listIndex
         ? await this.#store.readList(sha256)
         : await this.#store.read(sha256, index * chunkBytes, bytes);
-    if (part !== undefined && index !== listIndex)
-      this.#host.count('sent_chunks', Math.ceil(bytes / chunkBytes));
+    if (part !== undefined && index !== listIndex) this.#host.count('sent_chunks');
     return part ?? (this.#running.has(sha256) ? later : undefined);
   }
 
