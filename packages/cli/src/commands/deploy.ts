@@ -1,5 +1,5 @@
 import { createHash, randomUUID } from 'node:crypto';
-import { open } from 'node:fs/promises';
+import { type FileHandle, open } from 'node:fs/promises';
 import { errorText, shellWord } from '@tserf/core/internal';
 import type { DeployCommand } from '@tserf/handlers/deploy';
 import { defineCommandGroup } from '../command.js';
@@ -84,23 +84,36 @@ async function upload(client: RpcClient, path: string, sha256: string | undefine
       throw new CommandError(
         `${path} is not a file (pack it: tar -czf release.tar.gz -C ${shellWord(path)} .)`,
       );
-    const name = randomUUID();
-    const hash = createHash('sha256');
-    const part = new Uint8Array(partBytes);
-    for (let offset = 0, isLast = false; !isLast; ) {
-      const { bytesRead } = await file.read(part, 0, partBytes, offset);
-      const bytes = part.subarray(0, bytesRead);
-      const command: DeployCommand = { type: 'upload', name, offset };
-      const sent = askPlugin(client, deployKind.plugin, command, null, bytes);
-      // While the agent does the same.
-      hash.update(bytes);
-      await sent;
-      offset += bytesRead;
-      isLast = bytesRead < partBytes;
-    }
-    return { artifact: { upload: name }, sha256: sha256 ?? hash.digest('hex') };
+    // The hash is made in small steps, while the agent stores the parts.
+    const [name, hash] = await Promise.all([sendParts(client, file), sha256 ?? sha256Of(file)]);
+    return { artifact: { upload: name }, sha256: hash };
   } finally {
     await file.close();
+  }
+}
+
+/** Resolves to the name under which the agent has the file. */
+async function sendParts(client: RpcClient, file: FileHandle): Promise<string> {
+  const name = randomUUID();
+  for await (const { offset, bytes } of partsOf(file, partBytes)) {
+    const command: DeployCommand = { type: 'upload', name, offset };
+    await askPlugin(client, deployKind.plugin, command, null, bytes);
+  }
+  return name;
+}
+
+async function sha256Of(file: FileHandle): Promise<string> {
+  const hash = createHash('sha256');
+  for await (const { bytes } of partsOf(file, partBytes / 8)) hash.update(bytes);
+  return hash.digest('hex');
+}
+
+/** Each part overwrites the one before. The last one is shorter, and may be empty. */
+async function* partsOf(file: FileHandle, size: number) {
+  const part = new Uint8Array(size);
+  for (let offset = 0, bytesRead = size; bytesRead === size; offset += size) {
+    ({ bytesRead } = await file.read(part, 0, size, offset));
+    yield { offset, bytes: part.subarray(0, bytesRead) };
   }
 }
 

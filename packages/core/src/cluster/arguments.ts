@@ -49,7 +49,7 @@ function bytesOf(value: unknown, what: string): Uint8Array {
   if (!ArrayBuffer.isView(value)) {
     throw badArgument(`${what} must be a string or bytes, got ${kindOf(value)}`);
   }
-  return Uint8Array.from(new Uint8Array(value.buffer, value.byteOffset, value.byteLength));
+  return new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice();
 }
 
 /** A key, raw or in base64. */

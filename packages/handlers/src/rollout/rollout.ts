@@ -16,7 +16,7 @@ const roundMs = 500;
 /** The same when steps have just begun, because many are short, or have all ended. The pause doubles with each round. */
 const firstRoundMs = 50;
 
-/** While nodes fetch and unpack, no service is at risk, and questions only slow them down. The pause is a tenth of the time so far, up to this. */
+/** Until the first node has fetched and unpacked, questions only slow the nodes down. The pause is a tenth of the time so far, up to this. */
 const preparingRoundMs = 1_500;
 
 /** How many members are asked at the same time: a thousand answers at once would get lost. */
@@ -308,7 +308,8 @@ export class Rollout {
       const wasBusy = isBusy();
       for (const node of this.#nodes) this.#follow(node, order);
       const isNews = starting.length > 0 || (wasBusy && !isBusy());
-      const isPreparing = this.#nodes.some(({ step }) => step === 'prepare');
+      const states = this.#nodes.map(({ state }) => state);
+      const isPreparing = states.includes('preparing') && !states.includes('waiting');
       const slowMs = isPreparing ? Math.min(preparingRoundMs, (nowMs - beganMs) / 10) : 0;
       pauseMs = isNews ? firstRoundMs : Math.min(Math.max(roundMs, slowMs), 2 * pauseMs);
     }
