@@ -59,7 +59,7 @@ const progressSample = {
   '?': null,
 };
 
-const pollMs = 500;
+const pollMs = 250;
 
 /** A rollout may restart the agent that coordinates it. */
 const restartLimitMs = 30_000;

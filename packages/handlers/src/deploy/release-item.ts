@@ -38,6 +38,8 @@ export class ReleaseItem implements Item {
   readonly #list: ReleaseList;
   /** The output of the last command. A service that does not become healthy often says why. */
   #printed = '';
+  /** The version that was unpacked last since the agent started. */
+  #unpacked: string | undefined;
   /** Whether the first release has failed, so that none runs. */
   #isGone = false;
 
@@ -81,8 +83,10 @@ export class ReleaseItem implements Item {
     const { enter, signal, sources } = context;
     const { file } = contentSchema.parse(content);
     const folder = this.#pathOf(version);
-    if (sha256Of(await this.#list.find(version)) === file.sha256 && (await this.#exists(folder)))
-      return;
+    const known = await this.#list.find(version);
+    // A power cut may have left empty files in a release that was unpacked just before.
+    const isTrusted = known?.state !== 'prepared' || this.#unpacked === version;
+    if (isTrusted && sha256Of(known) === file.sha256 && (await this.#exists(folder))) return;
     await this.#createFolder();
     await this.#deleteDrafts();
     // Before the folder exists: one that is not in the list would not be ours.
@@ -96,6 +100,7 @@ export class ReleaseItem implements Item {
     const links = this.#options.links.map((link) => resolve(this.#options.folder, link));
     await this.#artifacts.unpack(archive, draft, { links, signal });
     await rename(draft, folder);
+    this.#unpacked = version;
   }
 
   async place(order: Order | undefined, context: StepContext): Promise<void> {

@@ -249,6 +249,16 @@ test('an attempt that ended in the middle leaves no release, and the next one wo
   expect(releases()).toEqual(['1']);
 });
 
+test('a release that has never run is unpacked again after a restart, which may be from a power cut', async () => {
+  const order = orderFor('1');
+  await open().prepare(order, context);
+  writeFileSync(join(folder, 'releases', '1', 'version'), '');
+
+  await deploy(open(), order);
+
+  expect(runs()).toBe('1');
+});
+
 test('refuses what it cannot install, before anything changes', async () => {
   const item = open();
   mkdirSync(join(folder, 'current'), { recursive: true });

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { QueryEvent } from '@tserf/core';
 import { freeBytes } from '@tserf/core/free-bytes';
 import { abortable } from '@tserf/core/internal';
@@ -62,6 +63,8 @@ export class FileTransfer {
   readonly #running = new Map<string, Promise<void>>();
   /** The files that were added since the last cleaning: their owner may not have said yet that it wants them. */
   #added = new Set<string>();
+  /** The file that was added last. Its first fetch need not hash it again. */
+  #fresh: FileRef | undefined;
 
   /** Call it in `setup`. Creates the folder if it does not exist. */
   static async open(host: TransferHost, options: TransferOptions): Promise<FileTransfer> {
@@ -98,6 +101,7 @@ export class FileTransfer {
   async keep(draft: Draft): Promise<FileRef> {
     const ref = await draft.finish();
     this.#added.add(ref.sha256);
+    this.#fresh = ref;
     return ref;
   }
 
@@ -112,6 +116,9 @@ export class FileTransfer {
     const { folder, limitBytes, queryName } = this.#options;
     if (checked.sizeBytes > limitBytes) throw sizeError(limitBytes);
     const { sha256 } = checked;
+    const isFresh = isDeepStrictEqual(checked, this.#fresh);
+    this.#fresh = undefined;
+    if (isFresh) return this.#store.path(sha256);
     // Another fetch of the same file. What it leaves here is used.
     for (let other = this.#running.get(sha256); other; other = this.#running.get(sha256)) {
       await abortable(signal, () => other?.catch(() => undefined));
@@ -163,6 +170,7 @@ export class FileTransfer {
   async keepOnly(sha256s: Iterable<string>): Promise<void> {
     const wanted = new Set([...sha256s, ...this.#added]);
     this.#added = new Set();
+    if (!wanted.has(this.#fresh?.sha256 ?? '')) this.#fresh = undefined;
     await this.#store.deleteUnless(
       (sha256) => this.#running.has(sha256) || wanted.has(sha256) || this.#added.has(sha256),
     );

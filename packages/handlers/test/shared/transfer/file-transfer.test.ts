@@ -227,6 +227,17 @@ test('a damaged copy is fetched again', async () => {
   expect((await readFile(path)).length).toBe(megabyte);
 });
 
+test('a file that was added and deleted is fetched from others', async () => {
+  const [web, db] = [await member('web'), await member('db')];
+  const content = randomBytes(9);
+  const ref = await web.add([content]);
+  await db.add([content]);
+  await db.keepOnly([]);
+  await db.keepOnly([]);
+
+  expect(await readFile(await db.fetch(ref, { from: ['web'], signal }))).toEqual(content);
+});
+
 test('deletes all files except those that are wanted or new', async () => {
   const web = await member('web');
   const [kept, old] = [await web.add([randomBytes(9)]), await web.add([randomBytes(9)])];
