@@ -145,7 +145,6 @@ export class SerfNode {
         if (this.state === 'alive') healing.seedFound(input.address, input.endpoints);
         break;
       case 'seedReached':
-        healing.seedReached(input.address);
         this.#parts.intents.announceJoin();
         break;
       case 'adoptMembers':

@@ -105,11 +105,6 @@ export class Healing {
     }
   }
 
-  /** A node answered at a seed's address. */
-  seedReached(address: string): void {
-    this.#seeds.reached(address, this.#context.nowMs);
-  }
-
   /**
    * Handles the result of a ping; false if it was not a ping of this part. The answer to a ping by name proves that the lost
    * peer answered, and not another node that was given its address.

@@ -10,8 +10,6 @@ interface Seed {
   /** Rounds in a row in which a member was missing at the seed's addresses. */
   rounds: number;
   isLookedUp: boolean;
-  /** A node has answered there since the last member disappeared. */
-  hasAnswered: boolean;
 }
 
 /** The addresses of the present members. */
@@ -38,7 +36,8 @@ const contactsPerRound = 3;
 
 /**
  * The addresses that this node was told to join. When a member is missing there, the node looks the address up again
- * and contacts it, with growing pauses and without end. Serf contacts them once.
+ * and contacts it, with growing pauses and without end. Serf contacts them once. An answer does not lengthen the pauses,
+ * because it may come from a node that is leaving.
  */
 export class Seeds {
   readonly #random: Random;
@@ -49,10 +48,8 @@ export class Seeds {
   constructor(addresses: readonly string[], random: Random, firstPauseMs = 30_000) {
     this.#random = random;
     this.#firstPauseMs = firstPauseMs;
-    for (const address of addresses.slice(0, seedLimit)) {
-      const state = { isLookedUp: false, hasAnswered: false };
-      this.#byAddress.set(address, { endpoints: [], nextMs: 0, rounds: 0, ...state });
-    }
+    for (const address of addresses.slice(0, seedLimit))
+      this.#byAddress.set(address, { endpoints: [], nextMs: 0, rounds: 0, isLookedUp: false });
   }
 
   get size(): number {
@@ -94,25 +91,12 @@ export class Seeds {
     return choose(contactsPerRound, seed.endpoints, (each) => !presence.has(each), this.#random);
   }
 
-  /**
-   * A node answered at a seed's address. If it advertises another address (behind NAT or a load balancer), the seed
-   * always looks as if it were missing. After two answers it is contacted as rarely as possible. The first answer may
-   * come from a node that is just leaving.
-   */
-  reached(address: string, nowMs: number): void {
-    const seed = this.#byAddress.get(address);
-    if (seed === undefined) return;
-    if (seed.hasAnswered) seed.nextMs = nowMs + longestPauseMs;
-    seed.hasAnswered = true;
-  }
-
   /** A member left or failed. If it was at a seed's address, the seed is contacted soon. */
   missed(endpoint: Endpoint, nowMs: number): void {
     const gone = formatEndpoint(endpoint);
     for (const seed of this.#byAddress.values()) {
       if (!seed.endpoints.some((each) => formatEndpoint(each) === gone)) continue;
       seed.rounds = 0;
-      seed.hasAnswered = false;
       seed.nextMs = Math.min(seed.nextMs, nowMs + this.#firstPauseMs);
     }
   }

@@ -150,6 +150,21 @@ describe('seeds', () => {
     expect(Number(alpha.node.stats()['member_time'])).toBeGreaterThan(Number(ltime));
   });
 
+  test('are contacted soon again after they answered while leaving', () => {
+    const network = new Network();
+    const alpha = network.start('alpha', { seeds: ['seed.example'] });
+    const address = 'seed.example';
+    const endpoints = [{ host: '10.0.0.1', port: 7_900 }];
+    const lookUps = () => alpha.outputs.filter(({ type }) => type === 'lookUp').length;
+
+    for (const round of [1, 2, 3]) {
+      network.runFor(120_000);
+      expect(lookUps()).toBe(round);
+      alpha.feed({ type: 'seedFound', address, endpoints });
+      alpha.feed({ type: 'seedReached', address });
+    }
+  });
+
   test('are asked for older events at the first contact if that is wanted', () => {
     const alpha = new Network().start('alpha', { seeds: ['seed.example'], replaySeeds: true });
     const endpoints = [{ host: '10.0.0.1', port: 7_900 }];

@@ -100,30 +100,6 @@ test('a seed whose member leaves or fails is contacted soon', () => {
   expect(seeds.due(present(2, 9), 31_000)).toEqual(['a']);
 });
 
-test('a seed that answers while it leaves is contacted soon again', () => {
-  const seeds = new Seeds(['a'], half);
-  seeds.due(present(9), 0);
-  seeds.found('a', [at(1)], present(9), 0);
-  seeds.missed(at(1), 1_000);
-  seeds.reached('a', 2_000);
-
-  expect(seeds.due(present(9), 31_000)).toEqual(['a']);
-});
-
-test('a seed that advertises another address is contacted as rarely as possible', () => {
-  const seeds = new Seeds(['balancer'], half);
-  const others = present(1, 2, 3);
-  let contacts = 0;
-  for (let nowMs = 0; nowMs < 60 * minute; nowMs += 30_000) {
-    for (const address of seeds.due(others, nowMs)) {
-      contacts += seeds.found(address, [at(99)], others, nowMs).length;
-      seeds.reached(address, nowMs);
-    }
-  }
-
-  expect(contacts).toBeLessThanOrEqual(7);
-});
-
 test('in a large cluster only some members contact a missing seed in each round', () => {
   const crowd: Presence = { members: 1_000, has: () => false };
   let state = 1;
