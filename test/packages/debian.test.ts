@@ -171,6 +171,28 @@ test('after tserf init, an admin can push a new operators file', () => {
     expect(inside(name, 'cat /etc/tserf/operators')).toContain('# pushed');
 });
 
+test('tserf init signs the key for secrets with a host key that the service cannot read', async () => {
+  const web = machine('web-1');
+  const hostKey = '/etc/ssh/ssh_host_ed25519_key';
+  const saved = '/var/lib/tserf/web-1/config-push/secret.key.signed';
+  inside(web, `ssh-keygen -q -t ed25519 -N "" -f ${hostKey}`);
+  inside(balancer, `echo "web-1 ${inside(web, `cat ${hostKey}.pub`)}" >> /root/.ssh/known_hosts`);
+
+  inside(web, `echo untouched > /etc/of-root; runuser -u tserf -- ln -sf /etc/of-root ${saved}`);
+  expect(inside(web, 'tserf init')).toContain('no signed key: EACCES');
+  expect(inside(web, 'cat /etc/of-root')).toBe('untouched');
+
+  inside(web, `rm ${saved}`);
+  const key = inside(web, 'tserf push key');
+  expect(inside(web, 'tserf init')).toContain(`${key}, signed for web-1`);
+  const push = 'tserf push -secret /etc/hostname -path /etc/db.env -to name=web-1 2>&1 || true';
+  inside(web, 'echo "    with: { files: [{ path: /etc/db.env }] }" >> /etc/tserf/config-push.yaml');
+  inside(web, 'systemctl reload tserf');
+  await eventually(() => expect(inside(balancer, push)).toContain(`known host  ${key}  web-1`), {
+    withinMs: 30_000,
+  });
+});
+
 const words = (text: string) => text.replace(/\s+/g, ' ');
 
 /** Keeps the messages for the phone. */

@@ -1,8 +1,9 @@
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { TestKey } from '../../packages/agent/test/orders/keys.ts';
 import { lastWords } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { generous, Site } from './site.ts';
@@ -52,9 +53,15 @@ test('only confirmed nodes get a secret, also when they were away', async () => 
   await site.start(['web']);
   await site.start(['db-1', 'db-2'], db);
   await knows({ 'db-1': 'alive', 'db-2': 'alive' });
+  expect(filesWith('AGE-SECRET-KEY', 'web')).toHaveLength(1);
 
-  const shown = `${await keyOf('db-1')}  db-1\n  ${await keyOf('db-2')}  db-2`;
-  const unconfirmed = await push('swordfish-1', '-secret');
+  const [hostKeys, knownHosts] = [join(site.folder, 'db-1/etc/ssh'), join(site.folder, 'hosts')];
+  mkdirSync(hostKeys, { recursive: true });
+  // With this one, the answer of the node is too large for a packet.
+  TestKey.make(hostKeys, 'ssh_host_rsa_key', '-t rsa');
+  writeFileSync(knownHosts, `db-1 ${TestKey.make(hostKeys, 'ssh_host_ed25519_key').line}\n`);
+  const shown = `known host  ${await keyOf('db-1')}  db-1\n  UNPROVEN    ${await keyOf('db-2')}  db-2`;
+  const unconfirmed = await push('swordfish-1', '-secret', `-known-hosts=${knownHosts}`);
   expect(unconfirmed).toMatchObject({ code: 1, stderr: expect.stringContaining(shown) });
   await pushSecret('swordfish-1', accept);
   expect([read('db-1'), read('db-2')]).toEqual(['swordfish-1', 'swordfish-1']);

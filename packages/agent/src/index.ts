@@ -9,6 +9,7 @@ export { configJsonSchema } from './config/json-schema.js';
 export { readSettings, resolveConfig } from './config/resolve-config.js';
 export { type ShowOptions, showConfig } from './config/show-config.js';
 export type { TextSink } from './console/console.js';
+export { dataFolder } from './data-folder.js';
 export type { AgentFlags } from './flags.js';
 export { handlerConfig } from './handlers/handler-config.js';
 export type { LogRecord } from './log-record.js';

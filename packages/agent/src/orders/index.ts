@@ -16,7 +16,9 @@ export {
   splitOrder,
 } from './signed-order.js';
 export { payloadHash, wrapPayload } from './signed-payload.js';
-export { fingerprintOf, readKeyLine, type SshKey } from './ssh/key.js';
+export { fingerprintOf, isSignedBy, readKey, readKeyLine, type SshKey } from './ssh/key.js';
+export { SshReader } from './ssh/reader.js';
+export { readSignature } from './ssh/signature.js';
 export { newTickets, ticketRefusal } from './tickets.js';
 export { parseTrust, readTrustFiles, type TrustFiles } from './trust-files.js';
 export { checkKey, type Trust, type Verdict, verifyOrder } from './verify-order.js';

@@ -12,6 +12,7 @@ import { configFolder } from '../init/config-folder.js';
 import { firstOperators } from '../init/first-operators.js';
 import { decodeInvitation, encodeInvitation, type Invitation } from '../init/invitation.js';
 import { ownAddress } from '../init/own-address.js';
+import { signNodeKey } from '../init/sign-node-key.js';
 import { serviceUser, textOf, writeSetup } from '../init/write-setup.js';
 import { CommandError, formatFlag, printResult, showText } from '../output.js';
 
@@ -39,7 +40,7 @@ export const command = defineCommand({
   usage: 'init [options]',
   description: [
     'Sets up the first machine of a cluster: writes agent.yaml with a new encryption key, the file "operators" with your SSH keys, and config-push.yaml, which lets you push changes of that file. Then it prints the command that sets up each further machine.',
-    'It never replaces a file that somebody has changed. On a machine that is set up, it only prints that command again.',
+    "It never replaces a file that somebody has changed. On a machine that is set up, it prints that command again. For the service, it also signs the node's key for secrets with the SSH host key, each time.",
   ],
   flags: initFlags,
   // Without the argument, which may contain the key.
@@ -76,13 +77,15 @@ async function init(context: Context): Promise<number> {
     await resolveConfig({ bind: own.address }, () => {});
     written = await writeSetup(folder, wanted, own, before);
   }
-  const invitation = await invitationOf(await resolveConfig(files, () => {}), folder);
+  const config = await resolveConfig(files, () => {});
+  const invitation = await invitationOf(config, folder);
   const { name, key } = invitation;
   if ((invited?.key ?? key) !== key || (flags['orders-for'] || name) !== name)
     throw new CommandError(
       `${folder} is set up for another cluster, '${name}' (to begin again, move its files away)`,
     );
-  return print(context, folder, written, invitation);
+  const user = serviceUser(folder);
+  return print(context, folder, written, invitation, user && (await signNodeKey(config, user)));
 }
 
 async function newCluster({ flags, io }: Context, folder: string): Promise<Invitation> {
@@ -124,6 +127,7 @@ function print(
   folder: string,
   written: readonly string[],
   about: Invitation,
+  secrets: string | undefined,
 ): number {
   const isService = serviceUser(folder) !== undefined;
   const start = isService
@@ -139,10 +143,11 @@ function print(
   const lines = [
     written.length > 0
       ? `Wrote ${written.join(', ')} in ${folder}`
-      : `${folder} is set up already; nothing was changed${context.flags.bind ? " (for another address, edit 'bind' in agent.yaml)" : ''}`,
+      : `${folder} is set up already; its files were not changed${context.flags.bind ? " (for another address, edit 'bind' in agent.yaml)" : ''}`,
     `  Cluster:  ${about.name}`,
     `  Address:  ${about.join[0]}`,
     ...operators.map(({ name, key }) => `  Operator: ${name} ${key}`),
+    ...(secrets ? [`  Secrets:  ${secrets}`] : []),
     ...(written.length > 0 ? [`\nThis starts the agent with these files:\n  ${start}`] : []),
   ];
   if (!context.flags.join)

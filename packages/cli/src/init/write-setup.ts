@@ -12,7 +12,10 @@ import type { OwnAddress } from './own-address.js';
 /** The packages copy this file into the folder of the service. */
 const packagedConfig = '/usr/lib/tserf/agent.yaml';
 
-const pushPlugin = '@tserf/handlers/config-push';
+/** The `StateDirectory` of the service. */
+export const serviceState = '/var/lib/tserf';
+
+export const pushPlugin = '@tserf/handlers/config-push';
 
 /** A file of its own, because only one entry can use the plugin, and people add to it. */
 const pushYaml = `# Written by "tserf init". With this plugin, an admin can replace operators and revoked_keys by "tserf push".
@@ -56,7 +59,7 @@ export async function writeSetup(
     ['operators', invitation.trust.operators],
     ['revoked_keys', invitation.trust.revokedKeys ?? ''],
     ['config-push.yaml', pushYaml],
-    ['agent.yaml', agentYaml(invitation, own, folder, user ? '/var/lib/tserf' : folder)],
+    ['agent.yaml', agentYaml(invitation, own, folder, user ? serviceState : folder)],
   ]);
   if (handlers.some(({ use }) => use === pushPlugin)) files.delete('config-push.yaml');
   for (const [name, text] of files) {

@@ -6,6 +6,7 @@ import type { Io } from '../io.js';
 import { isConfirmed } from '../operations/confirm.js';
 import { CommandError, printLine, showValue } from '../output.js';
 import { countNodes } from '../rollout-view.js';
+import { checkHost } from './known-hosts.js';
 import { type Receiver, readReceivers, receiversFile } from './receivers-file.js';
 
 export const receiversFlags = {
@@ -18,6 +19,10 @@ export const receiversFlags = {
     'For nodes that are not in this file: "ask", "skip", or "accept", which trusts every member that claims the tags.',
     ['ask', 'skip', 'accept'],
   ),
+  'known-hosts': text(
+    'FILE',
+    'The SSH host keys that sign the keys of new receivers. Default: those that ssh knows.',
+  ),
 } satisfies FlagTable;
 
 export interface ReceiversContext {
@@ -28,7 +33,7 @@ export interface ReceiversContext {
 /**
  * Decides who can read a secret: those in the receivers file, and those that the user adds now. The agent and the members only propose keys.
  *
- * @throws {CommandError} when a key has changed, the user does not confirm, or there is no receiver
+ * @throws {CommandError} when a key has changed or has a false signature, the user does not confirm, or there is no receiver
  */
 export async function chooseReceivers(
   context: ReceiversContext,
@@ -47,7 +52,6 @@ export async function chooseReceivers(
   );
   const unknown = claimed.claims
     .filter(({ node, key }) => !known.some((each) => each.node === node && each.key === key))
-    .map(({ node, key }) => ({ node, key, path, to, cluster }))
     .sort((one, other) => byCodePoint(one.node, other.node));
   const skips = flags['new-receivers'] === 'skip';
   for (const { node, key } of unknown) {
@@ -62,15 +66,44 @@ export async function chooseReceivers(
       tell(`${node} did not answer, but can read the secret. To end this, delete it in ${file}`);
   if (unknown.length > 0) {
     tell(`${skips ? 'Skipping new' : 'New'} receivers of ${path} in the cluster '${cluster}':`);
-    for (const { node, key } of unknown) tell(`  ${key}  ${node}`);
-    if (flags['new-receivers'] === 'ask') await confirm(io, unknown.length);
+    const unsigned = await showNew(context, cluster, unknown);
+    if (flags['new-receivers'] === 'ask') await confirm(io, unknown.length, unsigned);
   }
-  const added = skips ? [] : unknown;
+  const added = skips ? [] : unknown.map(({ node, key }) => ({ node, key, path, to, cluster }));
   const names = [...known, ...added].map(({ node }) => node);
   if (names.length === 0)
     throw new CommandError(`no confirmed node has these tags and accepts ${path}`);
   tell(`Encrypting for ${names.join(', ')}`);
   return { known, added };
+}
+
+/** Lists new receivers, and returns how many of them no known host has signed. The verdict comes first, because a name can imitate it. */
+async function showNew(
+  { flags, io }: ReceiversContext,
+  cluster: string,
+  claims: ClaimedKeys['claims'],
+): Promise<number> {
+  let unsigned = 0;
+  for (const { node, key, proof } of claims) {
+    const { host, isSigned } = await checkHost(
+      { cluster, node, key, proof },
+      flags['known-hosts'],
+      io,
+    );
+    if (isSigned === false && flags['new-receivers'] !== 'skip')
+      throw new CommandError(
+        showValue(
+          `THE KEY OF ${node} IS NOT SIGNED BY THE KNOWN HOST ${host}, or its host key is revoked. Another member may be using its name. If the host key has changed, run "tserf init" there and restart the agent. Otherwise, use -new-receivers=skip.`,
+        ),
+      );
+    if (!isSigned) unsigned += 1;
+    const where = isSigned && host !== node ? ` (${host})` : '';
+    printLine(
+      io.stderr,
+      showValue(`  ${isSigned ? 'known host' : 'UNPROVEN  '}  ${key}  ${node}${where}`),
+    );
+  }
+  return unsigned;
 }
 
 /** An agent that could choose between the clusters in the file would get the secret of one encrypted for the nodes of another. */
@@ -87,10 +120,10 @@ function clusterOf(
   );
 }
 
-async function confirm(io: Io, count: number): Promise<void> {
-  const advice =
-    'Any member can claim a name and tags. Compare with "tserf push key" on each node.';
-  printLine(io.stderr, advice);
+async function confirm(io: Io, count: number, unsigned: number): Promise<void> {
+  const compare = `No known SSH host has signed for ${countNodes(unsigned)}: compare with "tserf push key" there.`;
+  if (unsigned > 0) printLine(io.stderr, compare);
+  printLine(io.stderr, 'Any member can claim tags, so check that each name belongs here.');
   if (io.onKey && (await isConfirmed(io, `May ${countNodes(count)} read the secret?`, false)))
     return;
   throw new CommandError(

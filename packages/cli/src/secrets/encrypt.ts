@@ -6,7 +6,7 @@ import type { RpcClient } from '../rpc-client.js';
 import { chooseReceivers, type ReceiversContext } from './choose-receivers.js';
 import { addReceivers, type Receiver, readReceivers, receiversFile } from './receivers-file.js';
 
-const claimedSample = { cluster: '', claims: [{ node: '', key: '' }] };
+const claimedSample = { cluster: '', claims: [{ node: '', key: '', proof: [''] }] };
 
 /** Encrypts a file for its confirmed receivers, and saves the new ones. */
 export async function encrypt(

@@ -26,8 +26,14 @@ function choose(
   given: Partial<ReceiversContext['flags']> = {},
   { io } = recordIo(),
 ) {
-  const claim = { ...db, ...changes };
-  const flags = { receivers, 'new-receivers': 'ask', 'orders-for': undefined, ...given } as const;
+  const claim = { ...db, ...changes, proof: [] };
+  const flags = {
+    receivers,
+    'new-receivers': 'ask',
+    'orders-for': undefined,
+    'known-hosts': undefined,
+    ...given,
+  } as const;
   return chooseReceivers({ flags, io }, claim, { cluster: claim.cluster, claims: [claim] });
 }
 

@@ -9,7 +9,8 @@ import { fileContentSchema, pathProblem } from './file-content.js';
 import { fileItem } from './file-item.js';
 import { options, ruleFor } from './options.js';
 import { askForKeys, keyQuery } from './secret/claimed-keys.js';
-import { nodeKeyIn } from './secret/node-key.js';
+import { hostProofIn, keyStatement } from './secret/host-proof.js';
+import { makeNodeKey, nodeKeyIn } from './secret/node-key.js';
 import { renderTemplate } from './template.js';
 import { TemplateMembers } from './template-members.js';
 import { trustFileAt } from './trust-file.js';
@@ -51,7 +52,10 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
   ],
   async setup(first) {
     let context = first;
+    // With a full disk, the first use tries again and reports the error.
+    await makeNodeKey(context.folder).catch(() => {});
     const key = nodeKeyIn(context.folder);
+    const proofOf = hostProofIn(context.folder);
     const orders = (): readonly Order[] => rollouts.orders;
     const plugin = await RolloutPlugin.open(context, {
       name: 'push',
@@ -78,7 +82,11 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
         if (query.name !== keyQuery) return plugin.answer(query);
         const isAccepted =
           pathProblem(query.text) === undefined && ruleFor(query.text, context.options);
-        return isAccepted ? (await key()).publicKey : '-';
+        if (!isAccepted) return '-';
+        const { publicKey } = await key();
+        const cluster = context.operators?.policy.cluster ?? '';
+        const statement = keyStatement({ cluster, node: context.self.name, key: publicKey });
+        return [publicKey, ...(await proofOf(statement, context.options.root))].join(' ');
       },
       async onRequest({ payload }) {
         const { command, content } = readCommand(commandSchema, payload);

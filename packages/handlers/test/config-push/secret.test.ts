@@ -1,8 +1,9 @@
-import { mkdtemp, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { signedOrderLimit } from '@tserf/agent/orders';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { hostProofIn, saveSignatures } from '../../src/config-push/secret/host-proof.js';
 import {
   decryptSecret,
   encryptSecret,
@@ -38,4 +39,16 @@ test('a node keeps its key private, also when the file is damaged', async () => 
 
   await writeFile(path, identity.slice(0, -1));
   await expect(nodeKeyIn(folder)()).rejects.toThrow(/^\S+ is damaged \([a-z, ]+\)$/);
+});
+
+test('a node that cannot sign gives out saved signatures, unless they are for another name or key', async () => {
+  const proofOf = hostProofIn(folder);
+  expect(await proofOf('old', folder)).toEqual([]);
+
+  await saveSignatures(folder, 'old', ['one', 'two']);
+  await mkdir(join(folder, 'etc/ssh'), { recursive: true });
+  await writeFile(join(folder, 'etc/ssh/ssh_host_rsa_key-cert.pub'), 'type certificate\n');
+
+  expect(await proofOf('old', folder)).toEqual(['one', 'two', 'certificate']);
+  expect(await proofOf('new', folder)).toEqual([]);
 });

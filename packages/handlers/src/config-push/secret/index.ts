@@ -2,6 +2,9 @@
 
 import { createHash } from 'node:crypto';
 
+export { keyNamespace, keyStatement, saveSignatures, signAsHost } from './host-proof.js';
+export { nodeKeyIn } from './node-key.js';
+
 /** Each receiver adds a hint to the order, and the order of a rollback contains five lists of hints. */
 export const receiversLimit = 1_000;
 

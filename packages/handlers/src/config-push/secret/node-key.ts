@@ -1,4 +1,5 @@
-import { mkdir, readFile } from 'node:fs/promises';
+import { randomBytes } from 'node:crypto';
+import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorCode, replaceFile } from '@tserf/core/internal';
 
@@ -10,7 +11,33 @@ export interface NodeKey {
   readonly publicKey: string;
 }
 
-/** The returned function makes the key when it is first needed, so that machines from one image do not share it. */
+/** Makes the key, unless it exists, and returns its path. Does not load the library, which most agents never need. */
+export async function makeNodeKey(folder: string): Promise<string> {
+  const path = join(folder, 'secret.key');
+  await stat(path).catch((error) => {
+    if (errorCode(error) !== 'ENOENT') throw error;
+    return replaceFile(path, `${newIdentity()}\n`, 0o600);
+  });
+  return path;
+}
+
+/** 256 random bits in Bech32 (BIP 173), as age writes a private key. */
+function newIdentity(): string {
+  const words = [...randomBytes(52)].map((byte, index) => byte & (index < 51 ? 31 : 16));
+  const prefix = [...Buffer.from('age-secret-key-')];
+  const head = [...prefix.map((code) => code >> 5), 0, ...prefix.map((code) => code & 31)];
+  const generator = [0x3b6a57b2, 0x26508e6d, 0x1ea119fa, 0x3d4233dd, 0x2a1462b3];
+  const step = (sum: number, word: number) =>
+    generator.reduce(
+      (next, each, bit) => ((sum >> (25 + bit)) & 1 ? next ^ each : next),
+      ((sum & 0x1ffffff) << 5) ^ word,
+    );
+  const checksum = [...head, ...words, 0, 0, 0, 0, 0, 1].reduce(step, 1);
+  words.push(...[25, 20, 15, 10, 5, 0].map((shift) => (checksum >> shift) & 31));
+  return `AGE-SECRET-KEY-1${words.map((word) => 'QPZRY9X8GF2TVDW0S3JN54KHCE6MUA7L'[word]).join('')}`;
+}
+
+/** The returned function reads the key when it is first needed. */
 export function nodeKeyIn(folder: string): () => Promise<NodeKey> {
   let key: Promise<NodeKey> | undefined;
   return () => {
@@ -23,16 +50,9 @@ export function nodeKeyIn(folder: string): () => Promise<NodeKey> {
 }
 
 async function openKey(folder: string): Promise<NodeKey> {
-  const { generateX25519Identity, identityToRecipient } = await import('age-encryption');
-  const path = join(folder, 'secret.key');
-  const text = await readFile(path, 'utf8').catch(async (error) => {
-    if (errorCode(error) !== 'ENOENT') throw error;
-    const line = `${await generateX25519Identity()}\n`;
-    await mkdir(folder, { recursive: true, mode: 0o700 });
-    await replaceFile(path, line, 0o600);
-    return line;
-  });
-  const identity = text.replace(/^#.*/gm, '').trim();
+  const { identityToRecipient } = await import('age-encryption');
+  const path = await makeNodeKey(folder);
+  const identity = (await readFile(path, 'utf8')).replace(/^#.*/gm, '').trim();
   // The errors of the library quote the key.
   const publicKey = await identityToRecipient(identity).catch(() => undefined);
   if (publicKey !== undefined) return { identity, publicKey };

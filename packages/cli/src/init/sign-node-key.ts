@@ -1,0 +1,46 @@
+import type { AgentConfig } from '@tserf/agent';
+import { errorText } from '@tserf/core/internal';
+import { pushPlugin, serviceState } from './write-setup.js';
+
+type User = Readonly<Record<'uid' | 'gid', number>>;
+
+/** Signs the key for secrets with the SSH host keys, which the service cannot read. Returns a line that says how it went. */
+export async function signNodeKey(config: AgentConfig, user: User): Promise<string | undefined> {
+  const entry = config.handlers.find(
+    ({ runs }) => typeof runs === 'object' && 'use' in runs && runs.use === pushPlugin,
+  );
+  if (entry === undefined) return undefined;
+  const { createFolder, dataFolder } = await import('@tserf/agent');
+  const secret = await import('@tserf/handlers/config-push/secret');
+  const { node, ordersFor: cluster = '', dataDir = serviceState } = config;
+  const folder = dataFolder({ ...config, dataDir }, entry.name ?? 'config-push');
+  try {
+    const { publicKey: key } = await asUser(user, () => {
+      createFolder(folder, 0o700);
+      return secret.nodeKeyIn(folder)();
+    });
+    const statement = secret.keyStatement({ cluster, node, key });
+    const signatures = await secret.signAsHost(statement);
+    await asUser(user, () => secret.saveSignatures(folder, statement, signatures));
+    if (signatures.length === 0) return `${key}, not signed: no SSH host key, or no ssh-keygen`;
+    return `${key}, signed for ${node} with the SSH host key`;
+  } catch (error) {
+    return `no signed key: ${errorText(error)}`;
+  }
+}
+
+/** The user may have put links into its folder, so root works there with the rights of that user only. */
+async function asUser<T>({ uid, gid }: User, work: () => Promise<T>): Promise<T> {
+  const self = process as Required<NodeJS.Process>;
+  const [groups, ownGid] = [self.getgroups(), self.getegid()];
+  self.setgroups([]);
+  try {
+    self.setegid(gid);
+    self.seteuid(uid);
+    return await work();
+  } finally {
+    self.seteuid(0);
+    self.setegid(ownGid);
+    self.setgroups(groups);
+  }
+}

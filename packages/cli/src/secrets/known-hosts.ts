@@ -1,0 +1,88 @@
+import { execFile } from 'node:child_process';
+import { homedir } from 'node:os';
+import { isAbsolute } from 'node:path';
+import { isSignedBy, readKey, readSignature, type SshKey, SshReader } from '@tserf/agent/orders';
+import type { ClaimedKeys } from '@tserf/handlers/config-push';
+import type { Io } from '../io.js';
+
+/**
+ * Checks whether the machine that `ssh NODE` would trust has signed the key of a node. Returns the name of this known host, and no
+ * `isSigned` if nothing is proven either way. `file` replaces the known hosts of `ssh`.
+ */
+export async function checkHost(
+  { cluster, node, key, proof }: ClaimedKeys['claims'][number] & { readonly cluster: string },
+  file: string | undefined,
+  { env }: Pick<Io, 'env'>,
+): Promise<{ readonly host?: string; readonly isSigned?: boolean }> {
+  // The member chooses its name. It must not be an option, a pattern, or USER@HOST.
+  if (proof.length === 0 || !/^[a-z\d][\w.-]{0,252}$/i.test(node)) return {};
+  const config = await outputOf('ssh', ['-G', node], env);
+  const setting = (name: string) => new RegExp(`^${name} (.+)$`, 'm').exec(config)?.[1];
+  const [alias, name, port] = ['hostkeyalias', 'hostname', 'port'].map(setting);
+  // Such a list of revoked keys may be binary.
+  if (name === undefined || setting('revokedhostkeys')) return {};
+  const host = alias ?? (port === '22' ? name : `[${name}]:${port}`);
+  const usual = ['user', 'global'].flatMap(
+    (whose) => setting(`${whose}knownhostsfile`)?.split(' ') ?? [],
+  );
+  // "none", or the rest of a path with a space, must not name a file in the current folder.
+  const paths = file
+    ? [file]
+    : usual.map((path) => path.replace(/^~(?=\/)/, homedir())).filter(isAbsolute);
+  const found = paths.map((path) => outputOf('ssh-keygen', ['-F', host, '-f', path], env));
+  const text = (await Promise.all(found)).join('\n');
+  const lines = [...text.matchAll(/^[ \t]*(@\S+[ \t]+|)[^\s#@]\S*[ \t]+\S+[ \t]+(\S+)/gm)];
+  const keysWith = (marker: string) =>
+    lines.filter((line) => line[1]?.trim() === marker).map((line) => line[2]);
+  const has = (marker: string, bytes: Buffer) =>
+    keysWith(marker).includes(bytes.toString('base64'));
+
+  const parts = proof.slice(0, 6).map((part) => Buffer.from(part.slice(0, 16_384), 'base64'));
+  const readAll = <T>(read: (part: Buffer) => T | undefined) =>
+    parts.flatMap((part) => {
+      try {
+        return read(part) ?? [];
+      } catch {
+        return [];
+      }
+    });
+  const isAuthority = ({ bytes }: SshKey) =>
+    has('@cert-authority', bytes) && !has('@revoked', bytes);
+  const isKnown = (signer: SshKey) =>
+    has('', signer.bytes) ||
+    readAll((part) => certifies(part, signer, alias ?? name, isAuthority)).includes(true);
+  const { keyNamespace, keyStatement } = await import('@tserf/handlers/config-push/secret');
+  const statement = keyStatement({ cluster, node, key });
+  const signatures = readAll(readSignature);
+  if ([...parts, ...signatures.map((each) => each.key.bytes)].some((each) => has('@revoked', each)))
+    return { host, isSigned: false };
+  if (signatures.some((each) => isKnown(each.key) && each.isFor(statement, keyNamespace)))
+    return { host, isSigned: true };
+  // As for ssh, a host that lacks a valid certificate is only unknown.
+  return keysWith('').length > 0 ? { host, isSigned: false } : {};
+}
+
+/** Whether this is a valid host certificate for a key (PROTOCOL.certkeys of OpenSSH). `readKey` takes only those of users. */
+function certifies(bytes: Buffer, key: SshKey, host: string, trusts: (key: SshKey) => boolean) {
+  const reader = new SshReader(bytes);
+  const [type, _nonce] = [reader.text(), reader.string()];
+  const fields = key.bytes.subarray(4 + key.type.length);
+  if (type !== `${key.type}-cert-v01@openssh.com` || !reader.bytes(fields.length).equals(fields))
+    return false;
+  const [_serial, isForHost, _id] = [reader.uint64(), reader.uint32() === 2, reader.string()];
+  const names: string[] = [];
+  for (const list = new SshReader(reader.string()); !list.isAtEnd; ) names.push(list.text());
+  const [after, before, now] = [reader.uint64(), reader.uint64(), Date.now() / 1_000];
+  const [options, _extensions, _reserved] = [reader.string(), reader.string(), reader.string()];
+  const authority = readKey(reader.string(), { isAuthority: true });
+  const isValid = isForHost && names.includes(host) && after <= now && now < before;
+  if (!isValid || options.length > 0 || !trusts(authority)) return false;
+  return isSignedBy(authority, bytes.subarray(0, reader.offset), reader.string());
+}
+
+/** Also after a failure, so that a damaged line hides no revoked key. Empty if the program is missing. */
+function outputOf(program: string, args: string[], env: Io['env']) {
+  return new Promise<string>((resolve) =>
+    execFile(program, args, { env }, (_error, output) => resolve(output)),
+  );
+}
