@@ -115,7 +115,7 @@ test('each node that fails or refuses is named with its reason', async () => {
   expect(code).toBe(1);
   expect(stderr.trim().split('\n').slice(1)).toEqual([
     'b: failed: exit status 3',
-    "db: refused: the command is not in the option 'allow'",
+    `db: refused: the command is not in the option 'allow': ["sleep *"]`,
     'laptop: refused: the plugin @tserf/handlers/exec does not run there',
     'Succeeded on 1 of 4 nodes',
   ]);

@@ -81,7 +81,8 @@ export class Jobs {
     if (!termsSchema.safeParse(order).success) return 'the order cannot be read';
     const refusal = ticketRefusal(order, self.name, ticket);
     if (refusal !== undefined) return refusal;
-    if (!isAllowed(order.item, options.allow)) return "the command is not in the option 'allow'";
+    if (!isAllowed(order.item, options.allow))
+      return `the command is not in the option 'allow': ${JSON.stringify(options.allow)}`;
     const running = [...this.#byTicket.values()].filter(({ job }) => job.isRunning);
     return running.length < runningLimit
       ? undefined
