@@ -31,7 +31,7 @@ async function start(node: string): Promise<Agent> {
   return Agent.start(tserf, { node, flags: [own, `-data-dir=${folder}/data`] });
 }
 
-test('after init, an admin pushes the operators, and hears of nodes that keep their file', async () => {
+test('after init, an admin pushes the operators, and is shown the nodes that keep their file', async () => {
   const [a, b] = await Promise.all([start('a'), start('b')]);
   await a.join(b);
   const file = join(folder, 'new');
@@ -52,4 +52,19 @@ test('after init, an admin pushes the operators, and hears of nodes that keep th
     expect(readFileSync(operatorsOf(node), 'utf8')).toContain(
       `ada ${ada.line}\n# tserf: signed at `,
     );
+});
+
+test('a push of operators warns of a role that never matches, and of a removed key', async () => {
+  const { node, rpc } = await start('c');
+  const push = async (text: string) => {
+    const file = join(folder, 'next');
+    writeFileSync(file, `ada ${ada.line}\n${text}`);
+    const flags = [`-path=${operatorsOf(node)}`, `-rpc-addr=${rpc}`, `-identity=${ada.path}`];
+    return (await call(tserf, 'push', file, ...flags)).stderr.match(/^Warning: .*/gm);
+  };
+
+  expect(await push(`bob namespaces="deploy.shop" ${TestKey.make(folder, 'bob').line}\n`)).toEqual([
+    expect.stringContaining('"deploy.shop" of bob never matches'),
+  ]);
+  expect(await push('')).toEqual([expect.stringMatching(/that bob signed .* new nodes/)]);
 });

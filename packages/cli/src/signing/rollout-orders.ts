@@ -7,7 +7,7 @@ import { CommandError, printLine, showText } from '../output.js';
 import { askPlugin } from '../plugin-answer.js';
 import type { RpcClient } from '../rpc-client.js';
 import type { SignerContext } from './sign-flags.js';
-import { findSigner, NoKeyError, type Unsigned } from './signer.js';
+import { findSigner, NoKeyError, trustWarnings, type Unsigned } from './signer.js';
 
 /** What the user has asked for. The agent cannot change any of it. */
 export interface Request {
@@ -51,6 +51,9 @@ export async function rolloutSigner(
   });
   if (sign === undefined) return undefined;
   return async (request) => {
+    if (action === 'admin' && request.bytes)
+      for (const warning of await trustWarnings(client, item, `${Buffer.from(request.bytes)}`))
+        tell(`Warning: ${warning}`);
     const command = { ...request.command, isDraft: true };
     const drafts = await askPlugin<Draft[]>(client, plugin, command, draftSample, request.bytes);
     const orders: string[] = [];

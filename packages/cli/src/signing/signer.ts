@@ -10,6 +10,7 @@ import {
   payloadHash,
   readKeyLine,
   roleFor,
+  roleMistakes,
   type Subject,
   type Trust,
   type Verdict,
@@ -79,6 +80,26 @@ export async function signPayload(
 ): Promise<Uint8Array> {
   const order = await signOrder(context, client, { ...fields, sha256: payloadHash(payload) });
   return wrapPayload(order, payload);
+}
+
+/** What an admin should know about new operators or revoked keys at a path. None for a file that the nodes will refuse anyway. */
+export async function trustWarnings(client: RpcClient, path: string, text: string) {
+  const usable = ({ signers, revoked }: Trust) =>
+    signers.filter(({ key }) => !revoked.some(({ bytes }) => bytes.equals(key.bytes)));
+  try {
+    const { files, texts = { operators: '' } } = (await askOperators(client)) ?? {};
+    const name = files?.revokedKeys?.endsWith(path) ? 'revokedKeys' : 'operators';
+    const after = usable(parseTrust({ ...texts, [name]: text }));
+    const removed = usable(parseTrust(texts))
+      .filter(({ key }) => !after.some((each) => each.key.bytes.equals(key.bytes)))
+      .map(
+        ({ principals }) =>
+          `releases and files that ${principals} signed last with a removed key no longer reach new nodes (deploy or push them again)`,
+      );
+    return [...roleMistakes(after), ...new Set(removed)];
+  } catch {
+    return [];
+  }
 }
 
 /** Undefined if the agent has no setting `operators`. */
