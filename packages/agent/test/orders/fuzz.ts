@@ -1,6 +1,6 @@
 import { randomBytes, randomInt } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { devNull, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { UserEvent } from '@tserf/core';
 import type { HandlerQueue } from '../../src/handlers/handler-queue.js';
@@ -71,7 +71,8 @@ function makeOperators(folder: string) {
     self: () => ({ name: 'web-1', tags: {} }),
     // Otherwise a damaged signature that passes would be refused as a replay.
     used: { add: async () => undefined },
-    audit: new AuditLog({ path: join(folder, 'audit'), node: 'web-1', log: () => {} }),
+    // A late record in the folder would make its deletion fail, and that error would hide a finding.
+    audit: new AuditLog({ path: devNull, node: 'web-1', log: () => {} }),
   });
   return { keys: [...plain, authority.certify(TestKey.make(folder, 'bob'), '-n bob')], operators };
 }
