@@ -11,30 +11,16 @@ export interface NodeKey {
   readonly publicKey: string;
 }
 
-/** Makes the key, unless it exists, and returns its path. Does not load the library, which most agents never need. */
+/** Makes the key, unless it exists, and returns its path. Does not load the large library of age, which most agents never need. */
 export async function makeNodeKey(folder: string): Promise<string> {
   const path = join(folder, 'secret.key');
-  await stat(path).catch((error) => {
+  await stat(path).catch(async (error) => {
     if (errorCode(error) !== 'ENOENT') throw error;
-    return replaceFile(path, `${newIdentity()}\n`, 0o600);
+    const { bech32 } = await import('@scure/base');
+    const identity = bech32.encodeFromBytes('age-secret-key-', randomBytes(32)).toUpperCase();
+    await replaceFile(path, `${identity}\n`, 0o600);
   });
   return path;
-}
-
-/** 256 random bits in Bech32 (BIP 173), as age writes a private key. */
-function newIdentity(): string {
-  const words = [...randomBytes(52)].map((byte, index) => byte & (index < 51 ? 31 : 16));
-  const prefix = [...Buffer.from('age-secret-key-')];
-  const head = [...prefix.map((code) => code >> 5), 0, ...prefix.map((code) => code & 31)];
-  const generator = [0x3b6a57b2, 0x26508e6d, 0x1ea119fa, 0x3d4233dd, 0x2a1462b3];
-  const step = (sum: number, word: number) =>
-    generator.reduce(
-      (next, each, bit) => ((sum >> (25 + bit)) & 1 ? next ^ each : next),
-      ((sum & 0x1ffffff) << 5) ^ word,
-    );
-  const checksum = [...head, ...words, 0, 0, 0, 0, 0, 1].reduce(step, 1);
-  words.push(...[25, 20, 15, 10, 5, 0].map((shift) => (checksum >> shift) & 31));
-  return `AGE-SECRET-KEY-1${words.map((word) => 'QPZRY9X8GF2TVDW0S3JN54KHCE6MUA7L'[word]).join('')}`;
 }
 
 /** The returned function reads the key when it is first needed. */
