@@ -270,7 +270,7 @@ export class Host {
         lookUpSeed(this, this.#world, output.address);
         break;
       case 'contact':
-        contactSeed(this, this.#world, output.address, output.to);
+        contactSeed(this, this.#world, output.to);
         break;
       case 'pushPullSend':
         streams.sendState(output.exchange, output.state);

@@ -40,9 +40,9 @@ export function lookUpSeed(host: Machine, world: World, address: string): void {
 }
 
 /** Contacts a seed for the healing of a node. */
-export function contactSeed(host: Machine, world: World, address: string, to: Endpoint): void {
+export function contactSeed(host: Machine, world: World, to: Endpoint): void {
   world.streams.pushPull(host, to, true, (success) => {
-    if (success) soon(host, world, () => host.feed({ type: 'seedReached', address }));
+    if (success) soon(host, world, () => host.feed({ type: 'seedReached' }));
   });
 }
 

@@ -323,7 +323,7 @@ export class Shell {
     this.feed({ type: 'seedFound', address, endpoints });
   }
 
-  async #contact({ address, to, replay }: Extract<SerfEffect, { type: 'contact' }>): Promise<void> {
+  async #contact({ to, replay }: Extract<SerfEffect, { type: 'contact' }>): Promise<void> {
     try {
       await this.join(to, replay);
     } catch (error) {
@@ -332,7 +332,7 @@ export class Shell {
       this.log.write({ level: 'DEBUG', text, limit: 'seed' });
       return;
     }
-    this.feed({ type: 'seedReached', address });
+    this.feed({ type: 'seedReached' });
   }
 
   #isAllowed({ host }: Endpoint): boolean {

@@ -48,7 +48,7 @@ export type SerfInput =
       /** The addresses of a seed, in response to `lookUp`; `undefined` if the look-up failed. */
       seedFound: { address: string; endpoints: readonly Endpoint[] | undefined };
       /** A node answered a `contact`. */
-      seedReached: { address: string };
+      seedReached: object;
       leave: { request: RequestId };
       forceLeave: { request: RequestId; node: string; prune: boolean };
       updateTags: { request: RequestId; changes: TagChanges };

@@ -17,7 +17,7 @@ export type SerfEffect =
        * Exchange states with the node at a seed's address as for a join, and feed `seedReached` if it answers. `replay`:
        * older user events are wanted.
        */
-      contact: { address: string; to: Endpoint; replay: boolean };
+      contact: { to: Endpoint; replay: boolean };
       /**
        * Send a message of the Serf layer that is too large for a packet (protocol/serf §14.5). It is useless after its
        * deadline.

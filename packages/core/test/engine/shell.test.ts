@@ -350,7 +350,7 @@ describe('a seed', () => {
     const { world, core, failures, perform } = setUp();
     world.connection = new ConnectionError('dial tcp: connection refused');
 
-    perform({ type: 'contact', address, to: remote, replay: true });
+    perform({ type: 'contact', to: remote, replay: true });
     await settled();
 
     expect(world.dialled).toEqual([{ to: remote, timeoutMs: 5_000 }]);

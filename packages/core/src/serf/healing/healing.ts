@@ -101,7 +101,7 @@ export class Healing {
     for (const to of this.#seeds.found(address, endpoints, this.#presence(), nowMs)) {
       const where = formatEndpoint(to);
       emit({ type: 'report', code: 'contactingSeed', seed: address, address: where });
-      emit({ type: 'contact', address, to, replay: this.#hadMembers || options.replaySeeds });
+      emit({ type: 'contact', to, replay: this.#hadMembers || options.replaySeeds });
     }
   }
 

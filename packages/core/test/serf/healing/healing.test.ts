@@ -143,10 +143,10 @@ describe('seeds', () => {
       endpoints: [to],
     });
     // Without any member before, this is its first join, and older events are not wanted.
-    expect(found).toContainEqual({ type: 'contact', address: 'seed.example', to, replay: false });
+    expect(found).toContainEqual({ type: 'contact', to, replay: false });
 
     const ltime = alpha.node.stats()['member_time'];
-    alpha.feed({ type: 'seedReached', address: 'seed.example' });
+    alpha.feed({ type: 'seedReached' });
     expect(Number(alpha.node.stats()['member_time'])).toBeGreaterThan(Number(ltime));
   });
 
@@ -161,7 +161,7 @@ describe('seeds', () => {
       network.runFor(120_000);
       expect(lookUps()).toBe(round);
       alpha.feed({ type: 'seedFound', address, endpoints });
-      alpha.feed({ type: 'seedReached', address });
+      alpha.feed({ type: 'seedReached' });
     }
   });
 
