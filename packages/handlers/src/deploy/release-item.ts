@@ -74,7 +74,8 @@ export class ReleaseItem implements Item {
     const known = await this.#list.find(version);
     if (known === undefined)
       return `${folder} is from no deploy: move it away, or choose a new version`;
-    return known.state !== 'good' || sha256Of(known) === data.file.sha256
+    const mayGo = known.state !== 'good' && (await this.#running())?.version !== version;
+    return mayGo || sha256Of(known) === data.file.sha256
       ? undefined
       : `${version} is here with other content: choose a new version`;
   }
@@ -84,13 +85,14 @@ export class ReleaseItem implements Item {
     const { file } = contentSchema.parse(content);
     const folder = this.#pathOf(version);
     const known = await this.#list.find(version);
+    const running = (await this.#running())?.version;
     // A power cut may have left empty files in a release that was unpacked just before.
-    const isTrusted = known?.state !== 'prepared' || this.#unpacked === version;
+    const isTrusted = known?.state !== 'prepared' || [this.#unpacked, running].includes(version);
     if (isTrusted && sha256Of(known) === file.sha256 && (await this.#exists(folder))) return;
     await this.#createFolder();
     await this.#deleteDrafts();
     // Before the folder exists: one that is not in the list would not be ours.
-    await this.#list.add({ version, content }, (await this.#running())?.version);
+    await this.#list.add({ version, content }, running);
     enter('fetching');
     const onProgress = (bytes: number) =>
       enter(`fetching ${Math.floor((100 * bytes) / file.sizeBytes)} %`);

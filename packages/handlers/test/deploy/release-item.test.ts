@@ -259,6 +259,17 @@ test('a release that has never run is unpacked again after a restart, which may 
   expect(runs()).toBe('1');
 });
 
+test('the release that runs is not replaced, even if it has never been healthy', async () => {
+  const order = orderFor('1');
+  await open().prepare(order, context);
+  symlinkSync('releases/1', join(folder, 'current'));
+  unpackError = new Error('it was unpacked again');
+
+  await open().prepare(order, context);
+
+  expect(await open().refuses(orderFor('1', 'changed'))).toContain('with other content');
+});
+
 test('refuses what it cannot install, before anything changes', async () => {
   const item = open();
   mkdirSync(join(folder, 'current'), { recursive: true });

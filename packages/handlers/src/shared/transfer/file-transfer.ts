@@ -65,6 +65,7 @@ export class FileTransfer {
   #added = new Set<string>();
   /** The file that was added last. Its first fetch need not hash it again. */
   #fresh: FileRef | undefined;
+  #last: Promise<unknown> = Promise.resolve();
 
   /** Call it in `setup`. Creates the folder if it does not exist. */
   static async open(host: TransferHost, options: TransferOptions): Promise<FileTransfer> {
@@ -98,11 +99,20 @@ export class FileTransfer {
     return this.#store.begin(this.#options.limitBytes);
   }
 
-  async keep(draft: Draft): Promise<FileRef> {
-    const ref = await draft.finish();
-    this.#added.add(ref.sha256);
-    this.#fresh = ref;
-    return ref;
+  keep(draft: Draft): Promise<FileRef> {
+    return this.#inTurn(async () => {
+      const ref = await draft.finish();
+      this.#added.add(ref.sha256);
+      this.#fresh = ref;
+      return ref;
+    });
+  }
+
+  /** A cleaning would delete a file that is just getting its name. */
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#last.then(work);
+    this.#last = result.catch(() => {});
+    return result;
   }
 
   /**
@@ -167,12 +177,12 @@ export class FileTransfer {
    * Deletes all files except these, given by their SHA-256. Files that are being fetched, and those that were added since the last call,
    * stay.
    */
-  async keepOnly(sha256s: Iterable<string>): Promise<void> {
-    const wanted = new Set([...sha256s, ...this.#added]);
-    this.#added = new Set();
-    if (!wanted.has(this.#fresh?.sha256 ?? '')) this.#fresh = undefined;
-    await this.#store.deleteUnless(
-      (sha256) => this.#running.has(sha256) || wanted.has(sha256) || this.#added.has(sha256),
-    );
+  keepOnly(sha256s: Iterable<string>): Promise<void> {
+    return this.#inTurn(() => {
+      const wanted = new Set([...sha256s, ...this.#added]);
+      this.#added = new Set();
+      if (!wanted.has(this.#fresh?.sha256 ?? '')) this.#fresh = undefined;
+      return this.#store.deleteUnless((sha256) => this.#running.has(sha256) || wanted.has(sha256));
+    });
   }
 }

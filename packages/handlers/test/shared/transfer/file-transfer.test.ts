@@ -238,6 +238,19 @@ test('a file that was added and deleted is fetched from others', async () => {
   expect(await readFile(await db.fetch(ref, { from: ['web'], signal }))).toEqual(content);
 });
 
+test('a cleaning does not delete a file that is being added', async () => {
+  const web = await member('web');
+  for (let turns = 0; turns < 30; turns += 1) {
+    const draft = web.begin();
+    await draft.write(randomBytes(9));
+    const kept = web.keep(draft);
+    for (let turn = 0; turn < turns; turn += 1) await new Promise(setImmediate);
+    await web.keepOnly([]);
+    const { sha256 } = await kept;
+    expect(await readdir(join(folder, 'web'))).toEqual([sha256, `${sha256}.list`]);
+  }
+});
+
 test('deletes all files except those that are wanted or new', async () => {
   const web = await member('web');
   const [kept, old] = [await web.add([randomBytes(9)]), await web.add([randomBytes(9)])];
