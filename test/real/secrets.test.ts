@@ -66,6 +66,8 @@ test('only confirmed nodes get a secret, also when they were away', async () => 
   await pushSecret('swordfish-1', accept);
   expect([read('db-1'), read('db-2')]).toEqual(['swordfish-1', 'swordfish-1']);
   expect((await push('swordfish-1')).result).toContain('was a secret before');
+  const byColleague = await push('swordfish-1', '-receivers=/dev/null');
+  expect(byColleague.result).toContain('was a secret before');
 
   await site.cutPower('db-2');
   await site.start(['mallory'], db);

@@ -12,7 +12,7 @@ import { configFolder } from '../init/config-folder.js';
 import { firstOperators } from '../init/first-operators.js';
 import { decodeInvitation, encodeInvitation, type Invitation } from '../init/invitation.js';
 import { ownAddress } from '../init/own-address.js';
-import { signNodeKey } from '../init/sign-node-key.js';
+import { asUser, signNodeKey } from '../init/sign-node-key.js';
 import { serviceUser, textOf, writeSetup } from '../init/write-setup.js';
 import { CommandError, formatFlag, printResult, showText } from '../output.js';
 
@@ -118,7 +118,7 @@ async function invitationOf(config: AgentConfig, folder: string): Promise<Invita
     name,
     key,
     join: [...new Set([own, ...config.retryJoin])],
-    trust: await readTrustFiles({ operators, revokedKeys }),
+    trust: await asUser(serviceUser(folder), () => readTrustFiles({ operators, revokedKeys })),
   };
 }
 

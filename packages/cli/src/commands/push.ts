@@ -67,7 +67,8 @@ const send = defineAgentCommand({
       const file = { isTemplate, overwrites, mode, owner, validate, reload, secretFor };
       const sha256 = createHash('sha256').update(bytes).digest('hex');
       const version = sha256.slice(0, 8);
-      const command = { ...orderOf(flags, path), version, file } satisfies PushCommand;
+      const isPlain = secret === false;
+      const command = { ...orderOf(flags, path), version, file, isPlain } satisfies PushCommand;
       return {
         command,
         bytes,

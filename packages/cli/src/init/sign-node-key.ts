@@ -29,8 +29,10 @@ export async function signNodeKey(config: AgentConfig, user: User): Promise<stri
   }
 }
 
-/** The user may have put links into its folder, so root works there with the rights of that user only. */
-async function asUser<T>({ uid, gid }: User, work: () => Promise<T>): Promise<T> {
+/** The user may have put links into its folders, so root works there with the rights of that user only. */
+export async function asUser<T>(user: User | undefined, work: () => Promise<T>): Promise<T> {
+  if (user === undefined) return work();
+  const { uid, gid } = user;
   const self = process as Required<NodeJS.Process>;
   const [groups, ownGid] = [self.getgroups(), self.getegid()];
   self.setgroups([]);

@@ -1,5 +1,6 @@
+import { readFile } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { byCodePoint } from '@tserf/core/internal';
+import { byCodePoint, errorText } from '@tserf/core/internal';
 import type { ClaimedKeys } from '@tserf/handlers/config-push';
 import { choice, type FlagTable, type FlagValues, text } from '../flags.js';
 import type { Io } from '../io.js';
@@ -42,6 +43,13 @@ export async function chooseReceivers(
 ): Promise<{ readonly known: readonly Receiver[]; readonly added: readonly Receiver[] }> {
   const { flags, io } = context;
   const tell = (line: string) => printLine(io.stderr, showValue(line));
+  const { receiversLimit } = await import('@tserf/handlers/config-push/secret');
+  if (claimed.claims.length > receiversLimit)
+    throw new CommandError(
+      `more than ${receiversLimit} nodes have these tags (divide them with -to)`,
+    );
+  if (new Set(claimed.claims.map(({ node }) => node)).size < claimed.claims.length)
+    throw new CommandError('the agent names two keys for one node: do not trust this agent');
   const file = receiversFile(flags.receivers, io);
   const all = await readReceivers(file);
   const cluster = clusterOf(context, all, claimed);
@@ -56,7 +64,7 @@ export async function chooseReceivers(
   const skips = flags['new-receivers'] === 'skip';
   for (const { node, key } of unknown) {
     if (!known.some((each) => each.node === node)) continue;
-    const warning = `THE KEY OF ${node} HAS CHANGED to ${key}. Another member may be using its name.`;
+    const warning = `THE KEY OF ${node} HAS CHANGED to ${word(key)}. Another member may be using its name.`;
     const remedy = `If "tserf push key" on that machine prints this key, delete its lines in ${file}. Otherwise, use -new-receivers=skip.`;
     if (!skips) throw new CommandError(showValue(`${warning} ${remedy}`));
     tell(warning);
@@ -65,45 +73,54 @@ export async function chooseReceivers(
     if (!claimed.claims.some((each) => each.node === node))
       tell(`${node} did not answer, but can read the secret. To end this, delete it in ${file}`);
   if (unknown.length > 0) {
-    tell(`${skips ? 'Skipping new' : 'New'} receivers of ${path} in the cluster '${cluster}':`);
-    const unsigned = await showNew(context, cluster, unknown);
+    const proofs = skips ? [] : await checkHosts(context, cluster, unknown);
+    const heading = skips ? 'Skipping new' : 'New';
+    tell(`${heading} receivers of ${path} in the cluster '${word(cluster)}':`);
+    for (const [index, { node, key }] of unknown.entries()) {
+      const host = proofs[index];
+      const where = host === undefined || host === node ? '' : ` (${word(host)})`;
+      // The verdict comes first, because a name can imitate it.
+      tell(`  ${host ? 'known host' : 'UNPROVEN  '}  ${word(key)}  ${word(node)}${where}`);
+    }
+    const unsigned = proofs.filter((host) => host === undefined).length;
     if (flags['new-receivers'] === 'ask') await confirm(io, unknown.length, unsigned);
   }
   const added = skips ? [] : unknown.map(({ node, key }) => ({ node, key, path, to, cluster }));
   const names = [...known, ...added].map(({ node }) => node);
   if (names.length === 0)
     throw new CommandError(`no confirmed node has these tags and accepts ${path}`);
-  tell(`Encrypting for ${names.join(', ')}`);
+  tell(`Encrypting for ${names.map(word).join(', ')}`);
   return { known, added };
 }
 
-/** Lists new receivers, and returns how many of them no known host has signed. The verdict comes first, because a name can imitate it. */
-async function showNew(
-  { flags, io }: ReceiversContext,
+/** What a member has chosen, without blanks: they could fill a row of the terminal, and begin a false one. */
+function word(text: string): string {
+  const escaped = (each: string) => `\\u${each.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  return showValue(text.slice(0, 128)).replace(/[^!-~]/g, escaped);
+}
+
+/** For each claim, the known host that has signed it, or undefined. */
+async function checkHosts(
+  { flags: { 'known-hosts': file }, io }: ReceiversContext,
   cluster: string,
   claims: ClaimedKeys['claims'],
-): Promise<number> {
-  let unsigned = 0;
+): Promise<(string | undefined)[]> {
+  if (file)
+    await readFile(file).catch((error) => {
+      throw new CommandError(`cannot read the known hosts: ${errorText(error)}`);
+    });
+  const hosts = [];
   for (const { node, key, proof } of claims) {
-    const { host, isSigned } = await checkHost(
-      { cluster, node, key, proof },
-      flags['known-hosts'],
-      io,
-    );
-    if (isSigned === false && flags['new-receivers'] !== 'skip')
+    const { host, isSigned } = await checkHost({ cluster, node, key, proof }, file, io);
+    if (isSigned === false)
       throw new CommandError(
         showValue(
-          `THE KEY OF ${node} IS NOT SIGNED BY THE KNOWN HOST ${host}, or its host key is revoked. Another member may be using its name. If the host key has changed, run "tserf init" there and restart the agent. Otherwise, use -new-receivers=skip.`,
+          `THE KEY OF ${node} IS NOT SIGNED BY THE KNOWN HOST ${host}, or its host key is revoked. Another member may be using its name. If the host key has changed, update ${file || 'known_hosts'}, run "tserf init" on the node, and restart its agent. Otherwise, use -new-receivers=skip.`,
         ),
       );
-    if (!isSigned) unsigned += 1;
-    const where = isSigned && host !== node ? ` (${host})` : '';
-    printLine(
-      io.stderr,
-      showValue(`  ${isSigned ? 'known host' : 'UNPROVEN  '}  ${key}  ${node}${where}`),
-    );
+    hosts.push(isSigned ? host : undefined);
   }
-  return unsigned;
+  return hosts;
 }
 
 /** An agent that could choose between the clusters in the file would get the secret of one encrypted for the nodes of another. */
@@ -127,6 +144,8 @@ async function confirm(io: Io, count: number, unsigned: number): Promise<void> {
   if (io.onKey && (await isConfirmed(io, `May ${countNodes(count)} read the secret?`, false)))
     return;
   throw new CommandError(
-    'nothing was sent: confirm the new receivers in a terminal, or give -new-receivers=skip or -new-receivers=accept',
+    io.onKey
+      ? 'nothing was sent (with -new-receivers=skip, only the nodes that you have confirmed get it)'
+      : 'nothing was sent: confirm the new receivers in a terminal, or give -new-receivers=skip or -new-receivers=accept',
   );
 }

@@ -4,6 +4,7 @@ import { isAbsolute } from 'node:path';
 import { isSignedBy, readKey, readSignature, type SshKey, SshReader } from '@tserf/agent/orders';
 import type { ClaimedKeys } from '@tserf/handlers/config-push';
 import type { Io } from '../io.js';
+import { CommandError } from '../output.js';
 
 /**
  * Checks whether the machine that `ssh NODE` would trust has signed the key of a node. Returns the name of this known host, and no
@@ -19,16 +20,17 @@ export async function checkHost(
   const config = await outputOf('ssh', ['-G', node], env);
   const setting = (name: string) => new RegExp(`^${name} (.+)$`, 'm').exec(config)?.[1];
   const [alias, name, port] = ['hostkeyalias', 'hostname', 'port'].map(setting);
-  // Such a list of revoked keys may be binary.
-  if (name === undefined || setting('revokedhostkeys')) return {};
+  if (name === undefined) return {};
   const host = alias ?? (port === '22' ? name : `[${name}]:${port}`);
   const usual = ['user', 'global'].flatMap(
     (whose) => setting(`${whose}knownhostsfile`)?.split(' ') ?? [],
   );
-  // "none", or the rest of a path with a space, must not name a file in the current folder.
   const paths = file
     ? [file]
-    : usual.map((path) => path.replace(/^~(?=\/)/, homedir())).filter(isAbsolute);
+    : usual.filter((path) => path !== 'none').map((path) => path.replace(/^~(?=\/)/, homedir()));
+  // A revoked key may be where it cannot be read: in a binary list, in the output of a command, or at a path with a space.
+  const isPartial = !file && (setting('knownhostscommand') || !paths.every(isAbsolute));
+  if (isPartial || setting('revokedhostkeys')) return {};
   const found = paths.map((path) => outputOf('ssh-keygen', ['-F', host, '-f', path], env));
   const text = (await Promise.all(found)).join('\n');
   const lines = [...text.matchAll(/^[ \t]*(@\S+[ \t]+|)[^\s#@]\S*[ \t]+\S+[ \t]+(\S+)/gm)];
@@ -54,19 +56,26 @@ export async function checkHost(
   const { keyNamespace, keyStatement } = await import('@tserf/handlers/config-push/secret');
   const statement = keyStatement({ cluster, node, key });
   const signatures = readAll(readSignature);
-  if ([...parts, ...signatures.map((each) => each.key.bytes)].some((each) => has('@revoked', each)))
-    return { host, isSigned: false };
+  // A revoked certificate contains its key.
+  const isRevoked = (signer: SshKey) =>
+    keysWith('@revoked').some((each = '') =>
+      Buffer.from(each, 'base64').includes(fieldsOf(signer)),
+    );
+  if (signatures.some((each) => isRevoked(each.key))) return { host, isSigned: false };
   if (signatures.some((each) => isKnown(each.key) && each.isFor(statement, keyNamespace)))
     return { host, isSigned: true };
   // As for ssh, a host that lacks a valid certificate is only unknown.
   return keysWith('').length > 0 ? { host, isSigned: false } : {};
 }
 
+/** A key without the name of its type. */
+const fieldsOf = ({ bytes, type }: SshKey) => bytes.subarray(4 + type.length);
+
 /** Whether this is a valid host certificate for a key (PROTOCOL.certkeys of OpenSSH). `readKey` takes only those of users. */
 function certifies(bytes: Buffer, key: SshKey, host: string, trusts: (key: SshKey) => boolean) {
   const reader = new SshReader(bytes);
   const [type, _nonce] = [reader.text(), reader.string()];
-  const fields = key.bytes.subarray(4 + key.type.length);
+  const fields = fieldsOf(key);
   if (type !== `${key.type}-cert-v01@openssh.com` || !reader.bytes(fields.length).equals(fields))
     return false;
   const [_serial, isForHost, _id] = [reader.uint64(), reader.uint32() === 2, reader.string()];
@@ -82,7 +91,11 @@ function certifies(bytes: Buffer, key: SshKey, host: string, trusts: (key: SshKe
 
 /** Also after a failure, so that a damaged line hides no revoked key. Empty if the program is missing. */
 function outputOf(program: string, args: string[], env: Io['env']) {
-  return new Promise<string>((resolve) =>
-    execFile(program, args, { env }, (_error, output) => resolve(output)),
+  return new Promise<string>((resolve, reject) =>
+    execFile(program, args, { env, timeout: 30_000 }, (error, output) =>
+      error?.killed
+        ? reject(new CommandError(`"${program} ${args.join(' ')}" did not end within 30 s`))
+        : resolve(output),
+    ),
   );
 }

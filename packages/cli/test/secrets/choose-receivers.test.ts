@@ -25,6 +25,7 @@ function choose(
   changes: Partial<Receiver>,
   given: Partial<ReceiversContext['flags']> = {},
   { io } = recordIo(),
+  others: readonly Receiver[] = [],
 ) {
   const claim = { ...db, ...changes, proof: [] };
   const flags = {
@@ -34,7 +35,8 @@ function choose(
     'known-hosts': undefined,
     ...given,
   } as const;
-  return chooseReceivers({ flags, io }, claim, { cluster: claim.cluster, claims: [claim] });
+  const claims = [claim, ...others.map((other) => ({ ...other, proof: [] }))];
+  return chooseReceivers({ flags, io }, claim, { cluster: claim.cluster, claims });
 }
 
 test('a confirmation holds for one path, one selection of nodes and one cluster', async () => {
@@ -57,14 +59,25 @@ test('no flag accepts a changed key', async () => {
 
 test.each(['y', 'n'])('shows a new receiver, and obeys the answer %s', async (answer) => {
   const terminal = recordIo({ size: { columns: 80, rows: 24 } });
-  const chosen = choose({ node: 'db-2\x1b[2K', key: 'age1new' }, {}, terminal);
+  const chosen = choose({ node: 'db-2\x1b[2K x', key: 'age1new' }, {}, terminal);
   await vi.waitFor(() => expect(terminal.stderr()).toContain('[y/N]'), 10_000);
   terminal.press(answer);
 
   if (answer === 'y') expect((await chosen).added).toMatchObject([{ key: 'age1new' }]);
   else await expect(chosen).rejects.toThrow('nothing was sent');
-  expect(terminal.stderr()).toContain('age1new  db-2\\x1b[2K');
+  expect(terminal.stderr()).toContain('age1new  db-2\\x1b[2K\\u0020x');
   expect(terminal.stderr()).toContain('db-1 did not answer');
+});
+
+test('a second key cannot hide behind the name of a new node', async () => {
+  const [own, other] = [{ node: 'db-2' }, { ...db, node: 'db-2', key: 'age1mallory' }];
+  const chosen = choose(own, { 'new-receivers': 'accept' }, recordIo(), [other]);
+  await expect(chosen).rejects.toThrow('two keys for one node');
+});
+
+test('a wrong path of the known hosts does not turn their check off', async () => {
+  const flags = { 'new-receivers': 'accept', 'known-hosts': '/none' } as const;
+  await expect(choose({ node: 'db-2' }, flags)).rejects.toThrow('cannot read the known hosts');
 });
 
 test('a damaged line is an error, so that a changed key does not pass as a new one', async () => {

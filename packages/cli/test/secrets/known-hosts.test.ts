@@ -76,9 +76,17 @@ test('a revoked key proves nothing', async () => {
   expect(await check(proof)).toBe(false);
   know(`db-1 ${db.line}`, `#db-1 ${web.line}`);
   expect(await check(await signed('web'))).toBe(false);
-  configure(`RevokedHostKeys ${file}`);
-  expect(await check(proof)).toBeUndefined();
+  know(`db-1 ${db.line}`, `@revoked * ${authority.certify(db, '-h -n db-1').line}`);
+  expect(await check(proof)).toBe(false);
 });
+
+test.each(['RevokedHostKeys /k', 'KnownHostsCommand /bin/true', 'GlobalKnownHostsFile "/a b"'])(
+  'with %s, a key may be revoked',
+  async (setting) => {
+    configure(setting);
+    expect(await check(proof)).toBeUndefined();
+  },
+);
 
 test('a certificate must be valid, from a known authority, and for this host and key', async () => {
   const certificate = (options: string, by = authority, key = db) =>

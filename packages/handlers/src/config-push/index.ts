@@ -20,7 +20,12 @@ export type { ClaimedKeys } from './secret/claimed-keys.js';
 /** What `tserf push` asks the plugin of its agent, as JSON. */
 const commandSchema = z.discriminatedUnion('type', [
   /** The item is the path on the nodes. The JSON ends with a newline, and the file follows. */
-  z.object({ ...orderCommandShape, file: fileContentSchema.omit({ file: true }) }),
+  z.object({
+    ...orderCommandShape,
+    file: fileContentSchema.omit({ file: true }),
+    /** The user means it, even if the path has a secret. */
+    isPlain: z.boolean().optional(),
+  }),
   /** The public key of this node. */
   z.object({ type: z.literal('key') }),
   /** Answers with `ClaimedKeys`. */
@@ -93,6 +98,10 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
         if (command.type === 'key') return JSON.stringify((await key()).publicKey);
         if (command.type === 'keys') return JSON.stringify(await askForKeys(context, command));
         if (command.type !== 'order') return JSON.stringify((await plugin.run(command)) ?? null);
+        const isSecret = ({ item, content }: Order) =>
+          item === command.item && content?.['secretFor'] !== undefined;
+        if (!command.isPlain && command.file.secretFor === undefined && orders().some(isSecret))
+          throw new Error(`${command.item} was a secret before: give -secret, or -secret=false`);
         if (command.file.isTemplate)
           await renderTemplate(new TextDecoder().decode(content), context);
         const file = await files.add([content]);

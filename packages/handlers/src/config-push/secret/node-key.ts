@@ -38,7 +38,10 @@ export function nodeKeyIn(folder: string): () => Promise<NodeKey> {
 async function openKey(folder: string): Promise<NodeKey> {
   const { identityToRecipient } = await import('age-encryption');
   const path = await makeNodeKey(folder);
-  const identity = (await readFile(path, 'utf8')).replace(/^#.*/gm, '').trim();
+  // `tserf init` reads it, too, and must not wait at a pipe that the agent's user has put here.
+  const about = await stat(path);
+  const text = about.isFile() && about.size < 4_096 ? await readFile(path, 'utf8') : '';
+  const identity = text.replace(/^#.*/gm, '').trim();
   // The errors of the library quote the key.
   const publicKey = await identityToRecipient(identity).catch(() => undefined);
   if (publicKey !== undefined) return { identity, publicKey };
