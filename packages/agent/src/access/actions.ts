@@ -1,4 +1,3 @@
-import { isDeepStrictEqual } from 'node:util';
 import {
   eventResultsQuery,
   execQuery,
@@ -28,16 +27,14 @@ export function queryAction(
   { filterTags = {}, relayFactor = 0 }: Pick<QueryOptions, 'filterTags' | 'relayFactor'> = {},
 ): Action {
   const event = carriedEvent(name);
-  if (event !== undefined) {
-    // Without this filter, members that run Serf would start their scripts for queries.
-    const isEvent = Object.entries(onlyTserf).every(([tag, value]) => filterTags[tag] === value);
-    return isEvent ? `event:${event}` : 'all';
-  }
+  const isForTserf = Object.entries(onlyTserf).every(([tag, value]) => filterTags[tag] === value);
+  // Without this filter, members that run Serf would start their scripts for queries.
+  if (event !== undefined) return isForTserf ? `event:${event}` : 'all';
   if (name === eventResultsQuery) return `event:${new TextDecoder().decode(payload)}`;
   if (name === execQuery) return 'plugin:exec';
   if (!name.startsWith('_serf_')) return `query:${name}`;
   // Every member would compile the patterns of other filters, and write invalid ones into its log.
-  const isPlain = [{}, onlyTserf].some((plain) => isDeepStrictEqual(filterTags, plain));
+  const isPlain = Object.keys(filterTags).length === (isForTserf ? 1 : 0);
   const isReading = readingQueries.has(name) && payload === undefined;
   return isReading && isPlain && relayFactor === 0 ? 'read' : 'all';
 }

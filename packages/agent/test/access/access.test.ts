@@ -73,6 +73,10 @@ describe('a client without a token', () => {
     ['all', (client) => client.query('_serf_tserf_uptime', '{}')],
     ['all', (client) => client.query('_serf_ping', undefined, { relayFactor: 255 })],
     ['all', (client) => client.query('_serf_ping', undefined, { filterTags: { a: '(' } })],
+    [
+      'all',
+      (client) => client.query('_serf_ping', undefined, { filterTags: { ...onlyTserf, a: '(' } }),
+    ],
     ['all', (client) => client.temporaryToken({ may: ['all'] })],
     ['plugin:power', (client) => client.request('power', '{"type":"status","type":"order"}')],
     ['plugin:power', (client) => client.request('power', '{"type":"status"}\n{"type":"order"}')],
