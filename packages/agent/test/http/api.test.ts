@@ -40,7 +40,7 @@ test('a stream has the state, and then what changes', async () => {
     patient,
   );
 
-  expect(stateSchema.parse(events[0]).nodes).toHaveLength(2);
+  expect(stateSchema().parse(events[0]).nodes).toHaveLength(2);
   expect(all('nodes')).toContainEqual(like({ problems: [{ kind: 'service', name: 'postgres' }] }));
 });
 
@@ -81,12 +81,12 @@ test('shows the details of another node, and ignores what it cannot read', async
   for (const name of ['machine', 'deploy'])
     db.onQuery(`_serf_tserf_${name}`, () => ({ load: '<b>', items: 7 }));
 
-  const { log, checks } = detailSchema.parse(await json('/api/nodes/db%2F1'));
+  const { log, checks } = detailSchema().parse(await json('/api/nodes/db%2F1'));
 
   expect(log.join()).toContain('[WARN] agent: disk is slow');
   expect(log.join()).not.toContain('secret');
   expect(checks).toEqual([]);
-  expect(stateSchema.parse(await json('/api/state')).apps).toEqual([]);
+  expect(stateSchema().parse(await json('/api/state')).apps).toEqual([]);
 });
 
 test('an agent without the plugin shows a rollout whose coordinator is gone', async () => {

@@ -16,7 +16,9 @@ const open = (folder = temporaryFolder(), log = () => {}) =>
 
 async function entriesOf(recorder: Recorder) {
   await recorder.stop();
-  return newestFirst((await recorder.lines()).flatMap((line) => readJson(entrySchema, line) ?? []));
+  return newestFirst(
+    (await recorder.lines()).flatMap((line) => readJson(entrySchema(), line) ?? []),
+  );
 }
 
 test('says what happened to which members, page by page', async () => {

@@ -74,7 +74,7 @@ async function inputOf(route: Route, path: string, request: IncomingMessage): Pr
   const parameters = Object.fromEntries(new URLSearchParams(request.url?.slice(path.length)));
   if (route.path.endsWith('{name}')) parameters['name'] = decode(path.replace(/.*\//, ''));
   const given = route.method === 'POST' ? await readBody(request) : parameters;
-  const { data, error } = route.input?.safeParse(given) ?? {};
+  const { data, error } = route.input?.().safeParse(given) ?? {};
   if (error === undefined) return data;
   const problems = error.issues.map(({ path, message }) => [...path, message].join(': '));
   throw new HttpError(400, problems.join('; '));
