@@ -34,7 +34,13 @@ test('tserf members loads its bundle and nothing that only other commands need',
     platform: 'node',
     format: 'esm',
     conditions: ['@tserf/source'],
-    external: ['@tserf/agent', '@tserf/aws-tools', '@tserf/docker-tools', '@tserf/simulator'],
+    external: [
+      '@tserf/agent',
+      '@tserf/aws-tools',
+      '@tserf/docker-tools',
+      '@tserf/handlers/config-push/secret',
+      '@tserf/simulator',
+    ],
   });
   const program = `
     import { register } from 'node:module';
