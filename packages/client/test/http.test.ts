@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import * as z from 'zod';
 import * as schemas from '../src/http.js';
 
-test('a schema that nobody uses takes no memory', async () => {
+test('an unused schema is garbage-collected', async () => {
   setFlagsFromString('--expose-gc');
   // zod keeps its first object schema for ever.
   z.object({});
