@@ -26,6 +26,9 @@ export interface PluginConfig {
 /** A module that never ends to load would block the start of the agent, and every reload. A busy machine may need long. */
 const loadLimitMs = 60_000;
 
+/** `tserf dev` adds the time of a change to the name of a file, because Node.js reads a module once for each address. */
+const versionSuffix = /\?[\d.]+$/;
+
 export interface PluginProblem {
   readonly message: string;
   /** The keys that lead to the wrong value inside `with:`; undefined when the module is at fault. */
@@ -70,7 +73,7 @@ export async function loadPlugin(config: PluginConfig): Promise<LoadedPlugin> {
 
 async function load(config: PluginConfig): Promise<LoadedPlugin> {
   const url = moduleUrl(config.use, config.folder);
-  const definition = await importPlugin(config.use, url);
+  const definition = await importPlugin(config.use.replace(versionSuffix, ''), url);
   const options = await checkOptions(definition, config.with);
   return { file: fileURLToPath(url), definition, options };
 }
@@ -161,9 +164,8 @@ function placeOf(error: unknown, url: string): string {
  */
 export function moduleUrl(use: string, folder: string): string {
   if (/^\.{0,2}\//.test(use)) {
-    // `tserf dev` adds the time of a change, because Node.js reads a module once for each address.
-    const [version = ''] = /\?[\d.]+$/.exec(use) ?? [];
-    const file = resolve(folder, use.slice(0, use.length - version.length));
+    const [version = ''] = versionSuffix.exec(use) ?? [];
+    const file = resolve(folder, use.replace(versionSuffix, ''));
     if (existsSync(file)) return pathToFileURL(file).href + version;
     throw new PluginError(`there is no file ${file}`);
   }

@@ -1,4 +1,4 @@
-import { type Stats, unwatchFile, watchFile } from 'node:fs';
+import { statSync } from 'node:fs';
 import { parse } from 'node:path';
 import type { MemberRecord } from '@tserf/client';
 import type { ClusterEvent, ProfileName } from '@tserf/core';
@@ -155,9 +155,10 @@ export function startInProcess(use: string | undefined): StartDevAgent {
       file === undefined ? uptime : [handlerConfig({ name, use: file }), ...uptime];
     const isOfPlugin = (text: string) =>
       text.startsWith(`agent: ${name}: `) || text.includes(`plugin '${name}'`);
+    let loaded = withVersion(use) ?? use;
     const agent = await startAgent(
       {
-        ...{ node, tags, profile, handlers: handlers(use) },
+        ...{ node, tags, profile, handlers: handlers(loaded) },
         bind: { host: HOST, port: gossipPort },
         rpcAddr: `${HOST}:${rpcPort}`,
         httpAddr: httpPort === undefined ? '' : `${HOST}:${httpPort}`,
@@ -169,21 +170,17 @@ export function startInProcess(use: string | undefined): StartDevAgent {
       },
     );
     agent.subscribe(onEvent);
-    if (use !== undefined && /^\.{0,2}\//.test(use)) {
-      const load = async ({ mtimeMs }: Stats) => {
-        // While an editor replaces the file, there is none.
-        if (mtimeMs === 0) return;
-        const file = `${use}?${mtimeMs}`;
-        try {
-          await agent.reload({ ...agent.config, handlers: handlers(file) });
-          onLog(`loaded ${use}`);
-        } catch (error) {
-          onLog(printable(errorText(error).replace(file, use)));
-        }
-      };
-      watchFile(use, { interval: CHANGE_MS }, load);
-      void agent.closed.finally(() => unwatchFile(use, load));
-    }
+    // Not `watchFile`: it misses a change between the loading and its own first look.
+    const watching = setInterval(() => {
+      const file = withVersion(use);
+      if (file === undefined || file === loaded) return;
+      loaded = file;
+      agent.reload({ ...agent.config, handlers: handlers(file) }).then(
+        () => onLog(`loaded ${use}`),
+        (error) => onLog(printable(errorText(error))),
+      );
+    }, CHANGE_MS);
+    void agent.closed.finally(() => clearInterval(watching));
     try {
       if (join.length > 0) await agent.join(join, { replay: false });
     } catch (error) {
@@ -197,4 +194,13 @@ export function startInProcess(use: string | undefined): StartDevAgent {
       shutdown: () => agent.shutdown(),
     };
   };
+}
+
+/** The file of a plugin with the time of its last change. Undefined for a package, and while an editor replaces the file. */
+function withVersion(use = ''): string | undefined {
+  try {
+    return /^\.{0,2}\//.test(use) ? `${use}?${statSync(use).mtimeMs}` : undefined;
+  } catch {
+    return undefined;
+  }
 }

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { startInProcess } from '../../src/dev/cluster.js';
 
-test('an agent loads its plugin again when the file changes, and keeps it while the file has a mistake', async () => {
+test('an agent loads its plugin again when the file changes, and when it restarts', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'tserf-dev-'));
   const file = join(folder, 'greeter.mjs');
   const write = (version: string) =>
@@ -18,16 +18,21 @@ test('an agent loads its plugin again when the file changes, and keeps it while 
   write('one');
   const ports = { gossipPort: 0, rpcPort: 0 };
   const spec = { name: 'dev-1', ...ports, tags: {}, profile: 'local', join: [] } as const;
-  const agent = await startInProcess(file)(spec, {
-    onEvent() {},
-    onLog: (text) => log.push(text),
-  });
+  const onLog = (text: string) => {
+    log.push(text);
+    // The first change comes while the agent still starts.
+    if (text === 'greeter: one') writeFileSync(file, 'nothing();');
+  };
+  const start = () => startInProcess(file)(spec, { onEvent() {}, onLog });
+  let agent = await start();
   try {
-    await logged('greeter: one');
-
-    writeFileSync(file, 'nothing();');
     await logged(`cannot load '${file}': nothing is not defined (line 1)`);
     write('two');
+    await logged('greeter: two');
+
+    await agent.shutdown();
+    log.length = 0;
+    agent = await start();
     await logged('greeter: two');
   } finally {
     await agent.shutdown();
