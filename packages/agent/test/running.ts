@@ -17,7 +17,10 @@ export class RunningAgent {
   constructor(flags: AgentFlags) {
     this.exitCode = runAgent({
       flags,
-      stdout: { write: (text) => (this.stdout += text) },
+      // On a busy machine, this warning can stand between any two lines.
+      stdout: {
+        write: (text) => (this.stdout += text.replace(/.*event loop was blocked.*\n/g, '')),
+      },
       stderr: { write: (text) => (this.stderr += text) },
       signals: this.#signals,
     });
