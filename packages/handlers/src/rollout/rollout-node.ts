@@ -39,6 +39,8 @@ export class RolloutNode {
   wanted: Order | undefined;
   /** Whether the last question got an answer, even if it cannot be read. */
   hasAnswered = false;
+  /** Its service is out of use, or may be at any moment, because it still carries out a change that this rollout has not asked for. */
+  isOut = false;
   token = '';
   readonly #rollout: string;
   #heardMs = Number.NEGATIVE_INFINITY;
@@ -66,10 +68,6 @@ export class RolloutNode {
     return this.hasAnswered ? 'runs another version of tserf' : 'did not answer';
   }
 
-  get isOut(): boolean {
-    return this.report?.isOut ?? false;
-  }
-
   start(step: StepName, nowMs: number): void {
     this.state = steps[step][0];
     this.phase = '';
@@ -93,6 +91,14 @@ export class RolloutNode {
     this.hasAnswered = answer !== undefined;
     this.token = this.report?.token ?? this.token;
     if (this.isMine) this.#heardMs = nowMs;
+    // A lost answer does not bring a node back into use. But one that stays silent must not hold up the others.
+    if (this.report === undefined) this.isOut &&= this.isNear(nowMs);
+    else this.isOut = this.report.isOut || this.#changesForOthers(this.report);
+  }
+
+  #changesForOthers({ step }: Report): boolean {
+    const [rollout, name] = step?.key.split(' ') ?? [];
+    return step?.result === 'running' && rollout !== this.#rollout && name !== 'prepare';
   }
 
   /** Whether it obeyed this rollout a short while ago. */

@@ -269,7 +269,7 @@ export class Rollout {
       else if (isCatchUp && report.isLater)
         node.leaveOut('it has just failed here, and is tried again later');
       // An order also repairs what somebody has changed on the node, and starts a service that is down.
-      else if (isSame(has, order) && (isCatchUp || report.problem === undefined))
+      else if (isSame(has, order) && !node.isOut && (isCatchUp || report.problem === undefined))
         node.state = 'unchanged';
     }
     if (this.#nodes.every(({ state }) => state === 'absent'))

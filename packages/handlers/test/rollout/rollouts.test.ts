@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { simulate } from './simulate.js';
-import { item, minute, second, World } from './world.js';
+import { item, minute, type SimulatedNode, second, World } from './world.js';
 
 const seeds = Array.from({ length: 30 }, (_, index) => index + 1);
 
@@ -13,6 +13,13 @@ test.each(seeds)(
   120_000,
 );
 
+/** Begins a rollout that changes one node after another. */
+function order(coordinator: SimulatedNode | undefined, version: string) {
+  const plan = { canary: 1, batch: '1', maxFailures: 0 };
+  const about = { item, to: { role: 'web' }, by: 'ada', plan, version };
+  return coordinator?.rollouts?.begin({ ...about, fetchContent: async () => ({}) });
+}
+
 test('a rollout begins without a node that has just died', async () => {
   const { clock, nodes } = new World(1, 2);
   const [first, dying, ops] = nodes;
@@ -21,9 +28,7 @@ test('a rollout begins without a node that has just died', async () => {
   dying?.crash(60 * minute);
   clock.after(5 * second, () => ops?.sees.delete(dying?.name ?? ''));
 
-  const plan = { canary: 1, batch: '1', maxFailures: 0 };
-  const about = { item, to: { role: 'web' }, by: 'ada', plan, version: '1' };
-  await ops?.rollouts?.begin({ ...about, fetchContent: async () => ({}) });
+  order(ops, '1');
   await clock.runUntil(5 * minute);
 
   expect(first?.running?.version).toBe('1');
@@ -34,15 +39,10 @@ test('when half of the nodes die before their turn, the others return to what is
   const [first, dying, ops] = nodes;
   for (const node of nodes) node.start();
   await clock.runUntil(minute);
-  const order = async (version: string) => {
-    const plan = { canary: 1, batch: '1', maxFailures: 0 };
-    const about = { item, to: { role: 'web' }, by: 'ada', plan, version };
-    return ops?.rollouts?.begin({ ...about, fetchContent: async () => ({}) });
-  };
-  await order('1');
+  order(ops, '1');
   await clock.runUntil(5 * minute);
 
-  const rollout = await order('2');
+  const rollout = order(ops, '2');
   while (first?.running?.version !== '2') await clock.runUntil(clock.nowMs + second);
   dying?.crash(60 * minute);
   await clock.runUntil(clock.nowMs + 5 * minute);
@@ -59,15 +59,10 @@ test.each([
   const ops = nodes.at(-1);
   for (const node of nodes) node.start();
   await clock.runUntil(minute);
-  const order = (version: string) => {
-    const plan = { canary: 1, batch: '1', maxFailures: 0 };
-    const about = { item, to: { role: 'web' }, by: 'ada', plan, version };
-    return ops?.rollouts?.begin({ ...about, fetchContent: async () => ({}) });
-  };
-  await order('1');
+  order(ops, '1');
   await clock.runUntil(5 * minute);
 
-  await order('2');
+  order(ops, '2');
   while (!ops?.disk.has(`rollout ${item}`)) await clock.runUntil(clock.nowMs + 100);
   ops?.crash(seconds * second);
   await clock.runUntil(clock.nowMs + 10 * minute);
@@ -77,4 +72,24 @@ test.each([
     version,
     version,
   ]);
+});
+
+test('an order changes a node that still has its version, but is on the way to another', async () => {
+  const { clock, nodes } = new World(1, 2);
+  const [, late, ops] = nodes;
+  for (const node of nodes) node.start();
+  await clock.runUntil(minute);
+  order(ops, '1');
+  await clock.runUntil(5 * minute);
+  const stopped = order(ops, '2');
+  while (late?.isServing) await clock.runUntil(clock.nowMs + 100);
+  stopped?.stop();
+  while (stopped?.progress.end === undefined) await clock.runUntil(clock.nowMs + 100);
+
+  const rollout = order(ops, '1');
+  while (rollout?.progress.end === undefined) await clock.runUntil(clock.nowMs + 100);
+
+  expect(rollout.progress.end.result).toBe('succeeded');
+  expect(rollout.progress.nodes.map(({ state }) => state)).toEqual(['done', 'done']);
+  expect(late?.running?.version).toBe('1');
 });

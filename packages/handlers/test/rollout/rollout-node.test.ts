@@ -1,0 +1,32 @@
+import { expect, test } from 'vitest';
+import { lockLimitMs } from '../../src/rollout/lock.js';
+import type { Report } from '../../src/rollout/messages.js';
+import { RolloutNode } from '../../src/rollout/rollout-node.js';
+
+/** A node of the rollout `mine` that has just answered. */
+function nodeWith(report: Partial<Report>): RolloutNode {
+  const node = new RolloutNode('web-1', 'mine', 0);
+  const owner = { rollout: 'mine', coordinator: 'ops', isCatchUp: false };
+  const shop = { token: 'x', owner, isOut: false, isLater: false, ...report };
+  node.hear({ reports: { shop } }, 'shop', 0);
+  return node;
+}
+
+test('a node stays out of use when an answer is lost, but not when it stays silent', () => {
+  const node = nodeWith({ isOut: true });
+
+  node.hear(undefined, 'shop', 2_000);
+  expect(node.isOut).toBe(true);
+
+  node.hear(undefined, 'shop', lockLimitMs);
+  expect(node.isOut).toBe(false);
+});
+
+test.each([
+  ['other apply', 'running', true],
+  ['other apply', 'done', false],
+  ['other prepare', 'running', false],
+  ['mine apply', 'running', false],
+] as const)('a node whose step "%s" is %s counts as out of use: %s', (key, result, isOut) => {
+  expect(nodeWith({ step: { key, result, phase: '' } }).isOut).toBe(isOut);
+});
