@@ -32,6 +32,7 @@ export {
   selectReceivers,
 } from './common/member-selector.js';
 export { nearestWord } from './common/nearest-word.js';
+export { type InTurn, oneAtATime } from './common/one-at-a-time.js';
 export {
   doStep,
   isOperationError,

@@ -1,5 +1,5 @@
 import { appendFile } from 'node:fs/promises';
-import { printable, systemErrorText } from '@tserf/core/internal';
+import { oneAtATime, printable, systemErrorText } from '@tserf/core/internal';
 import { type Log, type LogRecord, logRecord } from '../log-record.js';
 import { RareLog } from '../rare-log.js';
 import { type Subject, splitOrder } from './signed-order.js';
@@ -48,7 +48,7 @@ export class AuditLog {
   /** The refusals since `sinceMs`. Coordinators repeat their messages, so equal ones are written once. */
   #recent = { sinceMs: Number.NEGATIVE_INFINITY, refusals: new Set<string>() };
   #skipped = 0;
-  #writing: Promise<void> = Promise.resolve();
+  readonly #inTurn = oneAtATime();
   /** Ends a line that a full disk has left incomplete. */
   #separator = '';
 
@@ -82,8 +82,7 @@ export class AuditLog {
       (control) => `\\u00${control.charCodeAt(0).toString(16)}`,
     );
     syslog?.write(logRecord(level, `audit: ${line}`, now));
-    this.#writing = this.#writing.then(() => this.#append(line));
-    await this.#writing;
+    await this.#inTurn(() => this.#append(line));
   }
 
   /** Opens the file each time, so that it can be rotated at any moment. */

@@ -5,6 +5,7 @@ import {
   changeTags,
   downTag,
   errorText,
+  oneAtATime,
   tagsProblem,
   withRemedy,
 } from '@tserf/core/internal';
@@ -38,7 +39,7 @@ export class LocalTags {
   /** They are not in the file, because only a running plugin can keep them current. */
   #pluginTags: readonly PluginTag[] = [];
   /** Resolves when all changes so far have been written and sent. */
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #inTurn = oneAtATime();
   /** The tag `down` as the cluster knows it. */
   #sentDown: string | undefined;
   /** Keeps what the plugins have said in it over a restart. */
@@ -90,7 +91,7 @@ export class LocalTags {
 
   /** Applies changes of a client. Rejects with Serf's text; the tags have changed only if `announce` timed out. */
   update(changes: TagChanges, announce: Announce): Promise<void> {
-    return this.#inTurn(announce, async () => {
+    return this.#change(announce, async () => {
       const tags = changeTags(this.#tags, changes);
       this.#checkSize(tags, this.#pluginTags);
       await this.#keep(tags);
@@ -106,7 +107,7 @@ export class LocalTags {
     value: string | undefined,
     announce: Announce,
   ): Promise<void> {
-    return this.#inTurn(announce, async () => {
+    return this.#change(announce, async () => {
       const others = this.#pluginTags.filter((tag) => tag.plugin !== plugin || tag.name !== name);
       const changed = value === undefined ? others : [...others, { plugin, name, value }];
       this.#checkSize(this.#tags, changed);
@@ -131,8 +132,8 @@ export class LocalTags {
   }
 
   /** Makes one change after another, and announces the tags that it returns. */
-  async #inTurn(announce: Announce, change: () => Promise<readonly string[]>): Promise<void> {
-    const started = this.#last.then(async () => {
+  async #change(announce: Announce, change: () => Promise<readonly string[]>): Promise<void> {
+    const { announced } = await this.#inTurn(async () => {
       const names = [...(await change())];
       const tags = visibleTags(this.#tags, this.#pluginTags);
       // A change that waits goes along with any other: this costs no message, and the other tags may need its room.
@@ -147,8 +148,6 @@ export class LocalTags {
       // Not awaited, so that the next change can start while this one is being sent.
       return { announced: announce({ set: Object.fromEntries(set), delete: deleted }) };
     });
-    this.#last = started.catch(() => undefined);
-    const { announced } = await started;
     await announced;
   }
 
@@ -162,7 +161,7 @@ export class LocalTags {
     clearTimeout(this.#downPause);
     this.#downPause = setTimeout(() => {
       this.#downPause = undefined;
-      this.#inTurn(announce, async () => []).catch((error) =>
+      this.#change(announce, async () => []).catch((error) =>
         this.#log('WARN', `agent: Cannot send the tag ${downTag}: ${errorText(error)}`),
       );
     }, downPauseMs).unref();

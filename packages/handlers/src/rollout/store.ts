@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createFolder } from '@tserf/agent/plugin';
-import { replaceFile } from '@tserf/core/internal';
+import { oneAtATime, replaceFile } from '@tserf/core/internal';
 import { z } from 'zod';
 import { readJson } from '../shared/json.js';
 
@@ -13,7 +13,7 @@ export class Store {
   /** What was there when the store was opened. */
   readonly saved = new Map<string, string>();
   readonly #folder: string;
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #inTurn = oneAtATime();
 
   static async open(folder: string): Promise<Store> {
     const store = new Store(folder);
@@ -32,12 +32,10 @@ export class Store {
   /** Resolves when the text would survive a power cut. Without a text, deletes it. */
   write(name: string, text: string | undefined): Promise<void> {
     const path = join(this.#folder, `${createHash('sha256').update(name).digest('hex')}.json`);
-    const written = this.#last.then(() =>
+    return this.#inTurn(() =>
       text === undefined
         ? rm(path, { force: true })
         : replaceFile(path, JSON.stringify({ name, text }), 0o600),
     );
-    this.#last = written.catch(() => undefined);
-    return written;
   }
 }

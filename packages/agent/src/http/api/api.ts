@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { unescape as decode } from 'node:querystring';
+import { oneAtATime } from '@tserf/core/internal';
 import type { Budget } from '../../access/budget.js';
 import type { Rights } from '../../access/rights.js';
 import type { Agent } from '../../agent.js';
@@ -30,14 +31,8 @@ export class Api {
 
   constructor(agent: Agent, recorder: Recorder, budget: Budget) {
     const runs = new Runs(agent, recorder);
-    let last: Promise<unknown> = Promise.resolve();
-    const inTurn: Call['inTurn'] = (work) => {
-      const result = last.then(work);
-      last = result.catch(() => {});
-      return result;
-    };
     const viewers = new Viewers(agent, recorder, runs);
-    this.#parts = { agent, recorder, budget, runs, viewers, inTurn };
+    this.#parts = { agent, recorder, budget, runs, viewers, inTurn: oneAtATime() };
   }
 
   /** @throws {HttpError} */

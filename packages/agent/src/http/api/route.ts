@@ -1,4 +1,5 @@
 import type { ServerResponse } from 'node:http';
+import type { InTurn } from '@tserf/core/internal';
 import type * as z from 'zod';
 import type { Budget } from '../../access/budget.js';
 import type { Rights } from '../../access/rights.js';
@@ -18,8 +19,8 @@ export interface Call {
   /** The client, for the history. */
   readonly by: string;
   readonly response: ServerResponse;
-  /** Runs `work` when the work of earlier calls has ended. */
-  inTurn<T>(work: () => Promise<T>): Promise<T>;
+  /** All calls share it. */
+  readonly inTurn: InTurn;
 }
 
 /** An operation of the interface. The checks of requests and the OpenAPI document follow from it. */

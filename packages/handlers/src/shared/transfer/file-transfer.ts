@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { QueryEvent } from '@tserf/core';
 import { freeBytes } from '@tserf/core/free-bytes';
-import { abortable } from '@tserf/core/internal';
+import { abortable, oneAtATime } from '@tserf/core/internal';
 import { isDiskFull, writingTo } from '../disk-full.js';
 import { readJson } from '../json.js';
 import {
@@ -65,7 +65,8 @@ export class FileTransfer {
   #added = new Set<string>();
   /** The file that was added last. Its first fetch need not hash it again. */
   #fresh: FileRef | undefined;
-  #last: Promise<unknown> = Promise.resolve();
+  /** A cleaning would delete a file that is just getting its name. */
+  readonly #inTurn = oneAtATime();
 
   /** Call it in `setup`. Creates the folder if it does not exist. */
   static async open(host: TransferHost, options: TransferOptions): Promise<FileTransfer> {
@@ -106,13 +107,6 @@ export class FileTransfer {
       this.#fresh = ref;
       return ref;
     });
-  }
-
-  /** A cleaning would delete a file that is just getting its name. */
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#last.then(work);
-    this.#last = result.catch(() => {});
-    return result;
   }
 
   /**
