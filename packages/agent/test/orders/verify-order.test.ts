@@ -137,14 +137,15 @@ test.for([
   ['deploy@tserf', 'deploy.*@tserf'],
   ['exec.*@tserf', 'exec@tserf'],
   ['admin', 'admin@tserf'],
+  ['!deplyo.db@tserf', '!deploy.db@tserf'],
 ])('the role "%s" is reported, because it never matches', ([role, meant]) => {
   expect(mistakesIn(`git,${role}`)).toEqual([
     `the role "${role}" of ada never matches (write "${meant}")`,
   ]);
 });
 
-test('wildcards and the namespaces of other programs are no mistakes', () => {
+test('wildcards, actions of plugins and namespaces of other programs are no mistakes', () => {
   const own = '*,*@tserf,deploy.*,deploy.sh?p@*,!exec@tserf,push./a@b.service@tserf';
 
-  expect(mistakesIn(`${own},git,file,deploy@example.com`)).toEqual([]);
+  expect(mistakesIn(`${own},backup.db@tserf,git,file,deploy@example.com`)).toEqual([]);
 });
