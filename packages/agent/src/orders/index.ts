@@ -17,7 +17,6 @@ export {
 } from './signed-order.js';
 export { payloadHash, wrapPayload } from './signed-payload.js';
 export { fingerprintOf, isSignedBy, readKey, readKeyLine, type SshKey } from './ssh/key.js';
-export { SshReader } from './ssh/reader.js';
 export { readSignature } from './ssh/signature.js';
 export { newTickets, ticketRefusal } from './tickets.js';
 export { parseTrust, readTrustFiles, type TrustFiles } from './trust-files.js';

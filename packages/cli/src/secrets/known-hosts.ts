@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { homedir } from 'node:os';
 import { isAbsolute } from 'node:path';
-import { isSignedBy, readKey, readSignature, type SshKey, SshReader } from '@tserf/agent/orders';
+import { isSignedBy, readKey, readSignature, type SshKey } from '@tserf/agent/orders';
 import type { ClaimedKeys } from '@tserf/handlers/config-push';
 import type { Io } from '../io.js';
 import { CommandError } from '../output.js';
@@ -52,7 +52,9 @@ export async function checkHost(
     has('@cert-authority', bytes) && !has('@revoked', bytes);
   const isKnown = (signer: SshKey) =>
     has('', signer.bytes) ||
-    readAll((part) => certifies(part, signer, alias ?? name, isAuthority)).includes(true);
+    readAll((part) =>
+      certifies(readKey(part, 'host'), signer, alias ?? name, isAuthority),
+    ).includes(true);
   const { keyNamespace, keyStatement } = await import('@tserf/handlers/config-push/secret');
   const statement = keyStatement({ cluster, node, key });
   const signatures = readAll(readSignature);
@@ -71,22 +73,18 @@ export async function checkHost(
 /** A key without the name of its type. */
 const fieldsOf = ({ bytes, type }: SshKey) => bytes.subarray(4 + type.length);
 
-/** Whether this is a valid host certificate for a key (PROTOCOL.certkeys of OpenSSH). `readKey` takes only those of users. */
-function certifies(bytes: Buffer, key: SshKey, host: string, trusts: (key: SshKey) => boolean) {
-  const reader = new SshReader(bytes);
-  const [type, _nonce] = [reader.text(), reader.string()];
-  const fields = fieldsOf(key);
-  if (type !== `${key.type}-cert-v01@openssh.com` || !reader.bytes(fields.length).equals(fields))
-    return false;
-  const [_serial, isForHost, _id] = [reader.uint64(), reader.uint32() === 2, reader.string()];
-  const names: string[] = [];
-  for (const list = new SshReader(reader.string()); !list.isAtEnd; ) names.push(list.text());
-  const [after, before, now] = [reader.uint64(), reader.uint64(), Date.now() / 1_000];
-  const [options, _extensions, _reserved] = [reader.string(), reader.string(), reader.string()];
-  const authority = readKey(reader.string(), { isAuthority: true });
-  const isValid = isForHost && names.includes(host) && after <= now && now < before;
-  if (!isValid || options.length > 0 || !trusts(authority)) return false;
-  return isSignedBy(authority, bytes.subarray(0, reader.offset), reader.string());
+/** Whether the first argument is a valid certificate of `host` for `key`. */
+function certifies(
+  { bytes, certificate }: SshKey,
+  key: SshKey,
+  host: string,
+  trusts: (key: SshKey) => boolean,
+) {
+  if (certificate === undefined || !bytes.equals(key.bytes)) return false;
+  const { principals, validAfterMs, validBeforeMs, authority, signed, signature } = certificate;
+  const nowMs = Date.now();
+  const isValid = principals.includes(host) && validAfterMs <= nowMs && nowMs < validBeforeMs;
+  return isValid && trusts(authority) && isSignedBy(authority, signed, signature);
 }
 
 /** Also after a failure, so that a damaged line hides no revoked key. Empty if the program is missing. */

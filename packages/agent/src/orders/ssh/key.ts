@@ -24,6 +24,8 @@ interface Certificate {
   readonly signature: Buffer;
 }
 
+type Owner = 'user' | 'host' | 'authority';
+
 interface KeyType {
   /** Reads the fields behind the name of the type. */
   read(reader: SshReader): JsonWebKey;
@@ -85,14 +87,15 @@ const keyTypes: ReadonlyMap<string, KeyType> = new Map([
 const certificateEnding = '-cert-v01@openssh.com';
 
 /**
- * Reads a key or a certificate in its binary form.
+ * Reads a key or a certificate in its binary form. Only the certificates of users are accepted, unless `owner` says otherwise. An authority
+ * cannot have one.
  *
  * @throws {SshFormatError}
  */
-export function readKey(bytes: Buffer, { isAuthority = false } = {}): SshKey {
+export function readKey(bytes: Buffer, owner: Owner = 'user'): SshKey {
   const reader = new SshReader(bytes);
   const name = reader.text();
-  const isCertificate = !isAuthority && name.endsWith(certificateEnding);
+  const isCertificate = owner !== 'authority' && name.endsWith(certificateEnding);
   const isOnDevice = name.startsWith('sk-');
   const ending = isOnDevice ? '@openssh.com' : '';
   const type = isCertificate ? name.replace(certificateEnding, ending) : name;
@@ -103,7 +106,7 @@ export function readKey(bytes: Buffer, { isAuthority = false } = {}): SshKey {
   const jwk = keyType.read(reader);
   const application = isOnDevice ? reader.string() : undefined;
   const plain = Buffer.concat([sshStrings(type), bytes.subarray(start, reader.offset)]);
-  const certified = isCertificate && { certificate: readCertificate(reader, bytes) };
+  const certified = isCertificate && { certificate: readCertificate(reader, bytes, owner) };
   reader.end();
   return { type, bytes: plain, jwk, application, ...certified };
 }
@@ -119,9 +122,10 @@ export function readKeyLine(line: string): SshKey {
   return readKey(Buffer.from(encoded, 'base64'));
 }
 
-function readCertificate(reader: SshReader, bytes: Buffer): Certificate {
+function readCertificate(reader: SshReader, bytes: Buffer, owner: Owner): Certificate {
   reader.uint64(); // serial number
-  if (reader.uint32() !== 1) throw new SshFormatError('its certificate is not for a user');
+  if (reader.uint32() !== (owner === 'host' ? 2 : 1))
+    throw new SshFormatError(`its certificate is not for a ${owner}`);
   reader.string(); // id
   const principals: string[] = [];
   for (const list = new SshReader(reader.string()); !list.isAtEnd; ) principals.push(list.text());
@@ -131,7 +135,7 @@ function readCertificate(reader: SshReader, bytes: Buffer): Certificate {
     throw new SshFormatError('its certificate has critical options, such as force-command');
   reader.string(); // extensions
   reader.string(); // reserved
-  const authority = readKey(reader.string(), { isAuthority: true });
+  const authority = readKey(reader.string(), 'authority');
   const signed = bytes.subarray(0, reader.offset);
   return { principals, validAfterMs, validBeforeMs, authority, signed, signature: reader.string() };
 }
