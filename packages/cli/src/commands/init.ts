@@ -12,8 +12,9 @@ import { configFolder } from '../init/config-folder.js';
 import { firstOperators } from '../init/first-operators.js';
 import { decodeInvitation, encodeInvitation, type Invitation } from '../init/invitation.js';
 import { ownAddress } from '../init/own-address.js';
-import { asUser, signNodeKey } from '../init/sign-node-key.js';
-import { serviceUser, textOf, writeSetup } from '../init/write-setup.js';
+import { asUser, serviceUser } from '../init/service-user.js';
+import { signNodeKey } from '../init/sign-node-key.js';
+import { textOf, writeSetup } from '../init/write-setup.js';
 import { CommandError, formatFlag, printResult, showText } from '../output.js';
 
 const initFlags = {

@@ -1,8 +1,7 @@
 import type { AgentConfig } from '@tserf/agent';
 import { errorText } from '@tserf/core/internal';
+import { asUser, type User } from './service-user.js';
 import { pushPlugin, serviceState } from './write-setup.js';
-
-type User = Readonly<Record<'uid' | 'gid', number>>;
 
 /** Signs the key for secrets with the SSH host keys, which the service cannot read. Returns a line that says how it went. */
 export async function signNodeKey(config: AgentConfig, user: User): Promise<string | undefined> {
@@ -26,23 +25,5 @@ export async function signNodeKey(config: AgentConfig, user: User): Promise<stri
     return `${key}, signed for ${node} with the SSH host key`;
   } catch (error) {
     return `no signed key: ${errorText(error)}`;
-  }
-}
-
-/** The user may have put links into its folders, so root works there with the rights of that user only. */
-export async function asUser<T>(user: User | undefined, work: () => Promise<T>): Promise<T> {
-  if (user === undefined) return work();
-  const { uid, gid } = user;
-  const self = process as Required<NodeJS.Process>;
-  const [groups, ownGid] = [self.getgroups(), self.getegid()];
-  self.setgroups([]);
-  try {
-    self.setegid(gid);
-    self.seteuid(uid);
-    return await work();
-  } finally {
-    self.seteuid(0);
-    self.setegid(ownGid);
-    self.setgroups(groups);
   }
 }

@@ -1,13 +1,12 @@
-import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { chmod, chown, mkdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { readSettings } from '@tserf/agent';
 import { systemErrorText } from '@tserf/core/internal';
 import { CommandError } from '../output.js';
-import { serviceFolder } from './config-folder.js';
 import type { Invitation } from './invitation.js';
 import type { OwnAddress } from './own-address.js';
+import { serviceUser } from './service-user.js';
 
 /** The packages copy this file into the folder of the service. */
 const packagedConfig = '/usr/lib/tserf/agent.yaml';
@@ -29,17 +28,6 @@ handlers:
 
 /** Undefined if the file cannot be read. */
 export const textOf = (path: string) => readFile(path, 'utf8').catch(() => undefined);
-
-/** The user as which the service runs; undefined if the folder is not that of an installed service. */
-export function serviceUser(folder: string) {
-  if (folder !== serviceFolder) return undefined;
-  try {
-    const id = (flag: string) => Number(execFileSync('id', [flag, 'tserf'], { stdio: 'pipe' }));
-    return { uid: id('-u'), gid: id('-g') };
-  } catch {
-    return undefined;
-  }
-}
 
 /**
  * Writes the files of a new member, and returns their names. Writes nothing if it would have to replace what a person has written. The last
