@@ -74,11 +74,12 @@ export function decide(limits: Limits, nodes: readonly PlannedNode[]): Decision 
   }
 
   const [fresh, preparing] = [named('new'), named('preparing')];
-  if (fresh.length + preparing.length > 0)
+  // A node that still ends an earlier change may take minutes. The others begin without it.
+  if (fresh.length > 0 || nodes.some(({ state, isOut }) => state === 'preparing' && !isOut))
     return { type: 'prepare', nodes: fresh.slice(0, preparingLimit - preparing.length) };
 
   const waiting = named('waiting');
-  if (waiting.length + busy.length === 0)
+  if (preparing.length + waiting.length + busy.length === 0)
     return { type: 'end', result: nodes.every(isAbsent) ? 'failed' : 'succeeded' };
   const areCanariesDone = canaries.every(({ state }) => state === 'done');
   const unconfirmed = canaries.filter(({ isConfirmed }) => !isConfirmed);

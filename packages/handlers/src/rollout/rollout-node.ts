@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { lockLimitMs } from './lock.js';
 import type { Answer, Report, StepName } from './messages.js';
-import { isSame, type Order, readOrder } from './order.js';
+import { type Order, readOrder } from './order.js';
 import { type NodeState, nodeStates } from './plan.js';
 
 /** What the coordinator knows of a node, also after a restart. */
@@ -9,6 +9,7 @@ export const savedNodeSchema = z.object({
   name: z.string(),
   state: z.enum(nodeStates),
   isConfirmed: z.boolean(),
+  isOut: z.boolean().default(false),
   hasRefused: z.boolean().default(false),
 });
 
@@ -91,9 +92,9 @@ export class RolloutNode {
     this.hasAnswered = answer !== undefined;
     this.token = this.report?.token ?? this.token;
     if (this.isMine) this.#heardMs = nowMs;
-    // A lost answer does not bring a node back into use. But one that stays silent must not hold up the others.
-    if (this.report === undefined) this.isOut &&= this.isNear(nowMs);
-    else this.isOut = this.report.isOut || this.#changesForOthers(this.report);
+    // A lost answer does not bring a node back into use.
+    if (this.report !== undefined)
+      this.isOut = this.report.isOut || this.#changesForOthers(this.report);
   }
 
   #changesForOthers({ step }: Report): boolean {
@@ -107,16 +108,12 @@ export class RolloutNode {
   }
 
   /** Ends the step if the last report says so. */
-  follow(order: Order): void {
-    const { step, report } = this;
-    if (step === undefined || report === undefined) return;
-    const { key, result, phase = '', reason = 'it failed', output } = report.step ?? {};
-    if (key === `${this.#rollout} ${step}`) {
-      this.phase = phase;
-      this.output = output;
-      if (result !== 'running') this.finish(result === 'failed' ? reason : undefined);
-      // Its agent was restarted meanwhile, and has completed the step.
-    } else if (step === 'apply' && result !== 'running' && isSame(this.has, order)) this.finish();
+  follow(): void {
+    const { key, result, phase = '', reason = 'it failed', output } = this.report?.step ?? {};
+    if (key !== `${this.#rollout} ${this.step}`) return;
+    this.phase = phase;
+    this.output = output;
+    if (result !== 'running') this.finish(result === 'failed' ? reason : undefined);
   }
 
   /** A silent node fails after a while, or as soon as the cluster knows that it has failed. One that has left may be restarting. */
@@ -124,7 +121,9 @@ export class RolloutNode {
     const isLost = nowMs - Math.max(this.#heardMs, this.#startedMs) > lockLimitMs;
     // A coordinator that has just started takes all other members for failed ones.
     const isGone = hasFailed && Number.isFinite(this.#heardMs);
-    if (this.step === undefined || !(isGone || isLost)) return;
+    if (!isGone && !isLost) return;
+    // It must not hold up the others.
+    this.isOut = false;
     // Nothing has changed there, and it gets the version when it returns.
     if (this.step === 'prepare') this.leaveOut(this.silence);
     else this.finish(this.silence);

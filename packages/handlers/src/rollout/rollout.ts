@@ -272,6 +272,8 @@ export class Rollout {
       else if (isSame(has, order) && !node.isOut && (isCatchUp || report.problem === undefined))
         node.state = 'unchanged';
     }
+    // A node that ends an earlier change would be a slow canary, or one that has nothing to try.
+    this.#nodes = this.#nodes.toSorted((one, other) => Number(one.isOut) - Number(other.isOut));
     if (this.#nodes.every(({ state }) => state === 'absent'))
       throw new EarlyEnd('failed', this.#nodes[0]?.reason ?? 'no node accepts it');
   }
@@ -322,7 +324,7 @@ export class Rollout {
       node.miss(member?.status === 'failed', this.#host.nowMs());
       return;
     }
-    node.follow(order);
+    node.follow();
     const isOver = (what: string) => new EarlyEnd('interrupted', `${name} ${what}`);
     if (node.state !== 'absent' && wanted !== undefined && compare(wanted, order) > 0)
       throw isOver(`got a newer order, for ${wanted.version}`);
@@ -341,9 +343,16 @@ export class Rollout {
     const beganMs = this.#host.nowMs();
     let left = this.#nodes;
     let isSafe = false;
+    // An agent that has just restarted ignores the message, and answers with its new token. So it is told once more.
+    const answered = new Set<RolloutNode>();
+    const lacksOrder = ({ wanted }: RolloutNode) =>
+      order !== undefined && wanted?.id !== this.#order?.id;
     for (;;) {
       await this.#ask(left, (lock) => ({ ...lock, type: 'end', order, entry }));
-      left = left.filter((node) => node.report === undefined || node.isMine);
+      left = left.filter(
+        (node) => !node.report || node.isMine || (lacksOrder(node) && !answered.has(node)),
+      );
+      for (const node of left) if (node.report) answered.add(node);
       isSafe = order === undefined || left.length < this.#nodes.length / 2;
       // After a restart, this node has to meet the others first.
       const limitMs = isSafe ? endLimitMs : lockLimitMs;

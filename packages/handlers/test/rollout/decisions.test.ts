@@ -45,6 +45,13 @@ test('nodes that are out of use for another reason count in the batch', () => {
   expect(decide(limits, all)).toEqual({ type: 'apply', nodes: ['b'] });
 });
 
+test('a node that ends an earlier change holds up only the end', () => {
+  const late = { name: 'z', state: 'preparing', isOut: true, isConfirmed: false } as const;
+
+  expect(decide(limits, [...nodes('waiting'), late])).toEqual({ type: 'apply', nodes: ['a'] });
+  expect(decide(limits, [...nodes('done'), late])).toEqual({ type: 'apply', nodes: [] });
+});
+
 test('a failed canary ends the rollout, even if failures are allowed', () => {
   expect(decide({ ...limits, maxFailures: 5 }, nodes('failed', 'waiting'))).toEqual({
     type: 'end',

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { lockLimitMs } from '../../src/rollout/lock.js';
 import type { Report } from '../../src/rollout/messages.js';
 import { RolloutNode } from '../../src/rollout/rollout-node.js';
 
@@ -12,13 +11,14 @@ function nodeWith(report: Partial<Report>): RolloutNode {
   return node;
 }
 
-test('a node stays out of use when an answer is lost, but not when it stays silent', () => {
+test('a node stays out of use when an answer is lost, but not when it has failed', () => {
   const node = nodeWith({ isOut: true });
 
   node.hear(undefined, 'shop', 2_000);
+  node.miss(false, 2_000);
   expect(node.isOut).toBe(true);
 
-  node.hear(undefined, 'shop', lockLimitMs);
+  node.miss(true, 9_000);
   expect(node.isOut).toBe(false);
 });
 

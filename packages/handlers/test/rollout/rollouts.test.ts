@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import type { Rollouts } from '../../src/rollout/rollouts.js';
 import { simulate } from './simulate.js';
 import { item, minute, type SimulatedNode, second, World } from './world.js';
 
@@ -20,6 +21,23 @@ function order(coordinator: SimulatedNode | undefined, version: string) {
   return coordinator?.rollouts?.begin({ ...about, fetchContent: async () => ({}) });
 }
 
+/** Web servers that run version 1, and a coordinator. Nothing goes wrong by chance. */
+async function runningCluster(size: number) {
+  const { clock, nodes } = new World(1, size);
+  const ops = nodes.at(-1);
+  clock.chance = () => false;
+  for (const node of nodes) node.start();
+  await clock.runUntil(minute);
+  order(ops, '1');
+  await clock.runUntil(5 * minute);
+  const until = async (holds: () => unknown) => {
+    const endMs = clock.nowMs + 10 * minute;
+    while (!holds() && clock.nowMs < endMs) await clock.runUntil(clock.nowMs + 20);
+    expect(holds()).toBeTruthy();
+  };
+  return { clock, nodes, ops, until };
+}
+
 test('a rollout begins without a node that has just died', async () => {
   const { clock, nodes } = new World(1, 2);
   const [first, dying, ops] = nodes;
@@ -35,12 +53,8 @@ test('a rollout begins without a node that has just died', async () => {
 });
 
 test('when half of the nodes die before their turn, the others return to what is wanted', async () => {
-  const { clock, nodes } = new World(1, 2);
-  const [first, dying, ops] = nodes;
-  for (const node of nodes) node.start();
-  await clock.runUntil(minute);
-  order(ops, '1');
-  await clock.runUntil(5 * minute);
+  const { clock, nodes, ops } = await runningCluster(2);
+  const [first, dying] = nodes;
 
   const rollout = order(ops, '2');
   while (first?.running?.version !== '2') await clock.runUntil(clock.nowMs + second);
@@ -55,12 +69,7 @@ test.each([
   [20, '2'],
   [120, '1'],
 ])('after %i s without its coordinator, a rollout ends at version %s', async (seconds, version) => {
-  const { clock, nodes } = new World(1, 3);
-  const ops = nodes.at(-1);
-  for (const node of nodes) node.start();
-  await clock.runUntil(minute);
-  order(ops, '1');
-  await clock.runUntil(5 * minute);
+  const { clock, nodes, ops } = await runningCluster(3);
 
   order(ops, '2');
   while (!ops?.disk.has(`rollout ${item}`)) await clock.runUntil(clock.nowMs + 100);
@@ -74,22 +83,54 @@ test.each([
   ]);
 });
 
-test('an order changes a node that still has its version, but is on the way to another', async () => {
-  const { clock, nodes } = new World(1, 2);
-  const [, late, ops] = nodes;
-  for (const node of nodes) node.start();
-  await clock.runUntil(minute);
-  order(ops, '1');
-  await clock.runUntil(5 * minute);
+test('a node that is on the way to another version gets the ordered one, and is no canary', async () => {
+  const { nodes, ops, until } = await runningCluster(2);
   const stopped = order(ops, '2');
-  while (late?.isServing) await clock.runUntil(clock.nowMs + 100);
+  await until(() => !nodes[0]?.isServing);
   stopped?.stop();
-  while (stopped?.progress.end === undefined) await clock.runUntil(clock.nowMs + 100);
+  await until(() => stopped?.progress.end);
 
   const rollout = order(ops, '1');
-  while (rollout?.progress.end === undefined) await clock.runUntil(clock.nowMs + 100);
+  await until(() => rollout?.progress.end);
 
-  expect(rollout.progress.end.result).toBe('succeeded');
-  expect(rollout.progress.nodes.map(({ state }) => state)).toEqual(['done', 'done']);
-  expect(late?.running?.version).toBe('1');
+  expect(rollout?.progress.nodes).toMatchObject([
+    { name: 'n1', state: 'unchanged' },
+    { name: 'n0', state: 'done' },
+  ]);
+  expect(nodes[0]?.running?.version).toBe('1');
+});
+
+test('agents that restart just before the end store the order all the same', async () => {
+  const { nodes, ops, until } = await runningCluster(3);
+  const restarted = nodes.slice(0, 2);
+  const rollout = order(ops, '2');
+  await until(() => rollout?.progress.nodes[2]?.phase === 'healthy for 9 of 10 s');
+
+  for (const node of restarted) node.crash(50);
+  await until(() => restarted.every(({ rollouts }) => rollouts));
+  // Only the coordinator's last message may tell them.
+  for (const { rollouts } of nodes) if (rollouts) dropNews(rollouts);
+  await until(() => rollout?.progress.end);
+
+  const wanted = restarted.map(({ name, tags, rollouts }) =>
+    rollouts?.wantedBy({ name, tags, status: 'alive' }, item),
+  );
+  expect(wanted).toMatchObject([{ version: '2' }, { version: '2' }]);
+});
+
+function dropNews(rollouts: Rollouts): void {
+  const answer = rollouts.answer.bind(rollouts);
+  rollouts.answer = async (message) => (message.type === 'news' ? {} : answer(message));
+}
+
+test('an order repairs a node whose agent restarts just before its turn', async () => {
+  const { nodes, ops, until } = await runningCluster(3);
+  for (const node of nodes.slice(0, 2)) node.isChangedByHand = true;
+  const rollout = order(ops, '1');
+  await until(() => rollout?.progress.nodes[0]?.phase === 'healthy for 9 of 10 s');
+
+  nodes[1]?.crash(50);
+  await until(() => rollout?.progress.end);
+
+  expect(nodes[1]?.isChangedByHand).toBe(false);
 });

@@ -159,6 +159,7 @@ export class SimulatedNode {
   isServing = true;
   /** It has failed by itself or crashed in the middle of a change, and has not been healthy since. */
   isExcused = false;
+  isChangedByHand = false;
   readonly #world: World;
   readonly #clockErrorMs: number;
   readonly #usedOrders = new Set<string>();
@@ -276,7 +277,9 @@ export class SimulatedNode {
         this.isServing = false;
         await pause(clock.between(100, 2_000));
         this.running = order;
+        this.isChangedByHand = false;
       },
+      difference: async () => (this.isChangedByHand ? 'changed by hand' : undefined),
       start: async (order) => {
         const { version = '' } = order ?? {};
         const first = badVersions.get(version) ?? this.name;
