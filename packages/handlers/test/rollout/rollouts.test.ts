@@ -127,7 +127,7 @@ test('an order repairs a node whose agent restarts just before its turn', async 
   const { nodes, ops, until } = await runningCluster(3);
   for (const node of nodes.slice(0, 2)) node.isChangedByHand = true;
   const rollout = order(ops, '1');
-  await until(() => rollout?.progress.nodes[0]?.phase === 'healthy for 9 of 10 s');
+  await until(() => rollout?.progress.nodes[0]?.state === 'checking');
 
   nodes[1]?.crash(50);
   await until(() => rollout?.progress.end);
