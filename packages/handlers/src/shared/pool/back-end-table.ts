@@ -30,16 +30,15 @@ export class BackEndTable {
     return this.#problems;
   }
 
-  update(members: readonly SerfMember[], nowMs: number): void {
+  /** Takes the members that `select` selects. */
+  update(selected: readonly SerfMember[], nowMs: number): void {
     const problems: string[] = [];
-    const tags = Object.entries(this.#options.select);
-    const selected = members.filter((member) =>
-      tags.every(([tag, value]) => member.tags[tag] === value),
-    );
     const failed = selected.filter(({ status }) => status === 'failed').map(({ name }) => name);
     const living = selected.filter(({ status }) => status === 'alive');
-    const service = this.#options.service ?? this.#options.select['role'] ?? '';
-    const down = living.filter(({ tags }) => downServices(tags).includes(service));
+    const { service, select } = this.#options;
+    const down = living.filter(({ tags }) =>
+      downServices(tags).includes(service ?? (select['role'] && tags['role']) ?? ''),
+    );
     const alive = this.#read(
       living.filter((member) => !down.includes(member)),
       problems,

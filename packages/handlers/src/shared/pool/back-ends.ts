@@ -1,6 +1,6 @@
 import { isIP } from 'node:net';
 import type { SerfMember } from '@tserf/core';
-import { serviceName } from '@tserf/core/internal';
+import { errorText, memberSelector, serviceName } from '@tserf/core/internal';
 import { z } from 'zod';
 
 /** One server of a pool: a member of the cluster, and the port of its service. */
@@ -16,9 +16,11 @@ export interface BackEnd {
 
 /** The options that choose the servers of a pool, for the schema of a plugin. */
 export const backEndOptions = {
-  /** The tags of the members that belong to the pool, with their exact values. */
-  select: z.record(z.string(), z.string()),
-  /** Members leave the pool while this service is down. Default: the role in `select`. */
+  /** Selects the members that belong to the pool: see `memberSelector`. */
+  select: z.record(z.string(), z.string()).superRefine(async (select, context) => {
+    await memberSelector(select).catch((error) => context.addIssue(errorText(error)));
+  }),
+  /** Members leave the pool while this service is down. Default: their role, if `select` has one. */
   service: z.string().regex(serviceName, 'expected the name of a check, such as web').optional(),
   /** The port of the service, or the name of the tag that contains it. */
   port: z.union([z.int().min(1).max(65_535), z.string().min(1)]),

@@ -1,5 +1,5 @@
 import type { HandlerContext, HandlerFunctions } from '@tserf/agent/plugin';
-import { after, type Timer } from '@tserf/core/internal';
+import { after, type MemberSelector, memberSelector, type Timer } from '@tserf/core/internal';
 import { problemText } from '../problem-text.js';
 import { BackEndTable } from './back-end-table.js';
 import type { BackEnd, BackEndOptions } from './back-ends.js';
@@ -30,14 +30,15 @@ const joinMs = 3_000;
 const namesLimit = 10;
 
 /** Keeps all targets of a plugin up to date with the members of the cluster. Returns what `setup` must return. */
-export function keepPool(
+export async function keepPool(
   context: HandlerContext<BackEndOptions>,
   targets: readonly PoolTarget[],
-): HandlerFunctions {
+): Promise<HandlerFunctions> {
+  const isSelected = await memberSelector(context.options.select);
   const problems = new Map<PoolTarget, readonly string[]>();
   const keepers = targets.map(
     (target) =>
-      new PoolKeeper(target, context, (found) => {
+      new PoolKeeper(target, context, isSelected, (found) => {
         problems.set(target, found);
         context.problem(problemText([...new Set([...problems.values()].flat())]));
       }),
@@ -57,6 +58,7 @@ class PoolKeeper {
   readonly #target: PoolTarget;
   readonly #table: BackEndTable;
   readonly #context: HandlerContext<BackEndOptions>;
+  readonly #isSelected: MemberSelector;
   /** Called with all present problems after each attempt. */
   readonly #report: (problems: readonly string[]) => void;
   #hasStarted = false;
@@ -67,11 +69,13 @@ class PoolKeeper {
   constructor(
     target: PoolTarget,
     context: HandlerContext<BackEndOptions>,
+    isSelected: MemberSelector,
     report: (problems: readonly string[]) => void,
   ) {
     this.#target = target;
     this.#table = new BackEndTable(context.options);
     this.#context = context;
+    this.#isSelected = isSelected;
     this.#report = report;
     this.#runAfter(joinMs);
     this.changed();
@@ -107,7 +111,7 @@ class PoolKeeper {
     const { members, signal, log } = this.#context;
     this.#hasStarted = true;
     this.#firstChangeMs = undefined;
-    this.#table.update(members(), performance.now());
+    this.#table.update(members().filter(this.#isSelected), performance.now());
     const { backEnds, problems } = this.#table;
     try {
       if (backEnds.length > 0 && (await this.#target.apply(backEnds, signal)))

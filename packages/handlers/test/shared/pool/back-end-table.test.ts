@@ -22,7 +22,7 @@ function names({ backEnds }: BackEndTable): string[] {
   return backEnds.map(({ name }) => name);
 }
 
-test('contains living members with the right tags, sorted by name', () => {
+test('contains the members that can serve, sorted by name', () => {
   const table = new BackEndTable({ ...options, port: 'http' });
   const web = { role: 'web', http: '8080' };
 
@@ -30,7 +30,6 @@ test('contains living members with the right tags, sorted by name', () => {
     [
       testMember({ name: 'web-2', address: '10.0.0.2', tags: { ...web, weight: '5' } }),
       testMember({ name: 'web-1', address: '10.0.0.1', tags: web }),
-      testMember({ name: 'db-1', address: '10.0.0.3', tags: { ...web, role: 'db' } }),
       testMember({ name: 'resting', address: '10.0.0.4', tags: { ...web, weight: '0' } }),
       testMember({ name: 'deploying', address: '10.0.0.5', tags: { ...web, drain: 'true' } }),
     ],

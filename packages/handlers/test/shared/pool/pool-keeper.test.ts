@@ -49,6 +49,20 @@ test('changes are applied together, but not later than after three seconds', asy
   await handler.stop();
 });
 
+test('select has the rules of -to', async () => {
+  const options = (name: string) => ({ options: { select: { role: 'web', name }, port: 80 } });
+  await expect(TestHandler.start(plugin, options('web-('))).rejects.toThrow(
+    'select: invalid pattern name=web-(',
+  );
+  const handler = await TestHandler.start(plugin, options('web-[1-3]'));
+
+  await handler.join(member(1), member(2), { ...member(3), tags: { role: 'db' } }, member(10));
+  await vi.advanceTimersByTimeAsync(300);
+
+  expect(sizes).toEqual([2]);
+  await handler.stop();
+});
+
 test('an agent that knows only itself waits until it has joined the cluster', async () => {
   const handler = await start({ role: 'web' });
   await handler.update('self', { role: 'web', version: '2' });
