@@ -3,7 +3,7 @@
 export { type AuditEntry, type AuditRecord, recordedItem } from './audit-log.js';
 export { type AuditPage, auditSubject } from './audit-page.js';
 export type { OperatorsReport } from './open-operators.js';
-export { type Expected, Operators, type OrderPolicy } from './operators.js';
+export { type Expected, isTooEarly, Operators, type OrderPolicy } from './operators.js';
 export { roleMistakes } from './role-mistakes.js';
 export {
   joinOrder,

@@ -113,6 +113,11 @@ export function expiry({ atMs, expiresMs }: OrderFields): string | undefined {
   return lateMs > 0 ? `the order expired ${timeText(lateMs)} ago${clocks}` : undefined;
 }
 
+/** Whether a node has refused an order because, by its clock, it has not been signed yet. */
+export function isTooEarly(refusal: string): boolean {
+  return refusal.endsWith(` in the future${clocks}`);
+}
+
 const clocks = ' (is the clock of this node or of the signer wrong?)';
 
 const timeText = (ms: number) => formatGoDuration(Math.ceil(ms / 60_000) * 60_000);

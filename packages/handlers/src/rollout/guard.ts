@@ -2,7 +2,7 @@ import type { AuditEntry, Expected, Verdict } from '@tserf/agent/orders';
 import { memberMismatch } from '@tserf/core/internal';
 import { z } from 'zod';
 import { readJson } from '../shared/json.js';
-import type { RolloutHost } from './host.js';
+import { type RolloutHost, tryToWrite } from './host.js';
 import type { WorkMessage } from './messages.js';
 import {
   basisOf,
@@ -208,6 +208,6 @@ export class Guard {
     const all = [...others, { ...this.#find(order), number, text, ...news }];
     const seen = all.sort((one, other) => one.number - other.number).slice(-seenLimit);
     this.#seen.set(item, seen);
-    await this.#host.write(`seen ${item}`, JSON.stringify(seen));
+    await tryToWrite(this.#host, `seen ${item}`, JSON.stringify(seen));
   }
 }

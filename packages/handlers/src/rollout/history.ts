@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { fitting, readJson } from '../shared/json.js';
-import type { RolloutHost } from './host.js';
+import { type RolloutHost, tryToWrite } from './host.js';
 import { entrySchema, type HistoryEntry } from './messages.js';
 
 const fileName = 'history';
@@ -25,6 +25,6 @@ export class History {
   async add(entry: HistoryEntry): Promise<void> {
     if (this.#entries.some(({ id }) => id === entry.id)) return;
     this.#entries = fitting([...this.#entries, entry].slice(-entriesLimit).reverse()).reverse();
-    await this.#host.write(fileName, JSON.stringify(this.#entries));
+    await tryToWrite(this.#host, fileName, JSON.stringify(this.#entries));
   }
 }

@@ -1,5 +1,6 @@
 import type { Operators } from '@tserf/agent/orders';
 import type { HandlerLog } from '@tserf/agent/plugin';
+import { reasonOf } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import type { Item } from './item.js';
 import type { Answer, HistoryEntry, Message } from './messages.js';
@@ -47,4 +48,15 @@ export interface RolloutHost {
   write(name: string, text: string | undefined): Promise<void>;
   /** Takes this node out of the load balancers, or back, as far as this item is concerned. */
   drain(item: string, isDraining: boolean): Promise<void>;
+}
+
+/** Writes, and only logs a failure. A node with a full disk must still answer, coordinate, and go back to the version before. */
+export function tryToWrite(
+  host: RolloutHost,
+  name: string,
+  text: string | undefined,
+): Promise<void> {
+  return host
+    .write(name, text)
+    .catch((error) => host.log.error(`cannot save the state of rollouts: ${reasonOf(error)}`));
 }

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { readJson } from '../shared/json.js';
-import type { RolloutHost } from './host.js';
+import { type RolloutHost, tryToWrite } from './host.js';
 import { type Item, type StepContext, StepError } from './item.js';
 import { isSame, type Order, readOrder } from './order.js';
 import { stepError } from './service.js';
@@ -106,6 +106,8 @@ export class ItemChanger {
 
   async apply(order: Order, job: Job): Promise<void> {
     await job.item.prepare(order, job);
+    // A full disk ends the step here. Later, going back would restart the service.
+    await this.#host.write(savedName(this.#name), this.#record);
     await this.#change(firstTry(order), job);
   }
 
@@ -247,9 +249,15 @@ export class ItemChanger {
     await this.#save();
   }
 
+  /** No new version is tried without a record, because nothing would take it back after a crash. */
   #save(): Promise<void> {
+    const name = savedName(this.#name);
+    if (this.#trying?.isGoingBack === false) return this.#host.write(name, this.#record);
+    return tryToWrite(this.#host, name, this.#record);
+  }
+
+  get #record(): string {
     const trying = this.#trying && { ...this.#trying, order: this.#trying.order?.text };
-    const record = { has: this.#has?.text, before: this.#before?.text, trying };
-    return this.#host.write(savedName(this.#name), JSON.stringify(record));
+    return JSON.stringify({ has: this.#has?.text, before: this.#before?.text, trying });
   }
 }

@@ -3,7 +3,7 @@ import { type MemberSelector, memberSelector } from '@tserf/core/internal';
 import { z } from 'zod';
 import { fitting, readJson } from '../shared/json.js';
 import type { Guard } from './guard.js';
-import type { Member, RolloutHost } from './host.js';
+import { type Member, type RolloutHost, tryToWrite } from './host.js';
 import { admit, compare, type Order, readOrder, remember } from './order.js';
 
 /** Far more than a cluster needs. Further items are ignored. */
@@ -90,12 +90,12 @@ export class OrderBook {
     return fitting(this.all.slice(offset).map(({ text }) => text));
   }
 
-  /** Takes orders of other members, which may be anything. Resolves to whether there was a new one, when it is on the disk. */
+  /** Takes orders of other members, which may be anything. Resolves to whether there was a new one, after the write. */
   async learn(texts: readonly string[]): Promise<boolean> {
     if (!(await this.#add(texts, (order) => this.#guard.believes(order)))) return false;
     const highest = Object.fromEntries(this.#highest);
     const orders = this.all.map(({ text }) => text);
-    await this.#host.write(fileName, JSON.stringify({ highest, orders }));
+    await tryToWrite(this.#host, fileName, JSON.stringify({ highest, orders }));
     return true;
   }
 

@@ -1,8 +1,9 @@
+import { isTooEarly } from '@tserf/agent/orders';
 import { reasonOf } from '@tserf/agent/plugin';
 import { memberSelector } from '@tserf/core/internal';
 import { z } from 'zod';
 import { readJson } from '../shared/json.js';
-import type { Member, RolloutHost } from './host.js';
+import { type Member, type RolloutHost, tryToWrite } from './host.js';
 import { lockLimitMs } from './lock.js';
 import type { HistoryEntry, LockMessage, Report } from './messages.js';
 import { compare, isSame, type Order, readOrder, versionBefore, writeOrder } from './order.js';
@@ -59,6 +60,8 @@ class EarlyEnd extends Error {
 const savedSchema = z.object({
   id: z.string(),
   order: z.string(),
+  /** The signer, whom the order itself may name differently. */
+  by: z.string().optional(),
   receipt: z.string().optional(),
   beganMs: z.number(),
   /** When it was saved, by the clock of this node. */
@@ -101,7 +104,8 @@ export class Rollout {
       const saved = name.startsWith(savedPrefix) ? readJson(savedSchema, text) : undefined;
       const order = readOrder(saved?.order);
       if (saved === undefined || order === undefined) return [];
-      const rollout = new Rollout(host, book, { ...order, receipt: saved.receipt });
+      const { by = order.by, receipt } = saved;
+      const rollout = new Rollout(host, book, { ...order, by, receipt });
       rollout.#id = saved.id;
       rollout.#beganMs = saved.beganMs;
       rollout.#nodes = saved.nodes.map((node) =>
@@ -157,7 +161,8 @@ export class Rollout {
       return await this.#end(await this.#carryOut(this.#order as Order));
     } catch (error) {
       if (error instanceof EarlyEnd) return this.#end(error.result, error.message);
-      throw error;
+      if (this.#host.signal.aborted) throw error;
+      return this.#end(this.#order === undefined ? 'failed' : 'interrupted', reasonOf(error));
     }
   }
 
@@ -169,7 +174,7 @@ export class Rollout {
   /** Chooses the nodes, takes their locks, and gives them the order. */
   async #begin(): Promise<void> {
     const { to, fetchContent } = this.#wish;
-    const isReceiver = await memberSelector(to).catch(fail);
+    const isReceiver = await memberSelector(to);
     const { self } = this.#host;
     const receivers = (status: Member['status']) =>
       this.#host.members().filter((member) => member.status === status && isReceiver(member));
@@ -178,7 +183,7 @@ export class Rollout {
     const isLast = (name: string) => Number(name === self.name);
     names.sort((one, other) => isLast(one) - isLast(other) || (one < other ? -1 : 1));
     this.#nodes = names.map((name) => new RolloutNode(name, this.#id, this.#host.nowMs()));
-    const content = await fetchContent?.().catch(fail);
+    const content = await fetchContent?.();
     await this.#meet();
     await this.#lock();
     // Without tags, it is not known which of the other failed members have the plugin.
@@ -272,6 +277,10 @@ export class Rollout {
       else if (isSame(has, order) && !node.isOut && (isCatchUp || report.problem === undefined))
         node.state = 'unchanged';
     }
+    // When its time has come, such an order would replace all those that were given until then.
+    const behind = this.#nodes.filter(({ reason = '' }) => isTooEarly(reason));
+    if (behind.length >= this.#nodes.length / 2)
+      throw new EarlyEnd('failed', `${behind[0]?.name} says: ${behind[0]?.reason}`);
     // A node that ends an earlier change would be a slow canary, or one that has nothing to try.
     this.#nodes = this.#nodes.toSorted((one, other) => Number(one.isOut) - Number(other.isOut));
     if (this.#nodes.every(({ state }) => state === 'absent'))
@@ -361,7 +370,7 @@ export class Rollout {
     }
     const heard = this.#nodes.length - left.length;
     if (order !== undefined && heard > 0) await this.#book.learn([order]);
-    await this.#host.write(savedPrefix + this.#wish.item, undefined);
+    await tryToWrite(this.#host, savedPrefix + this.#wish.item, undefined);
     const doubt = `only ${heard} nodes have heard that it succeeded`;
     this.#entry = isSafe ? entry : { ...entry, result: 'interrupted', reason: doubt };
     return this.#entry;
@@ -413,20 +422,16 @@ export class Rollout {
   /** Nodes ask for another catch-up if this one is interrupted. */
   async #save({ text: order }: Order): Promise<void> {
     if (this.#action === 'catch-up') return;
-    const { id, beganMs } = this.#about;
-    const rollout = { id, beganMs, order, seq: this.#seq, savedMs: this.#host.clockMs() };
+    const { id, by, beganMs } = this.#about;
+    const rollout = { id, by, beganMs, order, seq: this.#seq, savedMs: this.#host.clockMs() };
     // The schema takes those fields of the nodes that are needed after a restart.
     const saved = savedSchema.parse({
       ...rollout,
       receipt: this.#wish.receipt,
       nodes: this.#nodes,
     });
-    await this.#host.write(savedPrefix + this.#wish.item, JSON.stringify(saved));
+    await tryToWrite(this.#host, savedPrefix + this.#wish.item, JSON.stringify(saved));
   }
-}
-
-function fail(error: unknown): never {
-  throw new EarlyEnd('failed', reasonOf(error));
 }
 
 /** Another rollout, which has the lock of a node. */

@@ -134,3 +134,46 @@ test('an order repairs a node whose agent restarts just before its turn', async 
 
   expect(nodes[1]?.isChangedByHand).toBe(false);
 });
+
+test('a version that fills the disk is taken back', async () => {
+  const { nodes, ops, until } = await runningCluster(2);
+  const [canary] = nodes as [SimulatedNode];
+  const rollout = order(ops, '2');
+  await until(() => canary.running?.version === '2');
+
+  canary.isDiskFull = true;
+  await until(() => rollout?.progress.end);
+
+  expect(rollout?.progress.end?.reason).toBe('no space left (1 runs again)');
+  expect(canary).toMatchObject({ running: { version: '1' }, isServing: true });
+});
+
+test('a node with a full disk can coordinate, and fails without a change as a receiver', async () => {
+  const { nodes, ops, until } = await runningCluster(2);
+  const [canary] = nodes as [SimulatedNode];
+  Object.assign(ops ?? {}, { isDiskFull: true });
+  const second = order(ops, '2');
+  await until(() => second?.progress.end);
+  expect(second?.progress.end?.result).toBe('succeeded');
+
+  canary.isDiskFull = true;
+  const third = order(ops, '3');
+  await until(() => third?.progress.end || !canary.isServing);
+
+  expect(third?.progress.end?.reason).toBe('no space left');
+});
+
+test.each([
+  [1, 'succeeded', '2'],
+  [2, 'failed', '1'],
+])('an order that is in the future for %i of 3 nodes has %s', async (count, result, version) => {
+  const { nodes, ops, until } = await runningCluster(3);
+  for (const node of nodes.slice(0, count))
+    node.refusal =
+      'the order is 1h0m0s in the future (is the clock of this node or of the signer wrong?)';
+
+  const rollout = order(ops, '2');
+  await until(() => rollout?.progress.end);
+
+  expect([rollout?.progress.end?.result, nodes[2]?.running?.version]).toEqual([result, version]);
+});

@@ -20,9 +20,9 @@ export interface SimulationOptions {
 }
 
 /**
- * Rollouts in a cluster in which everything goes wrong for a while: partitions, lost and repeated messages, crashes, new disks, wrong clocks,
- * bad versions. Then it has 15 quiet minutes. Resolves to how often everything happened. `BROKEN` begins a broken promise; `rare` begins
- * what only a consensus could avoid, because both parts of a divided network act.
+ * Rollouts in a cluster in which everything goes wrong for a while: partitions, lost and repeated messages, crashes, new and full disks,
+ * wrong clocks, bad versions. Then it has 15 quiet minutes. Resolves to how often everything happened. `BROKEN` begins a broken promise;
+ * `rare` begins what only a consensus could avoid, because both parts of a divided network act.
  */
 export async function simulate(
   seed: number,
@@ -69,6 +69,10 @@ class Simulation {
     this.#often(300, 1_500, (node) => {
       node.isDeafTo.add(clock.pick(nodes));
       clock.after(clock.between(10, 900) * second, () => node.isDeafTo.clear());
+    });
+    this.#often(300, 1_500, (node) => {
+      node.isDiskFull = true;
+      clock.after(clock.between(10, 300) * second, () => (node.isDiskFull = false));
     });
     this.#often(200, 900, (node) => {
       if ('zone' in node.tags) node.tags = { role: 'web', zone: clock.pick(['a', 'b']) };

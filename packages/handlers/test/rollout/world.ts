@@ -160,6 +160,9 @@ export class SimulatedNode {
   /** It has failed by itself or crashed in the middle of a change, and has not been healthy since. */
   isExcused = false;
   isChangedByHand = false;
+  isDiskFull = false;
+  /** Why it refuses all orders. */
+  refusal: string | undefined;
   readonly #world: World;
   readonly #clockErrorMs: number;
   readonly #usedOrders = new Set<string>();
@@ -240,6 +243,7 @@ export class SimulatedNode {
       write: async (name, text) => {
         if (!isAlive()) return;
         if (text === undefined) this.disk.delete(name);
+        else if (this.isDiskFull) throw new Error('no space left');
         else this.disk.set(name, text);
       },
       drain: async () => {},
@@ -271,7 +275,7 @@ export class SimulatedNode {
     const { clock, badVersions } = world;
     let sickMs = 0;
     return {
-      refuses: async () => undefined,
+      refuses: async () => this.refusal,
       prepare: () => pause(clock.between(100, 3_000)),
       place: async (order) => {
         this.isServing = false;
