@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { commandSchemas, orderCommandShape } from '../rollout/commands.js';
 import type { Order } from '../rollout/order.js';
 import { RolloutPlugin } from '../rollout/plugin.js';
-import { readCommand } from '../shared/json.js';
+import { onCommand } from '../shared/json.js';
 import { fileContentSchema, pathProblem } from './file-content.js';
 import { fileItem } from './file-item.js';
 import { options, ruleFor } from './options.js';
@@ -93,11 +93,10 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
         const statement = keyStatement({ cluster, node: context.self.name, key: publicKey });
         return [publicKey, ...(await proofOf(statement, context.options.root))].join(' ');
       },
-      async onRequest({ payload }) {
-        const { command, content } = readCommand(commandSchema, payload);
-        if (command.type === 'key') return JSON.stringify((await key()).publicKey);
-        if (command.type === 'keys') return JSON.stringify(await askForKeys(context, command));
-        if (command.type !== 'order') return JSON.stringify((await plugin.run(command)) ?? null);
+      onRequest: onCommand(commandSchema, async (command, content) => {
+        if (command.type === 'key') return (await key()).publicKey;
+        if (command.type === 'keys') return askForKeys(context, command);
+        if (command.type !== 'order') return plugin.run(command);
         const isSecret = ({ item, content }: Order) =>
           item === command.item && content?.['secretFor'] !== undefined;
         if (!command.isPlain && command.file.secretFor === undefined && orders().some(isSecret))
@@ -105,8 +104,8 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
         if (command.file.isTemplate)
           await renderTemplate(new TextDecoder().decode(content), context);
         const file = await files.add([content]);
-        return JSON.stringify(await plugin.order(command, async () => ({ ...command.file, file })));
-      },
+        return plugin.order(command, async () => ({ ...command.file, file }));
+      }),
       async stop() {
         members.stop();
         await plugin.stop();

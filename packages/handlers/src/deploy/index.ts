@@ -6,7 +6,7 @@ import type { z } from 'zod';
 import type { Item } from '../rollout/item.js';
 import type { Version } from '../rollout/order.js';
 import { RolloutPlugin, sha256Of } from '../rollout/plugin.js';
-import { readCommand } from '../shared/json.js';
+import { onCommand } from '../shared/json.js';
 import { Artifacts } from './artifacts.js';
 import { commandSchema } from './commands.js';
 import { ContainerItem } from './container-item.js';
@@ -82,19 +82,13 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
       },
       onMembers: () => plugin.rollouts.membersJoined(),
       onQuery: (query) => plugin.answer(query),
-      async onRequest({ payload }) {
-        const { command, content } = readCommand(commandSchema, payload);
-        const carryOut = () => {
-          if (command.type === 'upload')
-            return artifacts
-              .upload(command.name, command.offset, content)
-              .then(() => freeBytes(content));
-          if (command.type === 'order')
-            return plugin.order(command, () => contentOf(command), command.sha256 === undefined);
-          return plugin.run(command);
-        };
-        return JSON.stringify((await carryOut()) ?? null);
-      },
+      onRequest: onCommand(commandSchema, async (command, content) => {
+        if (command.type === 'order')
+          return plugin.order(command, () => contentOf(command), command.sha256 === undefined);
+        if (command.type !== 'upload') return plugin.run(command);
+        await artifacts.upload(command.name, command.offset, content);
+        return freeBytes(content);
+      }),
       stop: () => plugin.stop(),
     };
   },

@@ -1,3 +1,4 @@
+import type { HandlerRequest } from '@tserf/agent/plugin';
 import type { z } from 'zod';
 
 export { readJson } from '@tserf/core/internal';
@@ -5,19 +6,20 @@ export { readJson } from '@tserf/core/internal';
 const newline = 0x0a;
 
 /**
- * Reads the request of a command such as `tserf deploy`: JSON in the first line, and then the bytes that belong to it.
- *
- * @throws {Error} with a message for the user
+ * The `onRequest` of a plugin for a command such as `tserf deploy`. A request is JSON in the first line, and then the bytes that belong to
+ * it. What `carryOut` resolves to is the answer, as JSON.
  */
-export function readCommand<Schema extends z.ZodType>(
+export function onCommand<Schema extends z.ZodType>(
   schema: Schema,
-  payload: Uint8Array = new Uint8Array(),
-): { readonly command: z.output<Schema>; readonly content: Uint8Array } {
-  const end = payload.indexOf(newline);
-  const line = end === -1 ? payload : payload.subarray(0, end);
-  const { data, error } = schema.safeParse(JSON.parse(new TextDecoder().decode(line)));
-  if (error === undefined) return { command: data, content: payload.subarray(end + 1) };
-  throw new Error(problemsOf(error));
+  carryOut: (command: z.output<Schema>, content: Uint8Array) => Promise<unknown>,
+) {
+  return async ({ payload = new Uint8Array() }: HandlerRequest): Promise<string> => {
+    const end = payload.indexOf(newline);
+    const line = end === -1 ? payload : payload.subarray(0, end);
+    const { data, error } = schema.safeParse(JSON.parse(new TextDecoder().decode(line)));
+    if (error !== undefined) throw new Error(problemsOf(error));
+    return JSON.stringify((await carryOut(data, payload.subarray(end + 1))) ?? null);
+  };
 }
 
 /** What does not match a schema, in one line. */
