@@ -55,8 +55,7 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
     `query:${keyQuery}`,
     `query:${servicesQuery}`,
   ],
-  async setup(first) {
-    let context = first;
+  async setup(context) {
     // With a full disk, the first use tries again and reports the error.
     await makeNodeKey(context.folder).catch(() => {});
     const key = nodeKeyIn(context.folder);
@@ -75,10 +74,7 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
     rollouts.start();
 
     return {
-      reconfigure(next) {
-        context = next;
-        rollouts.configured();
-      },
+      reconfigure: () => rollouts.configured(),
       onMembers({ type }) {
         if (type === 'member-join') rollouts.membersJoined();
         members.changed();

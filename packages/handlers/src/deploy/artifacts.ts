@@ -16,8 +16,8 @@ const unpackModule = new URL('./unpack.js', import.meta.url);
 
 export interface ArtifactsOptions {
   readonly files: FileTransfer;
-  /** The option `unpack`. */
-  readonly limits: ArchiveLimits;
+  /** The option `unpack`, as it is now. */
+  limits(): ArchiveLimits;
   /** The SHA-256 of the archives that apps and orders need. The others are deleted. */
   needed(): Promise<readonly string[]>;
 }
@@ -33,19 +33,14 @@ type Artifact = NonNullable<Extract<DeployCommand, { type: 'order' }>['artifact'
 
 /** The archives of releases. The coordinator gets them from the command line or from a URL; the other nodes get them from each other. */
 export class Artifacts {
-  /** The option `unpack`. */
-  limits: ArchiveLimits;
   /** By the name that the command line has chosen. */
   readonly #uploads = new Map<string, Upload>();
-  readonly #files: FileTransfer;
-  readonly #needed: ArtifactsOptions['needed'];
+  readonly #options: ArtifactsOptions;
   /** The SHA-256 of archives that were taken, and whose order is not known yet. */
   #taken: readonly string[] = [];
 
-  constructor({ files, limits, needed }: ArtifactsOptions) {
-    this.#files = files;
-    this.#needed = needed;
-    this.limits = limits;
+  constructor(options: ArtifactsOptions) {
+    this.#options = options;
   }
 
   /** Takes the next part of an upload. `name` is a UUID. */
@@ -54,7 +49,7 @@ export class Artifacts {
       checkStart(bytes);
       await this.#discardAbandoned();
       await this.#uploads.get(name)?.draft.discard();
-      this.#uploads.set(name, { draft: this.#files.begin(), usedMs: performance.now() });
+      this.#uploads.set(name, { draft: this.#options.files.begin(), usedMs: performance.now() });
     }
     const upload = this.#uploads.get(name);
     if (upload?.draft.sizeBytes !== offset)
@@ -90,22 +85,22 @@ export class Artifacts {
     folder: string,
     { links, signal }: { readonly links: readonly string[]; readonly signal: AbortSignal },
   ): Promise<void> {
-    const input = { archive, folder, links, limits: this.limits };
+    const input = { archive, folder, links, limits: this.#options.limits() };
     await runJob<typeof unpack>(unpackModule, 'unpack', input, { signal });
   }
 
   /** Resolves to the path of an archive, which another node may have to send first. */
   fetch(file: FileRef, options: FetchOptions): Promise<string> {
-    return this.#files.fetch(file, options);
+    return this.#options.files.fetch(file, options);
   }
 
   /** Deletes the archives that are no longer needed. */
   async tidy(): Promise<void> {
-    const needed = await this.#needed().catch(() => undefined);
+    const needed = await this.#options.needed().catch(() => undefined);
     // The dead disk of one app must not stop the deploys of the others.
     if (needed === undefined) return;
     this.#taken = this.#taken.filter((each) => !needed.includes(each)).slice(-takenLimit);
-    await this.#files.keepOnly([...needed, ...this.#taken]);
+    await this.#options.files.keepOnly([...needed, ...this.#taken]);
   }
 
   async #discardAbandoned(): Promise<void> {
@@ -120,7 +115,7 @@ export class Artifacts {
     const upload = this.#uploads.get(name);
     if (upload === undefined) throw new Error('the agent has restarted since the upload');
     this.#uploads.delete(name);
-    return this.#files.keep(upload.draft);
+    return this.#options.files.keep(upload.draft);
   }
 
   async #download(url: string, signal: AbortSignal): Promise<FileRef> {
@@ -131,7 +126,7 @@ export class Artifacts {
       const { origin, pathname } = new URL(url);
       throw new Error(`${origin}${pathname} answered with status ${response.status}`);
     }
-    return this.#files.add(checked(response.body));
+    return this.#options.files.add(checked(response.body));
   }
 }
 

@@ -44,7 +44,7 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
     });
     const artifacts = new Artifacts({
       files: plugin.files,
-      limits: context.options.unpack,
+      limits: () => context.options.unpack,
       async needed() {
         const withArchives = [...apps.values()].filter((app) => app instanceof ReleaseItem);
         const kept = (await Promise.all(withArchives.map((app) => app.releases()))).flat();
@@ -76,7 +76,6 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
 
     return {
       async reconfigure({ options }) {
-        artifacts.limits = options.unpack;
         apps = appItems(options, artifacts, folder);
         plugin.rollouts.configured();
       },

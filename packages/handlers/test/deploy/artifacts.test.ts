@@ -45,7 +45,7 @@ beforeEach(async () => {
     mayRead: () => true,
   });
   needed = [];
-  artifacts = new Artifacts({ files, limits, needed: async () => needed });
+  artifacts = new Artifacts({ files, limits: () => limits, needed: async () => needed });
 });
 afterEach(() => {
   server?.close();
