@@ -1,15 +1,7 @@
 import type { Received } from '@tserf/client';
+import type { JsonValue } from './format/json.js';
 import { CommandError } from './output.js';
 import type { RpcClient } from './rpc-client.js';
-
-/** JSON that another program sends. */
-export type Json =
-  | null
-  | boolean
-  | number
-  | string
-  | readonly Json[]
-  | { readonly [key: string]: Json };
 
 /**
  * Sends a request to a plugin of the agent, and returns its answer. The request is a line of JSON, which `bytes` may follow.
@@ -19,7 +11,7 @@ export async function askPlugin<Answer>(
   client: RpcClient,
   plugin: string,
   request: object,
-  sample: Json,
+  sample: JsonValue,
   bytes: Uint8Array = new Uint8Array(),
 ): Promise<Answer> {
   const line = Buffer.from(`${JSON.stringify(request)}\n`);
@@ -31,15 +23,15 @@ export async function askPlugin<Answer>(
  * first element of a list stands for all, and "?" behind a name for a field that may be missing. An
  * object with the field "?" may be null.
  */
-export function readAnswer<Answer>(payload: Pick<Received, 'json'>, sample: Json): Answer {
+export function readAnswer<Answer>(payload: Pick<Received, 'json'>, sample: JsonValue): Answer {
   try {
-    const answer = payload.json() as Json;
+    const answer = payload.json() as JsonValue;
     if (isLike(answer, sample)) return answer as Answer;
   } catch {}
   throw new CommandError('the answer cannot be read (is another version of tserf running there?)');
 }
 
-function isLike(value: Json | undefined, sample: Json): boolean {
+function isLike(value: JsonValue | undefined, sample: JsonValue): boolean {
   if (sample === null) return true;
   if (Array.isArray(sample))
     return Array.isArray(value) && value.every((each) => isLike(each, sample[0] ?? null));

@@ -5,7 +5,7 @@ import { type FlagTable, type FlagValues, integer, text } from './flags.js';
 import { alignColumns } from './format/columns.js';
 import type { JsonValue } from './format/json.js';
 import { CommandError, printLine, printResult, showValue } from './output.js';
-import { askPlugin, type Json } from './plugin-answer.js';
+import { askPlugin } from './plugin-answer.js';
 import { toFlag } from './receivers.js';
 import { countNodes, openRolloutView, resultText } from './rollout-view.js';
 import { type AgentContext, defineAgentCommand, failureText, rpcTarget } from './rpc.js';
@@ -78,7 +78,7 @@ async function give<Answer>(
   client: RpcClient,
   kind: RolloutKind,
   wish: Wish,
-  sample: Json,
+  sample: JsonValue,
 ): Promise<Answer> {
   const sign = await rolloutSigner(context, client, kind, wish.item);
   const request = await wish.request(sign !== undefined);
@@ -145,7 +145,7 @@ const statusSample = [
 /** The commands that both kinds have. */
 export function rolloutCommands(kind: RolloutKind) {
   const { plugin, command, argument } = kind;
-  const ask = <Answer>(client: RpcClient, request: RolloutCommand, sample: Json) =>
+  const ask = <Answer>(client: RpcClient, request: RolloutCommand, sample: JsonValue) =>
     askPlugin<Answer>(client, plugin, request, sample);
   const example = command === 'deploy' ? 'shop' : '/etc/haproxy/haproxy.cfg';
 

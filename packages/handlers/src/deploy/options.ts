@@ -54,10 +54,8 @@ const appSchema = settingsSchema
     error: "'run' and 'command' need 'image'",
   });
 
-type AppSettings = z.output<typeof settingsSchema>;
-
 /** An app that is installed from archives. */
-export type AppOptions = Readonly<AppSettings & { folder: string }>;
+export type AppOptions = Readonly<z.output<typeof settingsSchema> & { folder: string }>;
 
 export type ContainerOptions = Readonly<z.output<typeof appSchema> & { image: string }>;
 
@@ -104,3 +102,6 @@ export const optionsSchema = settingsSchema
     /** `apps` has the one of `root`, too. */
     return { unsigned, unpack, apps: all };
   });
+
+/** What an archive may contain, and how long it may take. */
+export type ArchiveLimits = Readonly<z.output<typeof optionsSchema>['unpack']>;

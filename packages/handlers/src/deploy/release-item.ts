@@ -19,6 +19,8 @@ const contentSchema = z.strictObject({ file: fileRefSchema });
 /** Begins the names of folders that are being filled or deleted. Releases cannot have such names. */
 const draftPrefix = '.tserf-';
 
+type Archives = Pick<Artifacts, 'fetch' | 'unpack' | 'tidy'>;
+
 /** The release to which `current` leads. It may be one that other tools have installed. */
 interface Running {
   readonly version: string;
@@ -32,7 +34,7 @@ interface Running {
 export class ReleaseItem implements Item {
   readonly #app: string;
   readonly #options: AppOptions;
-  readonly #artifacts: Pick<Artifacts, 'fetch' | 'unpack' | 'tidy'>;
+  readonly #artifacts: Archives;
   readonly #folder: string;
   readonly #current: string;
   readonly #list: ReleaseList;
@@ -43,11 +45,7 @@ export class ReleaseItem implements Item {
   /** Whether the first release has failed, so that none runs. */
   #isGone = false;
 
-  constructor(
-    app: string,
-    options: AppOptions,
-    artifacts: Pick<Artifacts, 'fetch' | 'unpack' | 'tidy'>,
-  ) {
+  constructor(app: string, options: AppOptions, artifacts: Archives) {
     this.#app = app;
     this.#options = options;
     this.#artifacts = artifacts;

@@ -2,18 +2,11 @@ import { mkdirSync } from 'node:fs';
 import type { ReadEntry } from 'tar';
 import { writingTo } from '../shared/disk-full.js';
 import { EntryWriter } from './entry-writer.js';
+import type { ArchiveLimits } from './options.js';
 import { readArchive } from './read-archive.js';
 
 // These functions run in threads for long computations (`runJob`). So they need not let go of their thread, and an archive that is
 // refused in the middle leaves nothing behind that still writes. They import little, because each thread loads its own copy.
-
-/** What an archive may contain, and how long it may take. The names are those of the option `unpack`. */
-export interface ArchiveLimits {
-  readonly max_mib: number;
-  readonly max_files: number;
-  /** In milliseconds. */
-  readonly timeout: number;
-}
 
 export interface UnpackOptions {
   readonly archive: string;

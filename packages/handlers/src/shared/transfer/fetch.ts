@@ -48,14 +48,23 @@ const waitMs = { withFile: 20_000, withoutFile: 1_000 };
 /** A fetch fails when nothing has arrived for this long. */
 const patienceMs = 60_000;
 
-export interface FetchParts {
+export interface FetchOptions {
+  /**
+   * The members that have the file, or are getting it at the moment. Only they learn its SHA-256. If all of them use the same order, they
+   * get the file from each other, and the first one, which must have it, sends it only twice.
+   */
+  readonly from: readonly string[];
+  /** Ends the fetch. The next one continues where it ended. */
+  readonly signal: AbortSignal;
+  /** Called whenever a part has arrived, with the number of bytes that are here. */
+  readonly onProgress?: (bytes: number) => void;
+}
+
+interface FetchParts extends FetchOptions {
   readonly ref: FileRef;
   readonly store: FileStore;
   readonly host: TransferHost;
   readonly queryName: string;
-  readonly from: readonly string[];
-  readonly signal: AbortSignal;
-  readonly onProgress: ((bytes: number) => void) | undefined;
 }
 
 /** Gets one file, in the order of its chunks, so that others can get the first chunks from here before the last ones have arrived. */

@@ -6,6 +6,7 @@ import { isDiskFull, writingTo } from '../disk-full.js';
 import { readJson } from '../json.js';
 import {
   Fetch,
+  type FetchOptions,
   type FileRequest,
   later,
   listIndex,
@@ -24,18 +25,6 @@ export interface TransferOptions {
   readonly limitBytes: number;
   /** Whether a member may have a file. Others get the same answer as for a file that is not here. */
   readonly mayRead: (sha256: string, member: string) => boolean | Promise<boolean>;
-}
-
-export interface FetchOptions {
-  /**
-   * The members that have the file, or are getting it at the moment. Only they learn its SHA-256. If all of them use the same order, they
-   * get the file from each other, and the first one, which must have it, sends it only twice.
-   */
-  readonly from: readonly string[];
-  /** Ends the fetch. The next one continues where it ended. */
-  readonly signal: AbortSignal;
-  /** Called whenever a part has arrived, with the number of bytes that are here. */
-  readonly onProgress?: (bytes: number) => void;
 }
 
 /**
@@ -115,7 +104,7 @@ export class FileTransfer {
    * @throws {Error} when the file is larger than `limitBytes`, when its content does not match, when no member has sent any of it for a
    * minute, and when `signal` is aborted
    */
-  async fetch(ref: FileRef, { from, signal, onProgress }: FetchOptions): Promise<string> {
+  async fetch(ref: FileRef, options: FetchOptions): Promise<string> {
     const checked = fileRefSchema.parse(ref);
     const { folder, limitBytes, queryName } = this.#options;
     if (checked.sizeBytes > limitBytes) throw sizeError(limitBytes);
@@ -125,10 +114,10 @@ export class FileTransfer {
     if (isFresh) return this.#store.path(sha256);
     // Another fetch of the same file. What it leaves here is used.
     for (let other = this.#running.get(sha256); other; other = this.#running.get(sha256)) {
-      await abortable(signal, () => other?.catch(() => undefined));
+      await abortable(options.signal, () => other?.catch(() => undefined));
     }
     const parts = { ref: checked, store: this.#store, host: this.#host, queryName };
-    const work = new Fetch({ ...parts, from, signal, onProgress }).run().catch(async (error) => {
+    const work = new Fetch({ ...parts, ...options }).run().catch(async (error) => {
       // What is here already would keep the disk full, also for smaller files.
       if (isDiskFull(error)) await this.#store.delete(sha256);
       throw error;
