@@ -167,7 +167,7 @@ export class RolloutPlugin {
       folder: join(context.folder, options.files.folder),
       queryName: `${options.queryName}-file`,
       limitBytes: options.files.limitBytes,
-      mayRead: (sha256, name) => mayRead(context, rollouts.orders, sha256, name),
+      mayRead: (sha256, member) => mayRead(rollouts.orders, sha256, member),
     });
     return new RolloutPlugin(context, rollouts, files, ask, watcher);
   }
@@ -336,14 +336,7 @@ export class RolloutPlugin {
 }
 
 /** Whether a member may have a file: it must be a receiver of an order with this SHA-256. */
-async function mayRead(
-  { members }: HandlerContext,
-  orders: readonly Order[],
-  sha256: string,
-  name: string,
-): Promise<boolean> {
-  const member = members().find((each) => each.name === name);
-  if (member === undefined) return false;
+async function mayRead(orders: readonly Order[], sha256: string, member: SerfMember) {
   for (const order of orders)
     if (sha256Of(order) === sha256 && (await memberSelector(order.to))(member)) return true;
   return false;

@@ -96,7 +96,7 @@ export class Fetch {
       await file.close();
     }
     if (this.#hash.digest('hex') === sha256) return;
-    await store.deleteUnless((other) => other !== sha256);
+    await store.delete(sha256);
     throw new Error(`the content does not match the announced SHA-256 ${sha256}`);
   }
 

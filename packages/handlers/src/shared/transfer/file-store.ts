@@ -41,11 +41,6 @@ export class FileStore {
     return join(this.#folder, sha256);
   }
 
-  /** Begins a new file. */
-  begin(limitBytes: number): Draft {
-    return new Draft(this, limitBytes);
-  }
-
   /** Undefined when there is none. */
   readList(sha256: string): Promise<Uint8Array | undefined> {
     return readFile(`${this.path(sha256)}.list`).catch(() => undefined);

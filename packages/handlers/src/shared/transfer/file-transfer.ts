@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { QueryEvent } from '@tserf/core';
+import type { QueryEvent, SerfMember } from '@tserf/core';
 import { freeBytes } from '@tserf/core/free-bytes';
 import { abortable, oneAtATime } from '@tserf/core/internal';
 import { isDiskFull, writingTo } from '../disk-full.js';
@@ -14,7 +14,7 @@ import {
   type TransferHost,
 } from './fetch.js';
 import { chunkBytes, type FileRef, fileRefSchema } from './file-ref.js';
-import { type Draft, FileStore, sizeError } from './file-store.js';
+import { Draft, FileStore, sizeError } from './file-store.js';
 
 export interface TransferOptions {
   /** Where the files are kept: a folder of their own, such as `join(context.folder, 'files')`. */
@@ -24,7 +24,7 @@ export interface TransferOptions {
   /** Larger files are refused. */
   readonly limitBytes: number;
   /** Whether a member may have a file. Others get the same answer as for a file that is not here. */
-  readonly mayRead: (sha256: string, member: string) => boolean | Promise<boolean>;
+  readonly mayRead: (sha256: string, member: SerfMember) => boolean | Promise<boolean>;
 }
 
 /**
@@ -86,7 +86,7 @@ export class FileTransfer {
 
   /** Begins a file whose parts arrive over some time. Pass it to `keep` when it is complete, or discard it. */
   begin(): Draft {
-    return this.#store.begin(this.#options.limitBytes);
+    return new Draft(this.#store, this.#options.limitBytes);
   }
 
   keep(draft: Draft): Promise<FileRef> {
@@ -122,13 +122,9 @@ export class FileTransfer {
       if (isDiskFull(error)) await this.#store.delete(sha256);
       throw error;
     });
-    const running = writingTo(folder, work);
+    const running = writingTo(folder, work).finally(() => this.#running.delete(sha256));
     this.#running.set(sha256, running);
-    try {
-      await running;
-    } finally {
-      this.#running.delete(sha256);
-    }
+    await running;
     return this.#store.path(sha256);
   }
 
@@ -146,8 +142,8 @@ export class FileTransfer {
     { sha256, index, bytes }: FileRequest,
     from: string,
   ): Promise<Uint8Array | undefined> {
-    const isMember = this.#host.members().some(({ name }) => name === from);
-    if (!isMember || !(await this.#options.mayRead(sha256, from))) return undefined;
+    const member = this.#host.members().find(({ name }) => name === from);
+    if (member === undefined || !(await this.#options.mayRead(sha256, member))) return undefined;
     const part =
       index === listIndex
         ? await this.#store.readList(sha256)

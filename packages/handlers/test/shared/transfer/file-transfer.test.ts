@@ -26,7 +26,7 @@ async function member(name: string, mayRead = (_: string) => true): Promise<File
     folder: join(folder, name),
     queryName: 'file',
     limitBytes: 16 * megabyte,
-    mayRead: (_, member) => mayRead(member),
+    mayRead: (_, member) => mayRead(member.name),
   });
   network.connect(name, files);
   return files;
