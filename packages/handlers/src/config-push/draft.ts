@@ -1,10 +1,10 @@
-import { createHash } from 'node:crypto';
 import type { Stats } from 'node:fs';
 import { type FileHandle, open, readlink, realpath, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { fromDisk, runCommand } from '@tserf/agent/plugin';
 import { errorCode } from '@tserf/core/internal';
 import { writingTo } from '../shared/disk-full.js';
+import { sha256Of } from '../shared/transfer/file-ref.js';
 
 export interface NewContent {
   readonly content: Uint8Array;
@@ -29,10 +29,6 @@ const commandLimitMs = 30_000;
 
 /** Systems answer with these where a file is mounted into a container, or where only the file itself may be written. */
 const refusals: ReadonlySet<unknown> = new Set(['EACCES', 'EBUSY', 'EPERM', 'EROFS', 'EXDEV']);
-
-export function sha256Of(content: string | Uint8Array): string {
-  return createHash('sha256').update(content).digest('hex');
-}
 
 /** The new content of a file, in a hidden file until it has been validated. Call `discard` in the end. */
 export class Draft {

@@ -6,7 +6,8 @@ import { fromDisk } from '@tserf/agent/plugin';
 import { errorCode, replaceFile } from '@tserf/core/internal';
 import { z } from 'zod';
 import { readJson } from '../shared/json.js';
-import { Draft, type DraftHost, type NewContent, sha256Of } from './draft.js';
+import { sha256Of } from '../shared/transfer/file-ref.js';
+import { Draft, type DraftHost, type NewContent } from './draft.js';
 
 const stateSchema = z.object({ sha256: z.string(), mode: z.int(), uid: z.int(), gid: z.int() });
 

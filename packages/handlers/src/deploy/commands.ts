@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { commandSchemas, orderCommandShape } from '../rollout/commands.js';
+import { fileRefSchema } from '../shared/transfer/file-ref.js';
 import { nameSchema } from './options.js';
 
 /** What `tserf deploy` asks the plugin of its agent, as JSON. */
@@ -14,10 +15,7 @@ export const commandSchema = z.discriminatedUnion('type', [
     artifact: z
       .union([z.object({ url: z.url({ protocol: /^https?$/ }) }), z.object({ upload: z.uuid() })])
       .optional(),
-    sha256: z
-      .string()
-      .regex(/^[0-9a-f]{64}$/)
-      .optional(),
+    sha256: fileRefSchema.shape.sha256.optional(),
   }),
   ...commandSchemas,
 ]);

@@ -6,7 +6,6 @@ import type { SerfMember } from '@tserf/core';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { z } from 'zod';
 import { TestKey } from '../../../agent/test/orders/keys.js';
-import { sha256Of } from '../../src/config-push/draft.js';
 import type { FileContent } from '../../src/config-push/file-content.js';
 import { fileItem } from '../../src/config-push/file-item.js';
 import { options as optionsSchema } from '../../src/config-push/options.js';
@@ -14,6 +13,7 @@ import { nodeKeyIn } from '../../src/config-push/secret/node-key.js';
 import { TemplateMembers } from '../../src/config-push/template-members.js';
 import type { Item, StepContext } from '../../src/rollout/item.js';
 import { type Order, writeOrder } from '../../src/rollout/order.js';
+import { sha256Of } from '../../src/shared/transfer/file-ref.js';
 
 vi.mock('node:fs/promises', async (original) => {
   const actual = await original<typeof fs>();

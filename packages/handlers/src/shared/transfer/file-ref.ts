@@ -29,7 +29,7 @@ export type FileRef = Readonly<z.output<typeof fileRefSchema>>;
 /** Whether `list` is the chunk list of this file. */
 export function isListOf({ listSha256, sizeBytes }: FileRef, list: Uint8Array): boolean {
   const count = Math.ceil(sizeBytes / chunkBytes);
-  return list.length === count * hashBytes && sha256Of(list).toString('hex') === listSha256;
+  return list.length === count * hashBytes && sha256Of(list) === listSha256;
 }
 
 /** The entry of the chunk list for the bytes that `hash` has got so far. */
@@ -42,6 +42,7 @@ export function isListed(list: Uint8Array, index: number, hash: Hash): boolean {
   return listEntry(hash).equals(list.subarray(index * hashBytes, (index + 1) * hashBytes));
 }
 
-export function sha256Of(bytes: Uint8Array): Buffer {
-  return createHash('sha256').update(bytes).digest();
+/** In hexadecimal digits. */
+export function sha256Of(content: string | Uint8Array): string {
+  return createHash('sha256').update(content).digest('hex');
 }

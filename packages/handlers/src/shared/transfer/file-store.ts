@@ -139,7 +139,7 @@ export class Draft {
       await this.discard();
       throw error;
     }
-    return { sha256, sizeBytes, listSha256: sha256Of(list).toString('hex') };
+    return { sha256, sizeBytes, listSha256: sha256Of(list) };
   }
 
   discard(): Promise<void> {
