@@ -5,6 +5,7 @@ import { fromDisk, runCommand } from '@tserf/agent/plugin';
 import { errorCode } from '@tserf/core/internal';
 import { writingTo } from '../shared/disk-full.js';
 import { sha256Of } from '../shared/transfer/file-ref.js';
+import { unlessMissing } from '../shared/unless-missing.js';
 
 export interface NewContent {
   readonly content: Uint8Array;
@@ -154,12 +155,7 @@ export class Draft {
   }
 }
 
-async function statOf(path: string): Promise<Stats | undefined> {
-  return stat(path).catch((error) => {
-    if (errorCode(error) === 'ENOENT') return undefined;
-    throw error;
-  });
-}
+const statOf = (path: string) => unlessMissing(stat(path));
 
 /** A file keeps its owner, and there any user could create it first, or a link in its place. */
 async function refusePublicFolder(folder: string): Promise<void> {

@@ -3,10 +3,11 @@ import { mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { fromDisk } from '@tserf/agent/plugin';
-import { errorCode, replaceFile } from '@tserf/core/internal';
+import { replaceFile } from '@tserf/core/internal';
 import { z } from 'zod';
 import { readJson } from '../shared/json.js';
 import { sha256Of } from '../shared/transfer/file-ref.js';
+import { unlessMissing } from '../shared/unless-missing.js';
 import { Draft, type DraftHost, type NewContent } from './draft.js';
 
 const stateSchema = z.object({ sha256: z.string(), mode: z.int(), uid: z.int(), gid: z.int() });
@@ -173,12 +174,8 @@ function readMemory(path: string): Memory {
 
 /** Undefined if there is no such file. */
 async function stateOf(path: string): Promise<FileState | undefined> {
-  try {
-    const { mode, uid, gid } = await fromDisk(path, () => stat(path));
-    const content = await fromDisk(path, () => readFile(path));
-    return { sha256: sha256Of(content), mode: mode & 0o7777, uid, gid };
-  } catch (error) {
-    if (errorCode(error) === 'ENOENT') return undefined;
-    throw error;
-  }
+  const about = await unlessMissing(fromDisk(path, () => stat(path)));
+  const content = await unlessMissing(fromDisk(path, () => readFile(path)));
+  if (about === undefined || content === undefined) return undefined;
+  return { sha256: sha256Of(content), mode: about.mode & 0o7777, uid: about.uid, gid: about.gid };
 }

@@ -1,11 +1,12 @@
 import { readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { fromDisk } from '@tserf/agent/plugin';
-import { errorCode, replaceFile } from '@tserf/core/internal';
+import { replaceFile } from '@tserf/core/internal';
 import { z } from 'zod';
 import type { Version } from '../rollout/order.js';
 import { writingTo } from '../shared/disk-full.js';
 import { readJson } from '../shared/json.js';
+import { unlessMissing } from '../shared/unless-missing.js';
 import { nameSchema } from './options.js';
 
 const releaseSchema = z
@@ -49,13 +50,8 @@ export class ReleaseList {
 
   async read(): Promise<z.output<typeof fileSchema>> {
     const { path } = this.#options;
-    try {
-      const text = await fromDisk(dirname(path), () => readFile(path));
-      return readJson(fileSchema, text) ?? { releases: [] };
-    } catch (error) {
-      if (errorCode(error) === 'ENOENT') return { releases: [] };
-      throw error;
-    }
+    const text = await unlessMissing(fromDisk(dirname(path), () => readFile(path, 'utf8')));
+    return readJson(fileSchema, text ?? '') ?? { releases: [] };
   }
 
   async find(key: string | undefined): Promise<Release | undefined> {

@@ -1,7 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { errorCode, replaceFile } from '@tserf/core/internal';
+import { replaceFile } from '@tserf/core/internal';
+import { unlessMissing } from '../../shared/unless-missing.js';
 
 /** The key pair with which this node receives secrets. */
 export interface NodeKey {
@@ -14,12 +15,10 @@ export interface NodeKey {
 /** Makes the key, unless it exists, and returns its path. Does not load the large library of age, which most agents never need. */
 export async function makeNodeKey(folder: string): Promise<string> {
   const path = join(folder, 'secret.key');
-  await stat(path).catch(async (error) => {
-    if (errorCode(error) !== 'ENOENT') throw error;
-    const { bech32 } = await import('@scure/base');
-    const identity = bech32.encodeFromBytes('age-secret-key-', randomBytes(32)).toUpperCase();
-    await replaceFile(path, `${identity}\n`, 0o600);
-  });
+  if (await unlessMissing(stat(path))) return path;
+  const { bech32 } = await import('@scure/base');
+  const identity = bech32.encodeFromBytes('age-secret-key-', randomBytes(32)).toUpperCase();
+  await replaceFile(path, `${identity}\n`, 0o600);
   return path;
 }
 

@@ -1,0 +1,9 @@
+import { errorCode } from '@tserf/core/internal';
+
+/** The result of work with a file, or undefined if there is no such file. */
+export function unlessMissing<Result>(work: Promise<Result>): Promise<Result | undefined> {
+  return work.catch((error) => {
+    if (errorCode(error) === 'ENOENT') return undefined;
+    throw error;
+  });
+}
