@@ -10,10 +10,7 @@ export const commands = commandTable({
   ],
   config: ['Checks and shows configuration files', () => import('./commands/config.js')],
   dashboard: ['Opens the web page that shows the cluster', () => import('./commands/dashboard.js')],
-  deploy: [
-    'Installs a release of an app on many nodes',
-    async () => (await import('./commands/deploy.js')).deploy,
-  ],
+  deploy: ['Installs a release of an app on many nodes', () => import('./commands/deploy.js')],
   dev: [
     'Runs a small cluster in this terminal, to try things on',
     () => import('./commands/dev.js'),
@@ -43,7 +40,7 @@ export const commands = commandTable({
   plugin: ['Writes a new plugin, which handles events', () => import('./commands/plugin.js')],
   push: [
     'Writes a file to many nodes, and reloads its service',
-    async () => (await import('./commands/push.js')).push,
+    () => import('./commands/push.js'),
   ],
   query: [
     'Sends a query to the cluster and shows the responses',

@@ -223,12 +223,12 @@ export function rolloutCommands(kind: RolloutKind) {
     },
   });
 
-  return [
-    { name: 'rollback', synopsis: 'Returns to the version before', load: async () => rollback },
-    { name: 'status', synopsis: 'Shows what each node has', load: async () => status },
-    { name: 'unlock', synopsis: 'Stops the rollout that runs', load: async () => unlock },
-    { name: 'forget', synopsis: 'Ends the management', load: async () => forget },
-  ] as const;
+  return {
+    rollback: ['Returns to the version before', async () => rollback],
+    status: ['Shows what each node has', async () => status],
+    unlock: ['Stops the rollout that runs', async () => unlock],
+    forget: ['Ends the management', async () => forget],
+  } as const;
 }
 
 function itemText({ item, nodes }: StatusReport[number]): string {

@@ -2,7 +2,7 @@ import { createHash, randomUUID } from 'node:crypto';
 import { type FileHandle, open } from 'node:fs/promises';
 import { errorText, shellWord } from '@tserf/core/internal';
 import type { DeployCommand } from '@tserf/handlers/deploy';
-import { defineCommandGroup } from '../command.js';
+import { commandTable, defineCommandGroup } from '../command.js';
 import { text } from '../flags.js';
 import { CommandError } from '../output.js';
 import { askPlugin } from '../plugin-answer.js';
@@ -45,12 +45,8 @@ const start = defineAgentCommand({
         const from = await source(client, artifact, hashIn(checksum));
         if (isSigned && artifact !== undefined && from.sha256 === undefined)
           throw new CommandError('to sign an artifact at an address, give its -checksum');
-        const command = {
-          ...orderOf(context.flags, item),
-          version,
-          ...from,
-        } satisfies DeployCommand;
-        return { command, content: ({ file }) => knownContent(file, from.sha256) };
+        const order = { ...orderOf(context.flags, item), version, ...from } satisfies DeployCommand;
+        return { command: order, content: ({ file }) => knownContent(file, from.sha256) };
       },
     });
   },
@@ -96,8 +92,8 @@ async function upload(client: RpcClient, path: string, sha256: string | undefine
 async function sendParts(client: RpcClient, file: FileHandle): Promise<string> {
   const name = randomUUID();
   for await (const { offset, bytes } of partsOf(file, partBytes)) {
-    const command: DeployCommand = { type: 'upload', name, offset };
-    await askPlugin(client, deployKind.plugin, command, null, bytes);
+    const request: DeployCommand = { type: 'upload', name, offset };
+    await askPlugin(client, deployKind.plugin, request, null, bytes);
   }
   return name;
 }
@@ -118,9 +114,9 @@ async function* partsOf(file: FileHandle, size: number) {
 }
 
 /** Any word that is not one of these commands is the name of an app. */
-export const deploy = defineCommandGroup({
+export const command = defineCommandGroup({
   name: 'deploy',
   otherwise: start,
   description: [],
-  commands: rolloutCommands(deployKind),
+  commands: commandTable(rolloutCommands(deployKind)),
 });

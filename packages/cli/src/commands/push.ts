@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
 import { errorText } from '@tserf/core/internal';
 import type { PushCommand } from '@tserf/handlers/config-push';
-import { defineCommandGroup } from '../command.js';
+import { commandTable, defineCommandGroup } from '../command.js';
 import { bool, text } from '../flags.js';
 import { CommandError, printResult, showValue } from '../output.js';
 import { askPlugin } from '../plugin-answer.js';
@@ -68,9 +68,9 @@ const send = defineAgentCommand({
       const sha256 = createHash('sha256').update(bytes).digest('hex');
       const version = sha256.slice(0, 8);
       const isPlain = secret === false;
-      const command = { ...orderOf(flags, path), version, file, isPlain } satisfies PushCommand;
+      const order = { ...orderOf(flags, path), version, file, isPlain } satisfies PushCommand;
       return {
-        command,
+        command: order,
         bytes,
         content: (offered) => ({ ...file, file: { ...(offered['file'] as object), sha256 } }),
       };
@@ -101,12 +101,12 @@ async function readSmallFile(path: string): Promise<Uint8Array> {
   throw new CommandError(`${path} is larger than 16 MiB`);
 }
 
-export const push = defineCommandGroup({
+export const command = defineCommandGroup({
   name: 'push',
   otherwise: send,
   description: [],
-  commands: [
+  commands: commandTable({
     ...rolloutCommands(pushKind),
-    { name: 'key', synopsis: "Shows this node's key for secrets", load: async () => showKey },
-  ],
+    key: ["Shows this node's key for secrets", async () => showKey],
+  }),
 });
