@@ -11,7 +11,7 @@ import { countNodes, openRolloutView, resultText } from './rollout-view.js';
 import { type AgentContext, defineAgentCommand, failureText, rpcTarget } from './rpc.js';
 import type { RpcClient } from './rpc-client.js';
 import { withMissedNodes } from './signing/missed-nodes.js';
-import { type Request, rolloutSigner } from './signing/rollout-orders.js';
+import { giveOrder, type Wish } from './signing/rollout-orders.js';
 import { signerFlags } from './signing/sign-flags.js';
 
 /** The words of a plugin whose items are changed by rollouts. */
@@ -64,41 +64,18 @@ const pollMs = 250;
 /** A rollout may restart the agent that coordinates it. */
 const restartLimitMs = 30_000;
 
-type OrderContext = AgentContext<typeof signerFlags>;
-
-/** An order about an item. `request` may take long, so it is called when the key for the signature has been found. */
-interface Wish {
-  readonly item: string;
-  request(isSigned: boolean): Request | Promise<Request>;
-}
-
-/** Gives an order, signed if the plugin asks for that. Resolves to the answer of the plugin. */
-async function give<Answer>(
-  context: OrderContext,
-  client: RpcClient,
-  kind: RolloutKind,
-  wish: Wish,
-  sample: JsonValue,
-): Promise<Answer> {
-  const sign = await rolloutSigner(context, client, kind, wish.item);
-  const request = await wish.request(sign !== undefined);
-  return sign === undefined
-    ? askPlugin(client, kind.plugin, request.command, sample, request.bytes)
-    : askPlugin(client, kind.plugin, await sign(request), sample);
-}
-
 /**
  * Gives an order that begins a rollout, and shows its progress until it ends. Returns the exit code: 0 when it succeeded. The agent goes
  * on when this ends early.
  */
 export async function startRollout(
-  context: OrderContext,
+  context: AgentContext<typeof signerFlags>,
   client: RpcClient,
   kind: RolloutKind,
   wish: Wish,
 ): Promise<number> {
   const { flags, io, connect } = context;
-  const first = await give<Progress>(context, client, kind, wish, progressSample);
+  const first = await giveOrder<Progress>(context, client, kind, wish, progressSample);
   const item = showValue(first.item);
   const hint = `see "tserf ${kind.command} status ${item}"`;
   const show = flags.format === 'text' ? openRolloutView(io) : () => {};
@@ -145,8 +122,8 @@ const statusSample = [
 /** The commands that both kinds have. */
 export function rolloutCommands(kind: RolloutKind) {
   const { plugin, command, argument } = kind;
-  const ask = <Answer>(client: RpcClient, request: RolloutCommand, sample: JsonValue) =>
-    askPlugin<Answer>(client, plugin, request, sample);
+  const askNodes = (client: RpcClient, request: RolloutCommand) =>
+    askPlugin<StatusReport>(client, plugin, request, statusSample);
   const example = command === 'deploy' ? 'shop' : '/etc/haproxy/haproxy.cfg';
 
   const rollback = defineAgentCommand({
@@ -173,7 +150,7 @@ export function rolloutCommands(kind: RolloutKind) {
     failure: 'Error asking for the status',
     async run(context, client) {
       const [item] = context.args;
-      const answer = await ask<StatusReport>(client, { type: 'status', item }, statusSample);
+      const answer = await askNodes(client, { type: 'status', item });
       const report = answer
         .map((each) => ({ ...each, nodes: each.nodes.filter(isConcerned) }))
         .filter(({ nodes }) => nodes.length > 0);
@@ -192,7 +169,7 @@ export function rolloutCommands(kind: RolloutKind) {
     failure: 'Error unlocking',
     async run(context, client) {
       const [item = ''] = context.args;
-      const report = await ask<StatusReport>(client, { type: 'unlock', item }, statusSample);
+      const report = await askNodes(client, { type: 'unlock', item });
       const nodes = report
         .flatMap((each) => each.nodes)
         .filter((node) => node.coordinator !== undefined);
@@ -218,7 +195,7 @@ export function rolloutCommands(kind: RolloutKind) {
     async run(context, client) {
       const [item = ''] = context.args;
       const command = { type: 'forget', item, by: whoami() } as const;
-      await give(context, client, kind, { item, request: () => ({ command }) }, null);
+      await giveOrder(context, client, kind, { item, request: () => ({ command }) }, null);
       return printResult(context, `${showValue(item)} is no longer managed`, { [argument]: item });
     },
   });

@@ -3,6 +3,7 @@ import { orderLifeMs, payloadHash } from '@tserf/agent/orders';
 import { pause } from '@tserf/core/internal';
 import type { Draft, SigningRule } from '@tserf/handlers/deploy';
 import type { Patterns } from '../flags.js';
+import type { JsonValue } from '../format/json.js';
 import { CommandError, printLine, showText } from '../output.js';
 import { askPlugin } from '../plugin-answer.js';
 import type { RpcClient } from '../rpc-client.js';
@@ -28,48 +29,55 @@ export interface Request {
   content?(offered: NonNullable<Draft['content']>): Draft['content'];
 }
 
-/** Resolves to the command that gives the signed orders to the plugin. */
-export type SignRequest = (request: Request) => Promise<object>;
+/** An order about an item. `request` may take long, so it is called when the key for the signature has been found. */
+export interface Wish {
+  readonly item: string;
+  request(isSigned: boolean): Request | Promise<Request>;
+}
 
 const draftSample = [{ version: '', to: {}, 'content?': {}, number: 0, basis: [''] }];
 
-/** Finds the key for the orders about an item. Undefined if they go without a signature. */
-export async function rolloutSigner(
+/** Gives an order, signed if the plugin asks for that. Resolves to the answer of the plugin. */
+export async function giveOrder<Answer>(
   context: SignerContext,
   client: RpcClient,
   { plugin, command: own }: { readonly plugin: string; readonly command: string },
-  item: string,
-): Promise<SignRequest | undefined> {
-  const asked = { type: 'signing', item };
-  const rule = await askPlugin<SigningRule | null>(client, plugin, asked, null);
-  if (rule === null) return undefined;
-  const action = own === 'push' && rule.action === 'admin' ? 'admin' : own;
+  wish: Wish,
+  sample: JsonValue,
+): Promise<Answer> {
+  const { item } = wish;
+  const rule = await askPlugin<SigningRule | null>(client, plugin, { type: 'signing', item }, null);
+  const action = own === 'push' && rule?.action === 'admin' ? 'admin' : own;
   const tell = (text: string) => printLine(context.io.stderr, showText(text));
-  const sign = await findSigner(context, client, { action, item }).catch((error) => {
-    if (!(error instanceof NoKeyError) || rule.signatures !== 'log') throw error;
+  const withoutKey = (error: unknown) => {
+    if (!(error instanceof NoKeyError) || rule?.signatures !== 'log') throw error;
     return void tell(`Warning: with 'signatures: require', this would fail: ${error.message}`);
-  });
-  if (sign === undefined) return undefined;
-  return async (request) => {
-    if (action === 'admin' && request.bytes)
-      for (const warning of await trustWarnings(client, item, `${Buffer.from(request.bytes)}`))
-        tell(`Warning: ${warning}`);
-    const command = { ...request.command, isDraft: true };
-    const drafts = await askPlugin<Draft[]>(client, plugin, command, draftSample, request.bytes);
-    const orders: string[] = [];
-    for (const draft of drafts.slice(0, command.type === 'forget' ? 100 : 1)) {
-      await waitUntil(draft.number, tell);
-      const fields = fieldsOf(request, draft);
-      if (fields.isRollback) tell(`Back to ${fields.version} on ${receiversText(fields.to)}`);
-      // Without it, any member could claim that the rollout has succeeded. `forget` has no rollout.
-      const receipt = command.type === 'forget' ? undefined : randomBytes(16).toString('base64url');
-      const receiptSha256 = receipt && payloadHash(Buffer.from(receipt));
-      const text = await sign({ action, item, ...fields, receiptSha256 } satisfies Unsigned);
-      const basis = fields.isKept || fields.isRollback ? draft.basis : [];
-      orders.push([text, ...basis, receipt ?? []].flat().join('\n'));
-    }
-    return { type: 'signed', orders };
   };
+  const sign =
+    rule === null
+      ? undefined
+      : await findSigner(context, client, { action, item }).catch(withoutKey);
+  const request = await wish.request(sign !== undefined);
+  if (sign === undefined) return askPlugin(client, plugin, request.command, sample, request.bytes);
+
+  if (action === 'admin' && request.bytes)
+    for (const warning of await trustWarnings(client, item, `${Buffer.from(request.bytes)}`))
+      tell(`Warning: ${warning}`);
+  const command = { ...request.command, isDraft: true };
+  const drafts = await askPlugin<Draft[]>(client, plugin, command, draftSample, request.bytes);
+  const orders: string[] = [];
+  for (const draft of drafts.slice(0, command.type === 'forget' ? 100 : 1)) {
+    await waitUntil(draft.number, tell);
+    const fields = fieldsOf(request, draft);
+    if (fields.isRollback) tell(`Back to ${fields.version} on ${receiversText(fields.to)}`);
+    // Without it, any member could claim that the rollout has succeeded. `forget` has no rollout.
+    const receipt = command.type === 'forget' ? undefined : randomBytes(16).toString('base64url');
+    const receiptSha256 = receipt && payloadHash(Buffer.from(receipt));
+    const text = await sign({ action, item, ...fields, receiptSha256 } satisfies Unsigned);
+    const basis = fields.isKept || fields.isRollback ? draft.basis : [];
+    orders.push([text, ...basis, receipt ?? []].flat().join('\n'));
+  }
+  return askPlugin(client, plugin, { type: 'signed', orders }, sample);
 }
 
 /**
