@@ -5,7 +5,7 @@ import type { RpcClient } from './rpc-client.js';
 
 /**
  * Sends a request to a plugin of the agent, and returns its answer. The request is a line of JSON, which `bytes` may follow.
- * `sample` is as for `readAnswer`.
+ * `sample` is as for `readLike`.
  */
 export async function askPlugin<Answer>(
   client: RpcClient,
@@ -18,17 +18,24 @@ export async function askPlugin<Answer>(
   return readAnswer(await client.request(plugin, Buffer.concat([line, bytes])), sample);
 }
 
-/**
- * Reads the JSON of another node, which may run another version. The fields of `sample` must be there, with the same types. The
- * first element of a list stands for all, and "?" behind a name for a field that may be missing. An
- * object with the field "?" may be null.
- */
-export function readAnswer<Answer>(payload: Pick<Received, 'json'>, sample: JsonValue): Answer {
-  try {
-    const answer = payload.json() as JsonValue;
-    if (isLike(answer, sample)) return answer as Answer;
-  } catch {}
+/** Reads the JSON of another node, which may run another version. `sample` is as for `readLike`. */
+export function readAnswer<Answer>({ text }: Received, sample: JsonValue): Answer {
+  const answer = readLike<Answer>(text, sample);
+  if (answer !== undefined) return answer;
   throw new CommandError('the answer cannot be read (is another version of tserf running there?)');
+}
+
+/**
+ * Reads JSON that may contain anything. Undefined unless the fields of `sample` are there, with the same types. The first element of a
+ * list stands for all, and "?" behind a name for a field that may be missing. An object with the field "?" may be null.
+ */
+export function readLike<Value>(json: string, sample: JsonValue): Value | undefined {
+  try {
+    const value = JSON.parse(json);
+    return isLike(value, sample) ? value : undefined;
+  } catch {
+    return undefined;
+  }
 }
 
 function isLike(value: JsonValue | undefined, sample: JsonValue): boolean {

@@ -1,6 +1,6 @@
 import { type AuditRecord, recordedItem, type Trust, verifyOrder } from '@tserf/agent/orders';
 import { systemErrorText } from '@tserf/core/internal';
-import { readAnswer } from '../plugin-answer.js';
+import { readLike } from '../plugin-answer.js';
 
 /** What records are compared with. Nothing of it comes from a member. */
 export interface Rules {
@@ -39,7 +39,7 @@ export async function checkLog(
     for await (const text of linesOf(chunks)) {
       line += 1;
       if (text === '') continue;
-      const record = readRecord(text);
+      const record = readLike<AuditRecord>(text, sample);
       if (record !== undefined && Date.parse(record.time) < rules.sinceMs) continue;
       const problem = record ? problemOf(record, rules) : 'the line is no audit record';
       report[problem ? 'invalid' : record?.result === 'refused' ? 'refused' : 'valid'] += 1;
@@ -67,14 +67,6 @@ const sample = {
   ...{ time: '', action: '', item: '', result: '', order: '', signature: '' },
   ...{ 'signer?': '', 'key?': '', 'reason?': '' },
 };
-
-function readRecord(text: string): AuditRecord | undefined {
-  try {
-    return readAnswer({ json: () => JSON.parse(text) }, sample);
-  } catch {
-    return undefined;
-  }
-}
 
 function problemOf(record: AuditRecord, { trust, cluster }: Rules): string | undefined {
   const isRefused = record.result === 'refused';

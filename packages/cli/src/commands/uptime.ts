@@ -1,4 +1,3 @@
-import type { Received } from '@tserf/client';
 import {
   abortable,
   byCodePoint,
@@ -11,7 +10,7 @@ import { formatTable } from '../format/columns.js';
 import { formatJsonLine, toJson } from '../format/json.js';
 import { showDuration } from '../format/time.js';
 import { CommandError, printResult } from '../output.js';
-import { readAnswer } from '../plugin-answer.js';
+import { readLike } from '../plugin-answer.js';
 import { defineAgentCommand, failureText } from '../rpc.js';
 import type { RpcClient } from '../rpc-client.js';
 import { joinCells } from '../terminal/cells.js';
@@ -128,23 +127,17 @@ async function readServices(client: RpcClient, filterNodes: readonly string[]) {
   const services = new Map<string, readonly Service[]>();
   const options = { early: true, filterTags: onlyTserf, filterNodes };
   try {
-    for await (const update of await client.query(servicesQuery, undefined, options))
-      if (update.type === 'response') services.set(update.from, servicesOf(update));
+    for await (const update of await client.query(servicesQuery, undefined, options)) {
+      const answer = update.type === 'response' && readLike<typeof sample>(update.text, sample);
+      // Without an answer that can be read, the tags of the member say what is down.
+      if (answer) services.set(update.from, answer.services);
+    }
   } catch (error) {
     const { refusals } = await import('@tserf/client/protocol');
     // An agent of Serf does not send this query. The tags say what is down.
     if (failureText(error) !== refusals.reservedQueryName) throw error;
   }
   return services;
-}
-
-/** Nothing when the answer cannot be read: then the tags of the member say what is down. */
-function servicesOf(answer: Received): readonly Service[] {
-  try {
-    return readAnswer<typeof sample>(answer, sample).services;
-  } catch {
-    return [];
-  }
 }
 
 const titles = ['NODE', 'SERVICE', 'STATE', 'FOR', 'DAY', 'WEEK', 'MONTH', 'LAST FAILURE'];

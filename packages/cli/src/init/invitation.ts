@@ -1,7 +1,7 @@
 import { deflateSync, inflateSync } from 'node:zlib';
 import type { TrustFiles } from '@tserf/agent/orders';
 import { CommandError } from '../output.js';
-import { readAnswer } from '../plugin-answer.js';
+import { readLike } from '../plugin-answer.js';
 
 /** All that a machine needs to become a member. */
 export interface Invitation {
@@ -23,10 +23,10 @@ export function decodeInvitation(text: string): Invitation {
   const sample = { name: '', key: '', join: [''], trust: { operators: '', 'revokedKeys?': '' } };
   try {
     const json = inflateSync(Buffer.from(text, 'base64url'), { maxOutputLength: 2 ** 22 });
-    return readAnswer({ json: () => JSON.parse(json.toString()) }, sample);
-  } catch {
-    throw new CommandError(
-      'standard input has no complete invitation ("tserf init" on a member prints the command with it)',
-    );
-  }
+    const invitation = readLike<Invitation>(json.toString(), sample);
+    if (invitation !== undefined) return invitation;
+  } catch {}
+  throw new CommandError(
+    'standard input has no complete invitation ("tserf init" on a member prints the command with it)',
+  );
 }

@@ -1,7 +1,7 @@
 import type { MemberRecord, QueryUpdate, Received } from '@tserf/client';
 import { onlyTserf, pause } from '@tserf/core/internal';
 import { estimateRttNanoseconds } from '../estimate-rtt.js';
-import { readAnswer } from '../plugin-answer.js';
+import { readLike } from '../plugin-answer.js';
 import { failureText } from '../rpc.js';
 import type { RecordSource, RpcClient } from '../rpc-client.js';
 import type { Machine, TopRow } from './rows.js';
@@ -132,10 +132,6 @@ export class Sampler {
 function machineOf(answer: Received): Machine | undefined {
   const usage = { used: 0, total: 0 };
   const sample = { uptime: 0, load: [0], cores: 0, memory: usage, 'disk?': usage };
-  try {
-    const machine = readAnswer<typeof sample>(answer, sample);
-    return { ...machine, load: machine.load[0] ?? 0 };
-  } catch {
-    return undefined;
-  }
+  const machine = readLike<typeof sample>(answer.text, sample);
+  return machine && { ...machine, load: machine.load[0] ?? 0 };
 }
