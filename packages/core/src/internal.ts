@@ -60,6 +60,7 @@ export {
   within,
   withSignal,
 } from './common/timer.js';
+export { distanceNanoseconds } from './coordinates/distance.js';
 export { KeyringFileError, readKeyringFile } from './engine/files/keyring-file.js';
 export { compileCost } from './go/compile-cost.js';
 export { DurationError, formatGoDuration, parseGoDuration } from './go/go-duration.js';

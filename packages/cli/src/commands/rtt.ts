@@ -1,7 +1,6 @@
 import type { CoordinateRecord } from '@tserf/client';
-import { goQuote } from '@tserf/core/internal';
-import { estimateRttNanoseconds } from '../estimate-rtt.js';
-import { printFailure, printLine, printResult, showValue } from '../output.js';
+import { distanceNanoseconds, goQuote } from '@tserf/core/internal';
+import { CommandError, printFailure, printLine, printResult, showValue } from '../output.js';
 import { defineAgentCommand, failureText } from '../rpc.js';
 
 export const command = defineAgentCommand({
@@ -33,14 +32,12 @@ export const command = defineAgentCommand({
       coordinates.push(coordinate);
     }
     const [a, b] = coordinates as [CoordinateRecord, CoordinateRecord];
-    if (a.vec.length !== b.vec.length) {
-      return printFailure(
-        io,
-        'Error getting coordinates',
+    if (a.vec.length !== b.vec.length)
+      throw new CommandError(
         `the coordinates have different dimensions (${a.vec.length} and ${b.vec.length})`,
       );
-    }
-    const ms = estimateRttNanoseconds(a, b) / 1e6;
+    // As in Serf, it is not zero for a node and itself (protocol/command-line §4.12).
+    const ms = distanceNanoseconds(a, b) / 1e6;
     const pair = `${showValue(first)} <-> ${showValue(other)}`;
     return printResult(context, `Estimated ${pair} rtt: ${ms.toFixed(3)} ms`, {
       nodes: [first, other],

@@ -1,6 +1,5 @@
 import type { MemberRecord, QueryUpdate, Received } from '@tserf/client';
-import { onlyTserf, pause } from '@tserf/core/internal';
-import { estimateRttNanoseconds } from '../estimate-rtt.js';
+import { distanceNanoseconds, onlyTserf, pause } from '@tserf/core/internal';
 import { readLike } from '../plugin-answer.js';
 import { failureText } from '../rpc.js';
 import type { RecordSource, RpcClient } from '../rpc-client.js';
@@ -120,7 +119,7 @@ export class Sampler {
         const coordinate = await this.#client.coordinate(name);
         if (origin === undefined || coordinate === undefined) return;
         if (coordinate.vec.length !== origin.vec.length) return;
-        rtts.set(name, name === own ? 0 : estimateRttNanoseconds(origin, coordinate) / 1e6);
+        rtts.set(name, name === own ? 0 : distanceNanoseconds(origin, coordinate) / 1e6);
       }),
     );
     this.#rtts = rtts;
