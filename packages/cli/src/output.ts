@@ -56,3 +56,8 @@ export function printResult(
   else if (message !== undefined) printLine(io.stdout, message);
   return 0;
 }
+
+/** Prints a line about the progress of a command, but nothing before a JSON document. */
+export function printText({ flags, io }: FormatContext, line: string): void {
+  if (flags.format === 'text') printLine(io.stdout, line);
+}

@@ -6,8 +6,8 @@ import { bool, type FlagTable } from '../flags.js';
 import {
   formatFlag,
   printFailure,
-  printLine,
   printResult,
+  printText,
   showText,
   showValue,
 } from '../output.js';
@@ -92,7 +92,6 @@ async function findTserf(client: RpcClient, to: EventContext['flags']['to']) {
 async function sendToSome(event: Event, client: RpcClient, context: EventContext): Promise<number> {
   const { name, payload } = event;
   const { missing, filters } = await findTserf(client, context.flags.to);
-  const print = printerOf(context);
   const received: string[] = [];
   const ask = () =>
     client.query(targetedEvent(name).name, payload, { ...filters, requestAck: true });
@@ -100,17 +99,18 @@ async function sendToSome(event: Event, client: RpcClient, context: EventContext
     ask,
     { client, io: context.io },
     {
-      begin: () => print(`Event '${name}' dispatched`),
+      begin: () => printText(context, `Event '${name}' dispatched`),
       take({ from }) {
         received.push(from);
         missing.delete(from);
-        print(`Received by '${showValue(from)}'`);
+        printText(context, `Received by '${showValue(from)}'`);
         return missing.size === 0;
       },
     },
   );
   if (end === 'interrupted') return 1;
-  for (const node of missing) print(`Not received by '${showValue(node)}': ${silence}`);
+  for (const node of missing)
+    printText(context, `Not received by '${showValue(node)}': ${silence}`);
   printResult(context, undefined, { name, received, missing: [...missing] });
   if (received.length > 0) return 0;
   return printFailure(context.io, 'Error sending event', 'no member received it');
@@ -131,7 +131,6 @@ async function sendAndWait(
   const { name, payload } = event;
   const { eventResultsQuery } = await import('@tserf/client/protocol');
   const { missing, filters } = await findTserf(client, context.flags.to);
-  const print = printerOf(context);
   const reports = await client.query(eventResultsQuery, Buffer.from(name), {
     ...filters,
     requestAck: true,
@@ -156,7 +155,7 @@ async function sendAndWait(
         { handler: '', outcome: '', 'error?': '' },
       ]) as EventResult[];
       results.set(from, result);
-      print(`${showValue(from)}: ${resultText(result)}`);
+      printText(context, `${showValue(from)}: ${resultText(result)}`);
       busy.delete(from);
       if (busy.size === 0) break;
     }
@@ -165,13 +164,13 @@ async function sendAndWait(
     await within(readyMs, allReady, undefined);
     if (isForSome(context)) await client.query(targetedEvent(name).name, payload, filters);
     else await client.event(name, payload, { coalesce: false });
-    print(`Event '${name}' dispatched`);
+    printText(context, `Event '${name}' dispatched`);
     if (busy.size === 0) await reports.stop();
   };
   await Promise.all([read(), send()]);
 
-  for (const node of missing) print(`${showValue(node)}: no result, ${silence}`);
-  for (const node of busy) print(`${showValue(node)}: no result after ten minutes`);
+  for (const node of missing) printText(context, `${showValue(node)}: no result, ${silence}`);
+  for (const node of busy) printText(context, `${showValue(node)}: no result after ten minutes`);
   const all = [...results.values()].flat();
   const json = [...results].map(([node, handlers]) => ({
     node,
@@ -192,11 +191,4 @@ function resultText(results: readonly EventResult[]): string {
 
 function resultJson({ handler, outcome, error }: EventResult) {
   return { handler, outcome, error: error ?? null };
-}
-
-/** Prints lines of text, but nothing before a JSON document. */
-function printerOf({ flags, io }: EventContext): (line: string) => void {
-  return (line) => {
-    if (flags.format === 'text') printLine(io.stdout, line);
-  };
 }

@@ -1,7 +1,7 @@
 import type { QueryUpdate } from '@tserf/client';
 import { byCodePoint } from '@tserf/core/internal';
 import { bool, type FlagTable } from '../flags.js';
-import { printFailure, printLine, printResult, showValue } from '../output.js';
+import { printFailure, printLine, printResult, printText, showValue } from '../output.js';
 import { eachUpdate } from '../query-updates.js';
 import { type AgentContext, defineAgentCommand, failureText } from '../rpc.js';
 import type { RpcClient } from '../rpc-client.js';
@@ -37,10 +37,7 @@ interface Findings {
 
 async function test(context: ReachabilityContext, client: RpcClient): Promise<number> {
   const { flags, io } = context;
-  const isText = flags.format === 'text';
-  const say = (line: string) => {
-    if (isText) printLine(io.stdout, line);
-  };
+  const say = (line: string) => printText(context, line);
 
   let members: Awaited<ReturnType<RpcClient['members']>>;
   try {

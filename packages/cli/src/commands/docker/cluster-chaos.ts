@@ -4,7 +4,7 @@ import { dryRunFlag, printPlan, refreshSetup } from '../../docker/making.js';
 import { bool, duration, integer } from '../../flags.js';
 import { toJson } from '../../format/json.js';
 import { progressFlag, stepPrinter } from '../../operations/operation.js';
-import { printLine, printResult, showValue } from '../../output.js';
+import { printResult, printText, showValue } from '../../output.js';
 
 /** The faults of `@tserf/docker-tools`, which is loaded only when the command runs, and their end. */
 const actions: readonly (Fault | 'heal')[] = ['pause', 'kill', 'cut', 'lossy', 'heal'];
@@ -64,9 +64,7 @@ export const command = defineEngineCommand({
       signal,
       timeoutMs: flags.timeout,
       onStep: stepPrinter(io, flags.progress),
-      onSighting(sighting: TimedSighting) {
-        if (flags.format === 'text') printLine(io.stdout, sightingText(sighting));
-      },
+      onSighting: (sighting: TimedSighting) => printText(context, sightingText(sighting)),
     };
     if (action === 'heal') {
       const recovery = await tools.watchRecovery(engine, name, options);
