@@ -1,27 +1,27 @@
 import type { QueryUpdate } from '@tserf/client';
+import { errorCode } from '@tserf/core/internal';
 import type { Io } from './io.js';
 import { failureText } from './rpc.js';
 import type { RecordSource, RpcClient } from './rpc-client.js';
 
-/** How a query ended. A lost connection counts as finished, as in Serf. */
-export type QueryEnd = 'finished' | 'interrupted';
-
 export interface UpdateTaker {
   /** Called when the agent has accepted the query. */
-  begin(): void;
-  /** Takes the next update. `true` ends the query. */
-  take(update: QueryUpdate): boolean;
+  begin?(): void;
+  take(update: QueryUpdate): void;
+  /** Asked after each update. `true` ends the query. */
+  isDone?(): boolean;
 }
 
 /**
- * Sends a query with `ask`, and passes its updates to `taker` until the query ends, the agent is lost, `take` returns
- * `true`, or Ctrl-C. Rejects if the query cannot be sent.
+ * Sends a query with `ask`, and passes its updates to `taker` until the query ends, the agent is lost, the taker is done, or Ctrl-C. A lost
+ * connection counts as finished, as in Serf. Rejects if the query cannot be sent.
  */
 export async function eachUpdate(
   ask: () => Promise<RecordSource<QueryUpdate>>,
-  { client, io }: { readonly client: RpcClient; readonly io: Io },
+  client: RpcClient,
+  io: Io,
   taker: UpdateTaker,
-): Promise<QueryEnd> {
+): Promise<'finished' | 'interrupted'> {
   let isInterrupted = false;
   const ignoreSignal = io.onSignal('SIGINT', () => {
     isInterrupted = true;
@@ -33,16 +33,17 @@ export async function eachUpdate(
   let updates: RecordSource<QueryUpdate> | undefined;
   try {
     updates = await ask();
-    taker.begin();
+    taker.begin?.();
     for await (const update of updates) {
-      if (isInterrupted || taker.take(update)) break;
+      if (isInterrupted) break;
+      taker.take(update);
+      if (taker.isDone?.()) break;
     }
   } catch (error) {
     if (isInterrupted) return 'interrupted';
     failureText(error);
     // A suspended agent has not finished the query.
-    const isTimeout = error instanceof Error && 'code' in error && error.code === 'TIMEOUT';
-    if (updates === undefined || isTimeout) throw error;
+    if (updates === undefined || errorCode(error) === 'TIMEOUT') throw error;
   } finally {
     ignoreSignal();
   }

@@ -95,19 +95,15 @@ async function sendToSome(event: Event, client: RpcClient, context: EventContext
   const received: string[] = [];
   const ask = () =>
     client.query(targetedEvent(name).name, payload, { ...filters, requestAck: true });
-  const end = await eachUpdate(
-    ask,
-    { client, io: context.io },
-    {
-      begin: () => printText(context, `Event '${name}' dispatched`),
-      take({ from }) {
-        received.push(from);
-        missing.delete(from);
-        printText(context, `Received by '${showValue(from)}'`);
-        return missing.size === 0;
-      },
+  const end = await eachUpdate(ask, client, context.io, {
+    begin: () => printText(context, `Event '${name}' dispatched`),
+    take({ from }) {
+      received.push(from);
+      missing.delete(from);
+      printText(context, `Received by '${showValue(from)}'`);
     },
-  );
+    isDone: () => missing.size === 0,
+  });
   if (end === 'interrupted') return 1;
   for (const node of missing)
     printText(context, `Not received by '${showValue(node)}': ${silence}`);

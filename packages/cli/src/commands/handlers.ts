@@ -1,4 +1,5 @@
-import type { HandlerRecord, MemberRecord } from '@tserf/client';
+import { type HandlerRecord, type MemberRecord, type Received, readHandlers } from '@tserf/client';
+import { handlersQuery } from '@tserf/client/protocol';
 import { byCodePoint } from '@tserf/core/internal';
 import { bool, type FlagTable } from '../flags.js';
 import { alignColumns } from '../format/columns.js';
@@ -80,30 +81,23 @@ async function askAll(
   live: readonly MemberRecord[],
   context: HandlersContext,
 ): Promise<ReadonlyMap<string, Answer> | undefined> {
-  const { readHandlers } = await import('@tserf/client');
-  const { handlersQuery } = await import('@tserf/client/protocol');
   const answers = new Map<string, Answer>(live.map(({ name }) => [name, 'does not respond']));
-  const options = { requestAck: true, early: true };
-  const end = await eachUpdate(
-    () => client.query(handlersQuery, undefined, options),
-    { client, io: context.io },
-    {
-      begin() {},
-      take(update) {
-        const { from } = update;
-        if (update.type === 'ack') {
-          if (typeof answers.get(from) !== 'object')
-            answers.set(from, 'sent no list: it is not a tserf agent, or a plugin blocks it');
-          return false;
-        }
-        try {
-          answers.set(from, readHandlers(update.json()));
-        } catch {
-          answers.set(from, 'sent a list that this version of tserf cannot read');
-        }
-        return false;
-      },
+  const ask = () => client.query(handlersQuery, undefined, { requestAck: true, early: true });
+  const end = await eachUpdate(ask, client, context.io, {
+    take(update) {
+      const { from } = update;
+      if (update.type === 'response') answers.set(from, listIn(update));
+      else if (typeof answers.get(from) !== 'object')
+        answers.set(from, 'sent no list: it is not a tserf agent, or a plugin blocks it');
     },
-  );
+  });
   return end === 'interrupted' ? undefined : answers;
+}
+
+function listIn(response: Received): Answer {
+  try {
+    return readHandlers(response.json());
+  } catch {
+    return 'sent a list that this version of tserf cannot read';
+  }
 }

@@ -95,7 +95,7 @@ export const command = defineCommand({
           early: flags.early,
         });
       const printer = flags.format === 'json' ? jsonPrinter(context) : textPrinter(context, name);
-      const end = await eachUpdate(ask, { client, io }, printer);
+      const end = await eachUpdate(ask, client, io, printer);
       if (end === 'interrupted') return 1;
       printer.finish();
       return 0;
@@ -122,7 +122,6 @@ function textPrinter({ flags, io }: QueryContext, name: string): Printer {
         responses++;
         printAnswer(io, `Response from '${from}': `, update.payload, flags.encoding);
       }
-      return false;
     },
     finish() {
       if (!flags['no-ack']) printLine(io.stdout, `Total Acks: ${acks}`);
@@ -161,11 +160,9 @@ function jsonPrinter({ flags, io }: QueryContext): Printer {
   const show = (payload: Uint8Array) =>
     flags.encoding === 'base64' ? Buffer.from(payload).toString('base64') : goText(payload);
   return {
-    begin() {},
     take(update) {
       if (update.type === 'ack') acks.push(update.from);
       else responses.set(update.from, show(update.payload ?? new Uint8Array()));
-      return false;
     },
     finish() {
       // Go's nil list.

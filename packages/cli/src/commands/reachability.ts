@@ -57,7 +57,7 @@ async function test(context: ReachabilityContext, client: RpcClient): Promise<nu
   let lastMs = startMs;
   const begin = () => say('Starting reachability test...');
   const take = ({ type, from }: QueryUpdate) => {
-    if (type !== 'ack') return false;
+    if (type !== 'ack') return;
     if (flags.verbose) say(`\tAck from '${showValue(from)}'`);
     if (seen.has(from)) {
       say(`Duplicate response from '${showValue(from)}'`);
@@ -67,9 +67,9 @@ async function test(context: ReachabilityContext, client: RpcClient): Promise<nu
     seen.add(from);
     missing.delete(from);
     lastMs = performance.now();
-    return flags.early && missing.size === 0;
   };
-  const end = await eachUpdate(ask, { client, io }, { begin, take });
+  const isDone = () => flags.early && missing.size === 0;
+  const end = await eachUpdate(ask, client, io, { begin, take, isDone });
   if (end === 'interrupted') {
     printLine(io.stdout, 'Test interrupted');
     return 1;
