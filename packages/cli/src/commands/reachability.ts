@@ -26,15 +26,6 @@ export const command = defineAgentCommand({
   run: test,
 });
 
-/** The acknowledgements and the members to compare them with. */
-interface Findings {
-  readonly total: number;
-  readonly live: ReadonlySet<string>;
-  /** In order of arrival, with duplicates. */
-  readonly acks: readonly string[];
-  readonly duplicates: readonly string[];
-}
-
 async function test(context: ReachabilityContext, client: RpcClient): Promise<number> {
   const { flags, io } = context;
   const say = (line: string) => printText(context, line);
@@ -50,6 +41,7 @@ async function test(context: ReachabilityContext, client: RpcClient): Promise<nu
 
   const startMs = performance.now();
   const ask = () => client.query('_serf_ping', undefined, { requestAck: true });
+  /** In order of arrival, with duplicates. */
   const acks: string[] = [];
   const duplicates: string[] = [];
   const seen = new Set<string>();
@@ -80,28 +72,38 @@ async function test(context: ReachabilityContext, client: RpcClient): Promise<nu
       `Query time: ${seconds(tookMs)} sec, time to last response: ${seconds(lastMs - startMs)} sec`,
     );
   }
-  return report({ total: members.length, live, acks, duplicates }, context);
+
+  const unexpected = acks.filter((name) => !live.has(name));
+  const reachable = acks.length === live.size && duplicates.length === 0;
+  const findings = {
+    members: members.length,
+    live: live.size,
+    acks,
+    missing: [...missing].sort(byCodePoint),
+    unexpected,
+    duplicates,
+    reachable,
+  };
+  printResult(context, verdictOf(findings), findings);
+  return reachable ? 0 : 1;
 }
 
 function seconds(ms: number): string {
   return (ms / 1000).toFixed(2);
 }
 
-function report(findings: Findings, context: ReachabilityContext): number {
-  const { total, live, acks, duplicates } = findings;
-  const seen = new Set(acks);
-  const missing = [...live].filter((name) => !seen.has(name)).sort(byCodePoint);
-  const unexpected = acks.filter((name) => !live.has(name));
-  const isReachable = acks.length === live.size && duplicates.length === 0;
+type Names = Record<'acks' | 'missing' | 'unexpected' | 'duplicates', readonly string[]>;
+
+function verdictOf({ live, acks, missing, unexpected, duplicates }: Names & { live: number }) {
   const lines: string[] = [];
   if (duplicates.length > 0) {
     lines.push(
       'Duplicate responses means there is a misconfiguration. Verify that node names are unique.',
     );
   }
-  if (acks.length === live.size) {
+  if (acks.length === live) {
     lines.push('Successfully contacted all live nodes');
-  } else if (acks.length > live.size) {
+  } else if (acks.length > live) {
     lines.push(
       'Received more acks than live nodes! Acks from non-live nodes:',
       ...unexpected.map((name) => `\t${showValue(name)}`),
@@ -116,16 +118,7 @@ function report(findings: Findings, context: ReachabilityContext): number {
       TIPS,
     );
   }
-  printResult(context, lines.join('\n'), {
-    members: total,
-    live: live.size,
-    acks,
-    missing,
-    unexpected,
-    duplicates,
-    reachable: isReachable,
-  });
-  return isReachable ? 0 : 1;
+  return lines.join('\n');
 }
 
 const TIPS = `
