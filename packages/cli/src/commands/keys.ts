@@ -1,13 +1,11 @@
-import type { KeyError, KeyReport } from '@tserf/client';
+import { KeyError, type KeyReport } from '@tserf/client';
 import { defineCommand, printUsageError } from '../command.js';
-import type { CommandContext } from '../command-types.js';
 import { bool, type FlagTable, text } from '../flags.js';
 import { formatColumns } from '../format/columns.js';
 import type { JsonValue } from '../format/json.js';
 import { sortedEntries } from '../format/order.js';
-import type { Io } from '../io.js';
-import { formatFlag, printFailure, printLine, printResult, showValue } from '../output.js';
-import { failureText, rpcFlags, withAgent } from '../rpc.js';
+import { printFailure, printLine, printResult, printText, showValue } from '../output.js';
+import { type AgentContext, agentFlags, failureText, withAgent } from '../rpc.js';
 import type { RpcClient } from '../rpc-client.js';
 
 const flags = {
@@ -15,11 +13,10 @@ const flags = {
   use: text('KEY', 'Make an installed key the primary key, which encrypts messages.', ''),
   remove: text('KEY', 'Remove a key from all members. The primary key cannot be removed.', ''),
   list: bool('List all keys, with the number of members that have each.', false),
-  ...formatFlag,
-  ...rpcFlags,
+  ...agentFlags,
 } satisfies FlagTable;
 
-type KeysContext = CommandContext<typeof flags>;
+type KeysContext = AgentContext<typeof flags>;
 
 export const command = defineCommand({
   usage: 'keys [options]',
@@ -33,9 +30,7 @@ export const command = defineCommand({
     ['tserf keys -use="$KEY" && tserf keys -remove="$OLD_KEY"', 'Change the key, second half.'],
   ],
   async run(context) {
-    const { flags } = context;
-    const given = operations.filter((operation) => operation.isGiven(flags));
-    const [operation, ...more] = given;
+    const [operation, ...more] = operations.filter(({ flag }) => context.flags[flag]);
     if (operation === undefined)
       return printUsageError(context, 'Give -install, -use, -remove or -list.');
     if (more.length > 0)
@@ -44,11 +39,9 @@ export const command = defineCommand({
   },
 });
 
-type KeysFlags = KeysContext['flags'];
-
 interface Operation {
-  isGiven(flags: KeysFlags): boolean;
-  run(client: RpcClient, flags: KeysFlags): ReturnType<RpcClient['listKeys']>;
+  readonly flag: keyof typeof flags;
+  run(client: RpcClient, flags: KeysContext['flags']): Promise<KeyReport>;
   readonly start: string;
   readonly success: string;
   readonly failure: string;
@@ -56,7 +49,7 @@ interface Operation {
 
 const operations: readonly Operation[] = [
   {
-    isGiven: ({ list }) => list,
+    flag: 'list',
     run: async (client) => {
       const report = await client.listKeys();
       // An empty list is also printed.
@@ -67,21 +60,21 @@ const operations: readonly Operation[] = [
     failure: 'Failed to gather member keys',
   },
   {
-    isGiven: ({ install }) => install !== '',
+    flag: 'install',
     run: (client, { install }) => client.installKey(install),
     start: 'Installing key on all members...',
     success: 'Successfully installed key!',
     failure: 'Error installing key',
   },
   {
-    isGiven: ({ use }) => use !== '',
+    flag: 'use',
     run: (client, { use }) => client.useKey(use),
     start: 'Changing primary key on all members...',
     success: 'Successfully changed primary key!',
     failure: 'Error changing primary key',
   },
   {
-    isGiven: ({ remove }) => remove !== '',
+    flag: 'remove',
     run: (client, { remove }) => client.removeKey(remove),
     start: 'Removing key on all members...',
     success: 'Successfully removed key!',
@@ -95,35 +88,22 @@ async function carryOut(
   context: KeysContext,
 ): Promise<number> {
   const { flags, io } = context;
-  const isText = flags.format === 'text';
-  if (isText) printLine(io.stdout, `==> ${operation.start}`);
+  printText(context, `==> ${operation.start}`);
 
   let report: KeyReport;
   try {
     report = await operation.run(client, flags);
   } catch (error) {
-    if (isText) printMessages(isKeyError(error) ? error.report : undefined, io);
+    const messages = sortedEntries(error instanceof KeyError ? error.report.messages : {});
+    const rows = messages.map((row) => `failed: |${row.map(showValue).join('|')}`);
+    if (rows.length > 0) printText(context, formatColumns(rows));
+    printText(context, '');
     return printFailure(io, operation.failure, failureText(error));
   }
   // Such as a truncated list of keys. On stderr, because Serf does not print these and scripts read stdout.
   for (const [node, message] of sortedEntries(report.messages))
     printLine(io.stderr, `Note: ${showValue(node)}: ${showValue(message)}`);
   return printResult(context, successText(operation, report), reportJson(report));
-}
-
-/** Prints the errors of the members, and the empty line before the final error. */
-function printMessages(report: KeyReport | undefined, io: Io): void {
-  const messages = sortedEntries(report?.messages ?? {});
-  if (messages.length > 0) {
-    const rows = messages.map((row) => `failed: |${row.map(showValue).join('|')}`);
-    printLine(io.stdout, formatColumns(rows));
-  }
-  printLine(io.stdout, '');
-}
-
-/** Compared by name, because this file does not load the client's classes. */
-function isKeyError(error: unknown): error is KeyError {
-  return error instanceof Error && error.name === 'KeyError';
 }
 
 function successText({ success }: Operation, { keys, numNodes }: KeyReport): string {
