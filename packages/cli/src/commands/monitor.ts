@@ -3,8 +3,7 @@ import { text } from '../flags.js';
 import { formatEvent } from '../format/event-text.js';
 import { formatJsonLine } from '../format/json.js';
 import { eventJson } from '../format/record-json.js';
-import type { Io } from '../io.js';
-import { printFailure, printLine, showText } from '../output.js';
+import { type FormatContext, printFailure, printLine, showText } from '../output.js';
 import { defineAgentCommand, failureText } from '../rpc.js';
 import type { RecordSource } from '../rpc-client.js';
 
@@ -30,7 +29,6 @@ export const command = defineAgentCommand({
   ],
   failure: 'Error starting stream',
   async run(context, client) {
-    const print = context.flags.format === 'json' ? jsonPrinter : textPrinter;
     const events = await client.events();
     let log: RecordSource<string>;
     try {
@@ -38,30 +36,17 @@ export const command = defineAgentCommand({
     } catch (error) {
       return printFailure(context.io, 'Error starting monitor', failureText(error));
     }
-    return watch(events, log, print, context.io);
+    return watch(events, log, context);
   },
 });
-
-interface Printer {
-  log(line: string): string;
-  event(event: EventRecord): string;
-}
-
-const textPrinter: Printer = { log: showText, event: formatEvent };
-
-/** One JSON document per line. */
-const jsonPrinter: Printer = {
-  log: (line) => formatJsonLine({ log: line }),
-  event: (event) => formatJsonLine(eventJson(event)),
-};
 
 /** Prints log and events until Ctrl-C (exit code 0) or until the agent ends (1). */
 async function watch(
   events: RecordSource<EventRecord>,
   log: RecordSource<string>,
-  print: Printer,
-  io: Io,
+  { flags, io }: FormatContext,
 ): Promise<number> {
+  const isJson = flags.format === 'json';
   let isStopped = false;
   const ignoreSignal = io.onSignal('SIGINT', () => {
     isStopped = true;
@@ -77,7 +62,10 @@ async function watch(
   };
 
   // Print everything that arrived before the connection was lost.
-  const ends = await Promise.allSettled([printAll(log, print.log), printAll(events, print.event)]);
+  const ends = await Promise.allSettled([
+    printAll(log, (line) => (isJson ? formatJsonLine({ log: line }) : showText(line))),
+    printAll(events, (event) => (isJson ? formatJsonLine(eventJson(event)) : formatEvent(event))),
+  ]);
   if (isStopped) return 0;
   ignoreSignal();
   for (const end of ends) {
