@@ -7,7 +7,7 @@ import {
 } from '@tserf/core/internal';
 import { bool } from '../flags.js';
 import { formatTable } from '../format/columns.js';
-import { formatJsonLine, toJson } from '../format/json.js';
+import { toJson } from '../format/json.js';
 import { showDuration } from '../format/time.js';
 import { CommandError, printResult } from '../output.js';
 import { readLike } from '../plugin-answer.js';
@@ -15,7 +15,7 @@ import { defineAgentCommand, failureText } from '../rpc.js';
 import type { RpcClient } from '../rpc-client.js';
 import { joinCells } from '../terminal/cells.js';
 import { choosePaint, noColours, type Paint } from '../terminal/paint.js';
-import { watchInLines, watchOnScreen } from '../terminal/watch.js';
+import { watch } from '../terminal/watch.js';
 
 /** What a node says about a service. */
 interface Service {
@@ -58,31 +58,30 @@ export const command = defineAgentCommand({
   failure: 'Error asking for services',
   async run(context, client) {
     const { args, flags, io } = context;
-    const isText = flags.format === 'text';
     let rows: readonly Row[] = [];
     const read = async (signal?: AbortSignal) => {
       rows = await abortable(signal, () => readRows(client, args));
       return rows;
     };
-    const paint = choosePaint(io);
+    const text = (all: readonly Row[]) => tableOf(all, choosePaint(io)).join('\n');
     if (!flags.watch) {
       await read();
-      printResult(context, tableOf(rows, paint).join('\n'), toJson(rows));
+      printResult(context, text(rows), toJson(rows));
     } else {
       const ending = new AbortController();
       for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
         io.onSignal(signal, () => ending.abort());
-      if (isText && io.stdout.isTTY === true)
-        await watchOnScreen(io, read, ending.signal, ({ look, clock }, size) => [
+      await watch<readonly Row[]>(context, ending.signal, {
+        read,
+        render: ({ look, clock }, size) => [
           ...tableOf(look.status, noColours).map((line) => joinCells([[line]], size.columns)),
           clock,
-        ]);
-      else
-        await watchInLines(
-          ...([io, read, ending.signal] as const),
-          (all) => (isText ? `${tableOf(all, paint).join('\n')}\n` : formatJsonLine(toJson(all))),
-          (all) => JSON.stringify(all.map(({ node, service, state }) => [node, service, state])),
-        );
+        ],
+        text,
+        json: toJson,
+        keyOf: (all) =>
+          JSON.stringify(all.map(({ node, service, state }) => [node, service, state])),
+      });
     }
     return rows.some(({ state }) => state === 'down') ? 1 : 0;
   },

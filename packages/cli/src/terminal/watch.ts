@@ -1,6 +1,6 @@
 import { pause } from '@tserf/core/internal';
-import type { Io } from '../io.js';
-import { printLine } from '../output.js';
+import { formatJsonLine, type JsonValue } from '../format/json.js';
+import { type FormatContext, printLine } from '../output.js';
 import { choosePaint, type Paint } from './paint.js';
 import { openScreen, type ScreenSize } from './screen.js';
 
@@ -23,26 +23,45 @@ export interface View<Status> {
   readonly clock: string;
 }
 
-type Read<Status> = (signal: AbortSignal) => Promise<Status>;
+/** Something whose status can be watched. */
+interface Watched<Status> {
+  read(signal: AbortSignal): Promise<Status>;
+  /** The lines of the screen. */
+  render(view: View<Status>, size: ScreenSize, paint: Paint): readonly string[];
+  text(status: Status): string;
+  json(status: Status): JsonValue;
+  /** What must change before the status is printed again. Default: anything that is printed. */
+  keyOf?(status: Status): string;
+}
 
-/** Shows a status on the whole terminal until the key q, Ctrl-C or `signal` ends it. `render` returns the lines of the screen. */
-export async function watchOnScreen<Status>(
-  io: Io,
-  read: Read<Status>,
+/**
+ * Shows a status until `signal` ends it. Text on a terminal takes the whole screen, where the key q and Ctrl-C end it, too. Otherwise, the
+ * status is printed whenever it has changed.
+ */
+export async function watch<Status>(
+  { flags, io }: FormatContext,
   signal: AbortSignal,
-  render: (view: View<Status>, size: ScreenSize, paint: Paint) => readonly string[],
+  { read, render, text, json, keyOf }: Watched<Status>,
 ): Promise<void> {
+  const isText = flags.format === 'text';
+  if (!isText || io.stdout.isTTY !== true) {
+    let printed: string | undefined;
+    return repeat(read, signal, ({ look: { status } }) => {
+      const line = isText ? `${text(status)}\n` : formatJsonLine(json(status));
+      const key = keyOf?.(status) ?? line;
+      if (key !== printed) printLine(io.stdout, line);
+      printed = key;
+    });
+  }
   const end = new AbortController();
-  const paint = choosePaint(io);
-  let lines = (_size: ScreenSize): readonly string[] | undefined => undefined;
-  const screen = openScreen(io, (size) => lines(size));
+  let view: View<Status> | undefined;
+  const screen = openScreen(io, (size) => view && render(view, size, choosePaint(io)));
   const ignoreKeys = io.onKey?.((key) => {
     if (key === 'q' || key === '\x03') end.abort();
   });
   try {
-    await repeat(read, AbortSignal.any([signal, end.signal]), (look, last) => {
-      const clock = new Date().toTimeString().slice(0, 8);
-      lines = (size) => render({ look, last, clock }, size, paint);
+    await repeat(read, AbortSignal.any([signal, end.signal]), (next) => {
+      view = next;
       screen.redraw();
     });
   } finally {
@@ -51,33 +70,17 @@ export async function watchOnScreen<Status>(
   }
 }
 
-/** Prints a status whenever `keyOf` it has changed, until `signal` ends it. */
-export async function watchInLines<Status>(
-  io: Io,
-  read: Read<Status>,
-  signal: AbortSignal,
-  format: (status: Status) => string,
-  keyOf: (status: Status) => string = format,
-): Promise<void> {
-  let printed: string | undefined;
-  await repeat(read, signal, ({ status }) => {
-    const key = keyOf(status);
-    if (key !== printed) printLine(io.stdout, format(status));
-    printed = key;
-  });
-}
-
 async function repeat<Status>(
-  read: Read<Status>,
+  read: Watched<Status>['read'],
   signal: AbortSignal,
-  show: (look: Look<Status>, last: Look<Status> | undefined) => void,
+  show: (view: View<Status>) => void,
 ): Promise<void> {
   let last: Look<Status> | undefined;
   try {
     while (!signal.aborted) {
       const startedMs = performance.now();
       const look = { status: await read(signal), atMs: performance.now() };
-      show(look, last);
+      show({ look, last, clock: new Date().toTimeString().slice(0, 8) });
       last = look;
       // Each look asks all agents. In a large cluster, that must not keep the machine busy all the time.
       await pause(Math.max(pauseMs, look.atMs - startedMs), signal);

@@ -1,10 +1,10 @@
+import type { ClusterStatus } from '@tserf/docker-tools';
 import { statusJson, statusTable } from '../../docker/cluster-text.js';
 import { defineEngineCommand } from '../../docker/engine.js';
 import { renderStatus } from '../../docker/watch-status.js';
 import { bool } from '../../flags.js';
-import { formatJsonLine } from '../../format/json.js';
 import { printResult } from '../../output.js';
-import { watchInLines, watchOnScreen } from '../../terminal/watch.js';
+import { watch } from '../../terminal/watch.js';
 
 export const command = defineEngineCommand({
   usage: 'docker cluster status [options] name',
@@ -18,21 +18,16 @@ export const command = defineEngineCommand({
   },
   examples: [['tserf docker cluster status lab -watch', 'See what happens when a node fails.']],
   async run(context, { tools, engine, signal }) {
-    const { args, flags, io } = context;
+    const { args, flags } = context;
     const [name = ''] = args;
     const read = (end: AbortSignal) => tools.clusterStatus(engine, name, { signal: end });
-    const isText = flags.format === 'text';
+    const text = ({ nodes }: ClusterStatus) => statusTable(nodes);
     if (!flags.watch) {
       const status = await read(signal);
-      printResult(context, statusTable(status.nodes), statusJson(status));
+      printResult(context, text(status), statusJson(status));
       return status.isComplete ? 0 : 1;
     }
-    if (isText && io.stdout.isTTY === true) await watchOnScreen(io, read, signal, renderStatus);
-    else {
-      await watchInLines(io, read, signal, (status) =>
-        isText ? `${statusTable(status.nodes)}\n` : formatJsonLine(statusJson(status)),
-      );
-    }
+    await watch(context, signal, { read, render: renderStatus, text, json: statusJson });
     return 0;
   },
 });
