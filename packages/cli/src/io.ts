@@ -48,3 +48,13 @@ export interface Io {
    */
   lastArgument(): Uint8Array | undefined;
 }
+
+/** Listens to the signals that ask a command to end. SIGHUP comes when the terminal or its connection is closed. */
+export function onEndSignal(io: Io, listener: () => void): () => void {
+  const stops = (['SIGINT', 'SIGTERM', 'SIGHUP'] as const).map((each) =>
+    io.onSignal(each, listener),
+  );
+  return () => {
+    for (const stop of stops) stop();
+  };
+}

@@ -9,6 +9,7 @@ import { bool } from '../flags.js';
 import { formatTable } from '../format/columns.js';
 import { toJson } from '../format/json.js';
 import { showDuration } from '../format/time.js';
+import { onEndSignal } from '../io.js';
 import { CommandError, printResult } from '../output.js';
 import { readLike } from '../plugin-answer.js';
 import { defineAgentCommand, failureText } from '../rpc.js';
@@ -69,8 +70,7 @@ export const command = defineAgentCommand({
       printResult(context, text(rows), toJson(rows));
     } else {
       const ending = new AbortController();
-      for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
-        io.onSignal(signal, () => ending.abort());
+      onEndSignal(io, () => ending.abort());
       await watch<readonly Row[]>(context, ending.signal, {
         read,
         render: ({ look, clock }, size) => [

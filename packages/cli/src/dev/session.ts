@@ -1,7 +1,7 @@
 import type { ClusterEvent } from '@tserf/core';
 import { errorText, pause } from '@tserf/core/internal';
 import { sortedByName } from '../format/order.js';
-import type { Io, Signal } from '../io.js';
+import { type Io, onEndSignal } from '../io.js';
 import { printLine, showValue } from '../output.js';
 import { choosePaint, type Paint } from '../terminal/paint.js';
 import { openScreen, type Screen } from '../terminal/screen.js';
@@ -16,7 +16,6 @@ import {
 } from './screen-text.js';
 
 const END_KEYS: ReadonlySet<string> = new Set(['\x03', '\x04', 'q', 'Q']);
-const END_SIGNALS: readonly Signal[] = ['SIGINT', 'SIGTERM', 'SIGHUP'];
 
 /** npm may repeat the signal of a Ctrl-C. A second Ctrl-C after this time ends the process at once. */
 const REPEATED_SIGNAL_MS = 500;
@@ -94,10 +93,7 @@ export class DevSession {
 
   /** Listens for signals and keys. Returns a function that stops it. */
   #listen(): () => void {
-    const ignored = END_SIGNALS.map((name) => this.#io.onSignal(name, () => end()));
-    const ignoreSignals = () => {
-      for (const ignore of ignored) ignore();
-    };
+    const ignoreSignals = onEndSignal(this.#io, () => end());
     const ignoreKeys = this.#io.onKey?.((key) => {
       if (END_KEYS.has(key)) end();
       else if (/^[1-9]$/.test(key)) void this.#toggle(Number(key) - 1);

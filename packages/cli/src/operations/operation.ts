@@ -8,7 +8,7 @@ import {
 } from '@tserf/core/internal';
 import { choice, type FlagTable } from '../flags.js';
 import { formatJson, formatJsonLine } from '../format/json.js';
-import type { Io } from '../io.js';
+import { type Io, onEndSignal } from '../io.js';
 import { type FormatContext, printLine, showText, showValue } from '../output.js';
 
 /** The exit codes of `tserf docker` and `tserf aws`, by the code of the error. */
@@ -44,9 +44,7 @@ export async function runOperation(
     printLine(io.stderr, `Interrupted again: ${text}`);
     giveUp(exitCodes.ABORTED);
   };
-  // SIGHUP comes when the terminal or its connection is closed.
-  const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
-  const stops = signals.map((signal) => io.onSignal(signal, onInterrupt));
+  const ignoreSignals = onEndSignal(io, onInterrupt);
   try {
     refuseInvalidFlags(flags);
     return await Promise.race([work(interruption.signal), secondInterruption]);
@@ -55,7 +53,7 @@ export async function runOperation(
     printError(flags.format, io, error);
     return exitCodes[interruption.signal.aborted ? 'ABORTED' : error.code];
   } finally {
-    for (const stop of stops) stop();
+    ignoreSignals();
   }
 }
 

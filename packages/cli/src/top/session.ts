@@ -1,4 +1,5 @@
-import type { Io } from '../io.js';
+import { pause } from '@tserf/core/internal';
+import { type Io, onEndSignal } from '../io.js';
 import type { RpcClient } from '../rpc-client.js';
 import { choosePaint } from '../terminal/paint.js';
 import { openScreen, type ScreenSize } from '../terminal/screen.js';
@@ -44,21 +45,16 @@ export async function runTop(options: TopOptions, client: RpcClient, io: Io): Pr
     else view = pressed(view, key, arrange(sampler.rows, view.sort, view.filter).length, size);
     screen.redraw();
   };
-  const letGo = [
-    io.onKey?.(press),
-    ...(['SIGINT', 'SIGTERM', 'SIGHUP'] as const).map((signal) =>
-      io.onSignal(signal, () => end.abort()),
-    ),
-  ];
+  const ignoreKeys = io.onKey?.(press);
+  const ignoreSignals = onEndSignal(io, () => end.abort());
   try {
-    const ended = new Promise<void>((resolve) => {
-      end.signal.addEventListener('abort', () => resolve());
-    });
+    const ended = pause(Number.POSITIVE_INFINITY, end.signal);
     // A query may run for seconds: don't wait for it.
     await Promise.race([ended, sampler.run(options.intervalMs, end.signal)]);
   } finally {
     end.abort();
-    for (const stop of letGo) stop?.();
+    ignoreKeys?.();
+    ignoreSignals();
     screen.close();
   }
 }
