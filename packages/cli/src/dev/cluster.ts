@@ -20,7 +20,7 @@ export interface DevAgentSpec {
 
 interface DevAgent {
   /** Resolves when the agent has ended for any reason. */
-  readonly ended: Promise<unknown>;
+  readonly closed: Promise<unknown>;
   members(): readonly MemberRecord[];
   leave(): Promise<void>;
   /** Ends the agent without a leave, like a crash. */
@@ -135,7 +135,7 @@ export class DevCluster {
       node.agent = undefined;
       onChange();
     };
-    agent.ended.then(onEnd, onEnd);
+    agent.closed.then(onEnd, onEnd);
   }
 }
 
@@ -187,12 +187,7 @@ export function startInProcess(use: string | undefined): StartDevAgent {
       await agent.shutdown();
       throw error;
     }
-    return {
-      ended: agent.closed,
-      members: () => agent.members(),
-      leave: () => agent.leave(),
-      shutdown: () => agent.shutdown(),
-    };
+    return agent;
   };
 }
 

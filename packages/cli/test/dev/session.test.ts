@@ -30,12 +30,12 @@ class FakeCluster {
     if (spec.name === this.failing) throw new Error(`bind ${spec.gossipPort}: in use`);
     this.started.push(spec);
     let end = () => {};
-    const ended = new Promise<void>((resolve) => {
+    const closed = new Promise<void>((resolve) => {
       end = resolve;
     });
     this.#running.set(spec.name, { end, onEvent });
     return {
-      ended,
+      closed,
       members: () =>
         [1, 2, 3].map((number) => member({ name: `dev-${number}`, port: 7945 + number })),
       leave: async () => void this.log.push(`${spec.name} leaves`),
