@@ -1,4 +1,4 @@
-import type { FlagTable, FlagValues, GivenFlag } from './flags.js';
+import type { FlagTable, FlagValues, GivenFlag, Syntax } from './flags.js';
 import type { Io } from './io.js';
 import type { Connect } from './rpc-client.js';
 
@@ -50,18 +50,9 @@ export interface CommandText {
   readonly examples?: readonly (readonly [command: string, meaning: string])[];
 }
 
-export interface CommandDefinition<T extends FlagTable> extends CommandText {
+export interface CommandDefinition<T extends FlagTable> extends CommandText, Syntax {
   readonly flags: T;
   readonly argument?: ArgumentKind;
-  /** The second argument is data, which may begin with a dash. */
-  readonly hasPayload?: boolean;
-  /** The second argument begins the command line of another program, as in `aws ssh web ls -l`. Needs a row in `main.ts`. */
-  readonly startsProgram?: boolean;
-  /**
-   * The arguments are the command line of another program, as in `exec -- df -h`. Without `--`, its flags are refused: to guess would run
-   * `exec shutdown -h` for somebody who wants help.
-   */
-  readonly isProgram?: boolean;
   /** Says what is wrong with the flags and arguments, if anything. Called before `run`. */
   check?(context: CommandContext<NoInfer<T>>): string | undefined;
   /** Explains the first argument that is too many, for example with the command that was probably meant. */

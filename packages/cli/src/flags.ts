@@ -126,13 +126,16 @@ export interface ParsedFlags<T extends FlagTable> {
 }
 
 /** How the words behind the first argument are read, if they are more than arguments and flags. */
-interface Syntax {
-  /** The second argument may look like a flag, unless it is one of the table. */
-  readonly hasPayload?: boolean | undefined;
-  /** The second argument and everything behind it belongs to another program. */
-  readonly startsProgram?: boolean | undefined;
-  /** The arguments are another program, whose flags need `--` before it. */
-  readonly isProgram?: boolean | undefined;
+export interface Syntax {
+  /** The second argument is data, which may look like a flag, unless it is one of the table. */
+  readonly hasPayload?: boolean;
+  /** The second argument begins the command line of another program, as in `aws ssh web ls -l`. Needs a row in `main.ts`. */
+  readonly startsProgram?: boolean;
+  /**
+   * The arguments are the command line of another program, as in `exec -- df -h`. Without `--`, its flags are refused: to guess would run
+   * `exec shutdown -h` for somebody who wants help.
+   */
+  readonly isProgram?: boolean;
 }
 
 /** Reads `args` by `table`, up to a `--`. Throws `FlagError` at the first mistake. */
