@@ -53,8 +53,5 @@ async function findMembers(
 async function ownAddresses(client: RpcClient): Promise<readonly string[]> {
   const { agent } = await client.stats();
   const self = (await client.members()).find(({ name }) => name === agent?.['name']);
-  if (self === undefined) return [];
-  const address = joinHostPort(self.address, self.port);
-  const host = address.slice(0, address.lastIndexOf(':')).replaceAll(/[[\]]/g, '');
-  return [address, host];
+  return self === undefined ? [] : [joinHostPort(self.address, self.port), self.address];
 }

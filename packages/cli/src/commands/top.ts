@@ -2,7 +2,6 @@ import { defineCommand } from '../command.js';
 import { choice, duration, text } from '../flags.js';
 import { formatFlag, printFailure, printLine, printResult } from '../output.js';
 import { rpcFlags, withAgent } from '../rpc.js';
-import { noColours } from '../terminal/paint.js';
 import { arrange, sortKeys, type TopRow } from '../top/rows.js';
 import { Sampler } from '../top/sampler.js';
 import { pluginHint, tableText } from '../top/screen-text.js';
@@ -38,7 +37,7 @@ export const command = defineCommand({
       const sampler = new Sampler(client, () => undefined);
       await sampler.sampleOnce();
       const rows = arrange(sampler.rows, sort, filter);
-      const table = tableText(rows, sort, filter, noColours);
+      const table = tableText(rows, sort);
       printResult(context, table, { members: rows.map(jsonOf) });
       if (sampler.isPluginMissing) printLine(io.stderr, pluginHint);
       return 0;

@@ -1,5 +1,6 @@
 import type { EventRecord } from '@tserf/client';
-import { byCodePoint, goQuote, wireEvent } from '@tserf/core/internal';
+import { goQuote, wireEvent } from '@tserf/core/internal';
+import { sortedEntries } from './order.js';
 
 /**
  * Formats an event as `serf monitor` does: a heading, then the fields of the record, sorted
@@ -35,12 +36,9 @@ function formatNested(value: unknown): string {
   if (typeof value !== 'object') return String(value);
   if (value instanceof Uint8Array) return `[]uint8${formatBytes(value)}`;
   if (Array.isArray(value)) return `[]interface {}{${value.map(formatNested).join(', ')}}`;
-
-  const entries = value instanceof Map ? [...value] : Object.entries(value);
-  const fields = entries
-    .map(([key, item]): [string, unknown] => [String(key), item])
-    .sort(([a], [b]) => byCodePoint(a, b))
-    .map(([key, item]) => `${goQuote(key)}:${formatNested(item)}`);
+  const fields = sortedEntries(value as Record<string, unknown>).map(
+    ([key, item]) => `${goQuote(key)}:${formatNested(item)}`,
+  );
   return `map[interface {}]interface {}{${fields.join(', ')}}`;
 }
 

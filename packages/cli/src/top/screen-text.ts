@@ -1,5 +1,5 @@
 import { alignCells, type Cell, joinCells } from '../terminal/cells.js';
-import { type Paint, paintStatus } from '../terminal/paint.js';
+import { noColours, type Paint, paintStatus } from '../terminal/paint.js';
 import type { ScreenSize } from '../terminal/screen.js';
 import {
   arrange,
@@ -51,9 +51,9 @@ export function renderTop(state: TopState, size: ScreenSize, paint: Paint): stri
   return lines.map((line) => joinCells(line, size.columns));
 }
 
-/** The same table for pipes and files. */
-export function tableText(rows: readonly TopRow[], sort: SortKey, filter: string, paint: Paint) {
-  const table = renderTable(arrange(rows, sort, filter), sort, paint);
+/** The same table of arranged rows for pipes and files. */
+export function tableText(rows: readonly TopRow[], sort: SortKey) {
+  const table = renderTable(rows, sort, noColours);
   return table.map((line) => joinCells(line).trimEnd()).join('\n');
 }
 
