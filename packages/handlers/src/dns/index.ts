@@ -1,5 +1,5 @@
 import { defineHandler, type HandlerDefinition } from '@tserf/agent/plugin';
-import { NameServer } from './name-server.js';
+import { startNameServer } from './name-server.js';
 import { options } from './options.js';
 import { Updates } from './update/updates.js';
 
@@ -12,7 +12,7 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
   options,
   setup(context) {
     const { update } = context.options;
-    return update === undefined ? NameServer.start(context) : new Updates(context, update);
+    return update === undefined ? startNameServer(context) : new Updates(context, update);
   },
 });
 export default handler;

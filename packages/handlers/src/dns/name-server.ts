@@ -5,71 +5,60 @@ import type { Options } from './options.js';
 import { RecordTable } from './record-table.js';
 import { labelOf, recordsOf } from './records.js';
 import { respond } from './respond.js';
-import { DnsServer } from './server.js';
+import { listen } from './server.js';
 
 /** Usable without root and rarely taken. */
 const defaultPort = 5300;
 /** Problems with names are logged by then, also if no client asks. */
 const reportDelayMs = 1_000;
 
-/** A DNS server that answers with the records of the living members. */
-export class NameServer implements HandlerFunctions {
-  readonly #context: HandlerContext<Options>;
+/** Starts a DNS server that answers with the records of the living members. Rejects if the address cannot be used. */
+export async function startNameServer(context: HandlerContext<Options>): Promise<HandlerFunctions> {
+  const { listen: host = '127.0.0.1', port = defaultPort, zone } = context.options;
+  const address = joinHostPort(host, port);
   /** Undefined after a change: it is made again for the next query. */
-  #table: RecordTable | undefined;
-  #reporting: Timer | undefined;
-  #server: DnsServer | undefined;
-
-  /** Rejects if the address cannot be used. */
-  static async start(context: HandlerContext<Options>): Promise<NameServer> {
-    const { listen: host = '127.0.0.1', port = defaultPort, zone } = context.options;
-    const nameServer = new NameServer(context);
-    const address = joinHostPort(host, port);
-    try {
-      nameServer.#server = await DnsServer.start({
-        host,
-        port,
-        respond: (query, transport) => respond(query, nameServer.#records(), transport),
-        onError: (error) => context.log.warn(`error on ${address}: ${systemErrorText(error)}`),
-      });
-    } catch (cause) {
-      const hint =
-        errorCode(cause) === 'EACCES' ? '; ports below 1024 need root or CAP_NET_BIND_SERVICE' : '';
-      throw new Error(`cannot listen on ${address}: ${systemErrorText(cause)}${hint}`, { cause });
-    }
-    context.log.info(`answers for ${zone} on ${address}`);
-    nameServer.onMembers();
-    return nameServer;
-  }
-
-  private constructor(context: HandlerContext<Options>) {
-    this.#context = context;
-  }
-
-  onMembers(): void {
-    this.#table = undefined;
-    this.#reporting ??= after(reportDelayMs, () => {
-      this.#reporting = undefined;
-      this.#records();
+  let table: RecordTable | undefined;
+  let reporting: Timer | undefined;
+  const currentTable = () => {
+    table ??= tableOf(context);
+    return table;
+  };
+  const onMembers = () => {
+    table = undefined;
+    reporting ??= after(reportDelayMs, () => {
+      reporting = undefined;
+      currentTable();
     });
-  }
+  };
+  const stopListening = await listen({
+    host,
+    port,
+    respond: (query, transport) => respond(query, currentTable(), transport),
+    onError: (error) => context.log.warn(`error on ${address}: ${systemErrorText(error)}`),
+  }).catch((cause) => {
+    const hint =
+      errorCode(cause) === 'EACCES' ? '; ports below 1024 need root or CAP_NET_BIND_SERVICE' : '';
+    throw new Error(`cannot listen on ${address}: ${systemErrorText(cause)}${hint}`, { cause });
+  });
+  context.log.info(`answers for ${zone} on ${address}`);
+  onMembers();
+  return {
+    onMembers,
+    stop() {
+      reporting?.cancel();
+      return stopListening();
+    },
+  };
+}
 
-  async stop(): Promise<void> {
-    this.#reporting?.cancel();
-    await this.#server?.stop();
-  }
-
-  #records(): RecordTable {
-    if (this.#table !== undefined) return this.#table;
-    const { options, members, self } = this.#context;
-    const { records, problems } = recordsOf(members(), options);
-    this.#context.problem(problemText(problems));
-    this.#table = new RecordTable(records, {
-      zones: [options.zone, ...options.reverse_zones],
-      ttl: options.ttl,
-      serverName: `${labelOf(self.name) || 'ns'}.node.${options.zone}`,
-      serial: Math.floor(Date.now() / 1_000),
-    });
-    return this.#table;
-  }
+/** Also reports the members and roles that have no name. */
+function tableOf({ options, members, self, problem }: HandlerContext<Options>): RecordTable {
+  const { records, problems } = recordsOf(members(), options);
+  problem(problemText(problems));
+  return new RecordTable(records, {
+    zones: [options.zone, ...options.reverse_zones],
+    ttl: options.ttl,
+    serverName: `${labelOf(self.name) || 'ns'}.node.${options.zone}`,
+    serial: Math.floor(Date.now() / 1_000),
+  });
 }

@@ -17,53 +17,38 @@ export interface ServerOptions {
   readonly onError: (error: Error) => void;
 }
 
-/** Listens for DNS queries by UDP and TCP. */
-export class DnsServer {
-  readonly #udp: UdpSocket;
-  readonly #tcp: Server;
-  readonly #connections = new Set<Socket>();
-
-  /** Rejects with the system's error if the address cannot be used. */
-  static async start(options: ServerOptions): Promise<DnsServer> {
-    const server = new DnsServer(options);
-    try {
-      await server.#listen(options);
-    } catch (error) {
-      await server.stop();
-      throw error;
-    }
-    return server;
-  }
-
-  private constructor({ host, respond }: ServerOptions) {
-    this.#udp = createSocket(isIPv6(host) ? 'udp6' : 'udp4');
-    this.#udp.on('message', (query, { address, port }) => {
-      const response = port === 0 ? undefined : respond(query, 'udp');
-      // A client that cannot be reached gets no answer. The callback keeps that from being an error of the socket.
-      if (response !== undefined) this.#udp.send(response, port, address, () => {});
-    });
-    this.#tcp = createServer((connection) => {
-      this.#connections.add(connection);
-      connection.on('close', () => this.#connections.delete(connection));
-      connection.setTimeout(idleLimitMs, () => connection.destroy());
-      // Clients may break off at any time.
-      answerAll(connection, (query) => respond(query, 'tcp')).catch(() => connection.destroy());
-    });
-    this.#tcp.maxConnections = connectionLimit;
-  }
-
-  async #listen({ host, port, onError }: ServerOptions): Promise<void> {
-    this.#udp.bind({ port, address: host });
-    await once(this.#udp, 'listening');
-    this.#udp.on('error', onError);
-    this.#tcp.listen({ port, host });
-    await once(this.#tcp, 'listening');
-    this.#tcp.on('error', onError);
-  }
-
-  async stop(): Promise<void> {
-    for (const connection of this.#connections) connection.destroy();
-    await Promise.all([closed(this.#udp), closed(this.#tcp)]);
+/**
+ * Listens for DNS queries by UDP and TCP. Resolves to the function that stops the server. Rejects with the system's error if the address
+ * cannot be used.
+ */
+export async function listen({ host, port, respond, onError }: ServerOptions) {
+  const udp = createSocket(isIPv6(host) ? 'udp6' : 'udp4', (query, client) => {
+    const response = client.port === 0 ? undefined : respond(query, 'udp');
+    // A client that cannot be reached gets no answer. The callback keeps that from being an error of the socket.
+    if (response !== undefined) udp.send(response, client.port, client.address, () => {});
+  });
+  const connections = new Set<Socket>();
+  const tcp = createServer((connection) => {
+    connections.add(connection);
+    connection.on('close', () => connections.delete(connection));
+    connection.setTimeout(idleLimitMs, () => connection.destroy());
+    // Clients may break off at any time.
+    answerAll(connection, (query) => respond(query, 'tcp')).catch(() => connection.destroy());
+  });
+  tcp.maxConnections = connectionLimit;
+  const stop = async () => {
+    for (const connection of connections) connection.destroy();
+    await Promise.all([closed(udp), closed(tcp)]);
+  };
+  try {
+    await once(udp.bind({ port, address: host }), 'listening');
+    udp.on('error', onError);
+    await once(tcp.listen({ port, host }), 'listening');
+    tcp.on('error', onError);
+    return stop;
+  } catch (error) {
+    await stop();
+    throw error;
   }
 }
 
