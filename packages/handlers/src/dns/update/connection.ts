@@ -1,7 +1,7 @@
 import { connect, type Socket } from 'node:net';
 import { systemErrorText } from '@tserf/core/internal';
 import { type DecodedPacket, decode } from 'dns-packet';
-import { explain, UpdateError } from './explain.js';
+import { explain } from './explain.js';
 import { sign, type TsigKey, verify } from './tsig.js';
 
 /** A server that sends nothing for this long is considered down. */
@@ -42,12 +42,11 @@ export class DnsConnection {
   /**
    * Sends a message without an id and resolves to the response, which has the code `NOERROR` or `NXDOMAIN`.
    *
-   * @throws {UpdateError} when the server refuses the message or does not answer
+   * @throws {Error} when the server refuses the message or does not answer
    */
   ask(message: Buffer): Promise<DecodedPacket> {
     return new Promise((resolve, reject) => {
-      if (this.#socket.destroyed)
-        return reject(new UpdateError(`${this.#server}: connection lost`));
+      if (this.#socket.destroyed) return reject(new Error(`${this.#server}: connection lost`));
       const id = this.#nextId;
       this.#nextId = (id + 1) % 65_536;
       message.writeUInt16BE(id);
@@ -88,17 +87,17 @@ export class DnsConnection {
       const packet = decode(response);
       const problem = explain((packet.flags ?? 0) & 0x0f, report, this.#key);
       if (problem === undefined) waiting.resolve(packet);
-      else waiting.reject(new UpdateError(`${this.#server}: ${problem}`));
+      else waiting.reject(new Error(`${this.#server}: ${problem}`));
     } catch (cause) {
       const isCutOff = cause instanceof RangeError || !(cause instanceof Error);
       const reason = isCutOff ? 'it sent a malformed response' : cause.message;
-      waiting.reject(new UpdateError(`${this.#server}: ${reason}`, { cause }));
+      waiting.reject(new Error(`${this.#server}: ${reason}`, { cause }));
     }
   }
 
   #fail(reason: string): void {
     for (const { reject } of this.#waiting.values())
-      reject(new UpdateError(`${this.#server}: ${reason}`));
+      reject(new Error(`${this.#server}: ${reason}`));
     this.#waiting.clear();
   }
 }

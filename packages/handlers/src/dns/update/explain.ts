@@ -1,11 +1,6 @@
 import { formatGoDuration } from '@tserf/core/internal';
 import type { SignatureReport, TsigKey } from './tsig.js';
 
-/** An update that failed. The message tells the operator what to check. */
-export class UpdateError extends Error {
-  override readonly name = 'UpdateError';
-}
-
 /** What the errors about a signature mean (RFC 8945 §5.2). */
 function explainSignature({ error, serverTime }: SignatureReport, key: TsigKey): string {
   switch (error) {

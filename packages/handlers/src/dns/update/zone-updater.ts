@@ -54,7 +54,7 @@ export class ZoneUpdater {
   /**
    * Makes the zone contain exactly these records of the cluster. Without `cleansUp`, it deletes only records of the previous update.
    *
-   * @throws {UpdateError} when the server refuses a request or does not answer
+   * @throws {Error} when the server refuses a request or does not answer
    */
   async update(
     connection: DnsConnection,
