@@ -2,6 +2,7 @@ import { isIPv4 } from 'node:net';
 import type { SerfMember } from '@tserf/core';
 import { addressBytes, downServices } from '@tserf/core/internal';
 import type { Answer } from 'dns-packet';
+import type { Options } from './options.js';
 
 /** A DNS record. Its data is written as in a zone file, but texts have no quotes. */
 export interface ZoneRecord {
@@ -15,14 +16,6 @@ export interface ClusterRecords {
   readonly records: readonly ZoneRecord[];
   /** Members and roles that have no name of their own, and why: for the log. */
   readonly problems: readonly string[];
-}
-
-interface RecordOptions {
-  readonly zone: string;
-  /** The tag that contains the port of a member's service. */
-  readonly port_tag: string;
-  /** The service of each role, where their names differ. */
-  readonly services: Readonly<Record<string, string>>;
 }
 
 /** The longest string in a TXT record. */
@@ -40,7 +33,7 @@ const longestText = 255;
  */
 export function recordsOf(
   members: readonly SerfMember[],
-  { zone, port_tag: portTag, services }: RecordOptions,
+  { zone, port_tag: portTag, services }: Pick<Options, 'zone' | 'port_tag' | 'services'>,
 ): ClusterRecords {
   const alive = members.filter(({ status }) => status === 'alive');
   const isUp = ({ tags }: SerfMember) => {

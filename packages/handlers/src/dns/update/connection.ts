@@ -1,16 +1,12 @@
 import { connect, type Socket } from 'node:net';
-import { systemErrorText } from '@tserf/core/internal';
+import { joinHostPort, systemErrorText } from '@tserf/core/internal';
 import { type DecodedPacket, decode } from 'dns-packet';
+import type { UpdateOptions } from '../options.js';
 import { explain } from './explain.js';
 import { sign, type TsigKey, verify } from './tsig.js';
 
 /** A server that sends nothing for this long is considered down. */
 const silenceLimitMs = 10_000;
-
-export interface ServerAddress {
-  readonly host: string;
-  readonly port: number;
-}
 
 interface Waiting {
   readonly mac: Buffer;
@@ -27,9 +23,9 @@ export class DnsConnection {
   #received = Buffer.alloc(0);
   #nextId = 0;
 
-  constructor({ host, port }: ServerAddress, key: TsigKey) {
+  constructor({ server: { host, port }, key }: UpdateOptions) {
     this.#key = key;
-    this.#server = `DNS server ${host.includes(':') ? `[${host}]` : host}:${port}`;
+    this.#server = `DNS server ${joinHostPort(host, port)}`;
     this.#socket = connect({ host, port });
     this.#socket.setTimeout(silenceLimitMs, () =>
       this.#socket.destroy(new Error(`no answer within ${silenceLimitMs / 1_000} seconds`)),

@@ -1,4 +1,5 @@
 import { type Answer, encode } from 'dns-packet';
+import type { ZoneRecord } from '../records.js';
 
 /** Well below the limit of 65,535 bytes, so that a server answers within seconds. */
 const longestUpdateBytes = 16_384;
@@ -13,7 +14,7 @@ export interface Change {
 }
 
 /** A question for the records of one name and type. */
-export function queryMessage(name: string, type: 'A' | 'AAAA' | 'SRV' | 'TXT' | 'PTR'): Buffer {
+export function queryMessage(name: string, type: ZoneRecord['type']): Buffer {
   return encode({ type: 'query', questions: [{ name, type, class: 'IN' }] });
 }
 

@@ -99,9 +99,8 @@ export class Updates implements HandlerFunctions {
   }
 
   async #update(updater: ZoneUpdater, records: readonly ZoneRecord[]): Promise<UpdateReport> {
-    const { server, key } = this.#options;
     const { signal } = this.#context;
-    const connection = new DnsConnection(server, key);
+    const connection = new DnsConnection(this.#options);
     const close = () => connection.close();
     signal.addEventListener('abort', close);
     try {
