@@ -1,13 +1,13 @@
 import { z } from 'zod';
-import type { Form, Message, Notice } from './notices.js';
-import { render, template } from './template.js';
+import type { Form, Notice } from './notices.js';
+import { render, template, type Variables } from './template.js';
 
 /** How a service takes messages. */
 export interface Post extends Form {
   readonly url: string;
   readonly headers?: Readonly<Record<string, string>>;
   /** A text, or an object that is sent as JSON. `notice` is what an incident is about. */
-  body(message: Message & { readonly node: string }, notice?: Notice): unknown;
+  body(message: Variables, notice?: Notice): unknown;
   /** Each node and service has an incident of its own, which is opened and resolved. */
   readonly isIncident?: boolean;
   /** A secret in the body. Errors never contain it, nor what is in `url` and `headers`. */

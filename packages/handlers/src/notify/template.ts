@@ -1,12 +1,12 @@
+import { errorText } from '@tserf/core/internal';
 import { Liquid } from 'liquidjs';
 import { z } from 'zod';
+import type { Message } from './notices.js';
 
 const liquid = new Liquid({ ownPropertyOnly: true, strictFilters: true, templates: {} });
 
 /** What templates may use. */
-export interface Variables {
-  readonly title: string;
-  readonly text: string;
+export interface Variables extends Message {
   /** The name of this node. */
   readonly node: string;
 }
@@ -20,23 +20,16 @@ export function render(value: unknown, variables: Variables): unknown {
 
 /** A text, or any JSON, with templates in its texts. */
 export const template = z.unknown().superRefine((value, context) => {
-  const problem = templateProblem(value);
-  if (problem !== undefined) context.addIssue(problem);
-});
-
-/** The first mistake in the templates of a value. */
-function templateProblem(value: unknown): string | undefined {
   try {
     mapTexts(value, (text) => {
       const unknown = liquid.globalVariablesSync(text).find((name) => !names.includes(name));
       if (unknown !== undefined)
         throw new Error(`unknown variable '${unknown}' (there are: ${names.join(', ')})`);
     });
-    return undefined;
   } catch (error) {
-    return (error as Error).message;
+    context.addIssue(errorText(error));
   }
-}
+});
 
 function mapTexts(value: unknown, map: (text: string) => unknown): unknown {
   if (typeof value === 'string') return map(value);
