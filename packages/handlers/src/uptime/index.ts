@@ -45,7 +45,7 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
   async setup(context) {
     const services = new Services(context);
     if (Object.keys(context.options.checks).length > 0) await services.restore();
-    const outside = new OutsideChecks(context, servicesQuery);
+    const outside = new OutsideChecks(context);
 
     function configure({ checks }: z.output<typeof options>): void {
       const watched = Object.entries(checks).map(([name, check]): [string, Service] => {

@@ -1,6 +1,6 @@
 import type { HandlerContext } from '@tserf/agent/plugin';
 import type { QueryEvent } from '@tserf/core';
-import { onlyTserf } from '@tserf/core/internal';
+import { onlyTserf, servicesQuery } from '@tserf/core/internal';
 import { z } from 'zod';
 import {
   type Check,
@@ -32,7 +32,6 @@ const travelMs = 2_000;
 /** Checks services from other members, and for them. */
 export class OutsideChecks {
   readonly #context: HandlerContext;
-  readonly #queryName: string;
   /** Members that have the plugin, in random order. The first ones are asked. */
   #helpers: string[] = [];
   /** The last search: when it was, and how many members were alive. */
@@ -41,9 +40,8 @@ export class OutsideChecks {
   /** When the last checks for others began. */
   readonly #starts: number[] = [];
 
-  constructor(context: HandlerContext, queryName: string) {
+  constructor(context: HandlerContext) {
     this.#context = context;
-    this.#queryName = queryName;
   }
 
   /**
@@ -105,7 +103,7 @@ export class OutsideChecks {
     const timeoutMs = request.timeout + travelMs;
     const receivers = names === undefined ? {} : { filterNodes: names, isDirect: true };
     const options = { ...receivers, filterTags: onlyTserf, timeoutMs, signal };
-    const query = await this.#context.query(this.#queryName, JSON.stringify(request), options);
+    const query = await this.#context.query(servicesQuery, JSON.stringify(request), options);
     for await (const { from, text } of query.responses()) {
       const result = readJson(resultSchema, text);
       if (result !== undefined && names?.includes(from) !== false) results.set(from, result);
