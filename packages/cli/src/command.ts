@@ -5,6 +5,8 @@ import type {
   CommandEntry,
   CommandGroupDefinition,
   CommandWorld,
+  SharingContext,
+  SharingDefinition,
 } from './command-types.js';
 import { FlagError, type FlagTable, ProgramFlagError, parseFlags } from './flags.js';
 import { formatJson } from './format/json.js';
@@ -44,6 +46,16 @@ export function defineCommand<const T extends FlagTable>(
     }
   };
   return { flags, argument, passesOn, help: async () => formatHelp(definition, flags), run };
+}
+
+/** Makes a command that has the flags `common` besides its own. `run` prepares what the definition works with, and runs it. */
+export function defineSharingCommand<T extends FlagTable, Common extends FlagTable>(
+  definition: Omit<SharingDefinition<T, Common, unknown>, 'run'>,
+  common: Common,
+  run: (context: SharingContext<T, Common>) => Promise<number>,
+): Command {
+  const flags: FlagTable = { ...definition.flags, ...common };
+  return defineCommand({ ...definition, flags, run } as CommandDefinition<FlagTable>);
 }
 
 /**

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { DurationError, parseGoDuration, remedyOf } from '@tserf/core/internal';
-import { defineCommand } from './command.js';
+import { defineSharingCommand } from './command.js';
 import type {
   Command,
   CommandContext,
@@ -136,12 +136,7 @@ interface AgentDefinition<T extends FlagTable>
 export function defineAgentCommand<const T extends FlagTable>(
   definition: AgentDefinition<T>,
 ): Command {
-  return defineCommand({
-    ...definition,
-    flags: { ...definition.flags, ...agentFlags },
-    run(parsed) {
-      const context = parsed as unknown as AgentContext<T>;
-      return withAgent(context, definition.failure, (client) => definition.run(context, client));
-    },
-  });
+  return defineSharingCommand(definition, agentFlags, (context) =>
+    withAgent(context, definition.failure, (client) => definition.run(context, client)),
+  );
 }

@@ -1,12 +1,7 @@
 import type { Aws } from '@tserf/aws-tools';
 import { OperationError } from '@tserf/core/internal';
-import { defineCommand } from '../command.js';
-import type {
-  Command,
-  CommandContext,
-  SharingContext,
-  SharingDefinition,
-} from '../command-types.js';
+import { defineSharingCommand } from '../command.js';
+import type { Command, CommandContext, SharingDefinition } from '../command-types.js';
 import { type FlagTable, integer, text } from '../flags.js';
 import { loadTools, runOperation } from '../operations/operation.js';
 import { formatFlag } from '../output.js';
@@ -39,16 +34,11 @@ export interface AwsWorld {
 export function defineAwsCommand<const T extends FlagTable>(
   definition: SharingDefinition<T, typeof awsFlags, AwsWorld>,
 ): Command {
-  return defineCommand({
-    ...definition,
-    flags: { ...definition.flags, ...awsFlags },
-    run(parsed) {
-      const context = parsed as unknown as SharingContext<T, typeof awsFlags>;
-      return runOperation(context, '"tserf aws ls" shows what is left.', async (signal) =>
-        definition.run(context, { ...(await connect(context)), signal }),
-      );
-    },
-  });
+  return defineSharingCommand(definition, awsFlags, (context) =>
+    runOperation(context, '"tserf aws ls" shows what is left.', async (signal) =>
+      definition.run(context, { ...(await connect(context)), signal }),
+    ),
+  );
 }
 
 /** Makes the clients. Says what to install if `@tserf/aws-tools` is missing. */

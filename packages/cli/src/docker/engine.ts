@@ -2,13 +2,8 @@ import { randomUUID } from 'node:crypto';
 import { createRequire } from 'node:module';
 import { dirname } from 'node:path';
 import { OperationError, within } from '@tserf/core/internal';
-import { defineCommand } from '../command.js';
-import type {
-  Command,
-  CommandContext,
-  SharingContext,
-  SharingDefinition,
-} from '../command-types.js';
+import { defineSharingCommand } from '../command.js';
+import type { Command, CommandContext, SharingDefinition } from '../command-types.js';
 import { type FlagTable, text } from '../flags.js';
 import { loadTools, runOperation } from '../operations/operation.js';
 import { formatFlag } from '../output.js';
@@ -48,26 +43,21 @@ interface EngineDefinition<T extends FlagTable>
 export function defineEngineCommand<const T extends FlagTable>(
   definition: EngineDefinition<T>,
 ): Command {
-  return defineCommand({
-    ...definition,
-    flags: { ...definition.flags, ...engineFlags },
-    run(parsed) {
-      const context = parsed as unknown as SharingContext<T, typeof engineFlags>;
-      const runId = randomUUID();
-      let listMade = async (): Promise<readonly string[]> => [];
-      const leftovers = async () => {
-        const made = await within(listWithinMs, listMade(), []).catch(() => []);
-        if (made.length === 0) return '"docker ps -a" shows what is left.';
-        return `these are left: ${made.join(', ')}`;
-      };
-      return runOperation(context, leftovers, async (signal) => {
-        const tools = await loadDockerTools();
-        const engine = await untilInterrupted(connect(tools, context), signal);
-        listMade = () => tools.listMade(engine, runId);
-        const running = definition.run(context, { tools, engine, signal, runId });
-        return definition.changesNothing ? untilInterrupted(running, signal) : running;
-      });
-    },
+  return defineSharingCommand(definition, engineFlags, (context) => {
+    const runId = randomUUID();
+    let listMade = async (): Promise<readonly string[]> => [];
+    const leftovers = async () => {
+      const made = await within(listWithinMs, listMade(), []).catch(() => []);
+      if (made.length === 0) return '"docker ps -a" shows what is left.';
+      return `these are left: ${made.join(', ')}`;
+    };
+    return runOperation(context, leftovers, async (signal) => {
+      const tools = await loadDockerTools();
+      const engine = await untilInterrupted(connect(tools, context), signal);
+      listMade = () => tools.listMade(engine, runId);
+      const running = definition.run(context, { tools, engine, signal, runId });
+      return definition.changesNothing ? untilInterrupted(running, signal) : running;
+    });
   });
 }
 
