@@ -3,19 +3,12 @@ import { onlyTserf, targetedEvent, within } from '@tserf/core/internal';
 import { defineCommand } from '../command.js';
 import type { CommandContext } from '../command-types.js';
 import { bool, type FlagTable } from '../flags.js';
-import {
-  formatFlag,
-  printFailure,
-  printResult,
-  printText,
-  showText,
-  showValue,
-} from '../output.js';
+import { printFailure, printResult, printText, showText, showValue } from '../output.js';
 import { payloadFlag, readPayload } from '../payload.js';
 import { readAnswer } from '../plugin-answer.js';
 import { eachUpdate } from '../query-updates.js';
 import { findReceivers, toFlag } from '../receivers.js';
-import { rpcFlags, withAgent } from '../rpc.js';
+import { agentFlags, withAgent } from '../rpc.js';
 import type { RpcClient } from '../rpc-client.js';
 import { isSigned, signFlags } from '../signing/sign-flags.js';
 
@@ -31,8 +24,7 @@ const flags = {
   ),
   ...signFlags,
   ...payloadFlag,
-  ...formatFlag,
-  ...rpcFlags,
+  ...agentFlags,
 } satisfies FlagTable;
 
 type EventContext = CommandContext<typeof flags>;

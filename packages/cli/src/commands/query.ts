@@ -4,11 +4,11 @@ import type { CommandContext } from '../command-types.js';
 import { bool, choice, duration, type FlagTable, integer, list, pairs } from '../flags.js';
 import { formatJson, goText } from '../format/json.js';
 import type { Io } from '../io.js';
-import { formatFlag, printLine, showText, showValue } from '../output.js';
+import { printLine, showText, showValue } from '../output.js';
 import { payloadFlag, readPayload } from '../payload.js';
 import { eachUpdate, type UpdateTaker } from '../query-updates.js';
 import { findReceivers, toFlag } from '../receivers.js';
-import { rpcFlags, withAgent } from '../rpc.js';
+import { agentFlags, withAgent } from '../rpc.js';
 import { isSigned, signFlags } from '../signing/sign-flags.js';
 
 const LARGEST_RELAY_FACTOR = 255;
@@ -42,8 +42,7 @@ const flags = {
   ]),
   ...signFlags,
   ...payloadFlag,
-  ...formatFlag,
-  ...rpcFlags,
+  ...agentFlags,
 } satisfies FlagTable;
 
 type QueryContext = CommandContext<typeof flags>;

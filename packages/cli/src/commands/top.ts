@@ -1,7 +1,7 @@
 import { defineCommand } from '../command.js';
 import { choice, duration, text } from '../flags.js';
-import { formatFlag, printFailure, printLine, printResult } from '../output.js';
-import { rpcFlags, withAgent } from '../rpc.js';
+import { printFailure, printLine, printResult } from '../output.js';
+import { agentFlags, withAgent } from '../rpc.js';
 import { arrange, sortKeys, type TopRow } from '../top/rows.js';
 import { Sampler } from '../top/sampler.js';
 import { pluginHint, tableText } from '../top/screen-text.js';
@@ -17,8 +17,7 @@ export const command = defineCommand({
     sort: choice('COLUMN', `What to sort by: ${sortKeys.join(', ')}.`, sortKeys, 'load'),
     filter: text('TEXT', 'Show only members with this text in their name, status or tags.', ''),
     interval: duration('DURATION', 'Time between two updates, at least 500ms.', 2_000),
-    ...formatFlag,
-    ...rpcFlags,
+    ...agentFlags,
   },
   examples: [
     ['tserf top -filter=role=web', 'Watch the web servers.'],
