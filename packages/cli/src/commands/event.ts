@@ -1,5 +1,5 @@
 import type { EventResult } from '@tserf/client/protocol';
-import { onlyTserf, targetedEvent, within } from '@tserf/core/internal';
+import { onlyTserf, pause, targetedEvent } from '@tserf/core/internal';
 import { defineCommand } from '../command.js';
 import type { CommandContext } from '../command-types.js';
 import { bool, type FlagTable } from '../flags.js';
@@ -126,17 +126,14 @@ async function sendAndWait(
   });
   const busy = new Set<string>();
   const results = new Map<string, readonly EventResult[]>();
-  let beReady = () => {};
-  const allReady = new Promise<void>((resolve) => {
-    beReady = resolve;
-  });
+  const allReady = new AbortController();
   const read = async () => {
     for await (const report of reports) {
       const { from } = report;
       missing.delete(from);
       if (report.type === 'ack') {
         busy.add(from);
-        if (missing.size === 0) beReady();
+        if (missing.size === 0) allReady.abort();
         continue;
       }
       const result = readAnswer(report, [
@@ -149,7 +146,7 @@ async function sendAndWait(
     }
   };
   const send = async () => {
-    await within(readyMs, allReady, undefined);
+    await pause(readyMs, allReady.signal);
     if (isForSome(context)) await client.query(targetedEvent(name).name, payload, filters);
     else await client.event(name, payload, { coalesce: false });
     printText(context, `Event '${name}' dispatched`);
