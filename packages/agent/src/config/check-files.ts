@@ -1,8 +1,10 @@
+import { basename } from 'node:path';
+import { byCodePoint } from '@tserf/core/internal';
 import { needsClusterName, needsOperators } from '../orders/check-settings.js';
 import { addressProblems, hostProblems } from './check-host.js';
 import { type CheckOptions, settingsProblems, warningsOf } from './check-settings.js';
 import type { ConfigError } from './config-error.js';
-import { readConfigFiles } from './config-files.js';
+import { draftPrefix, type ReadFile, readConfigFiles } from './config-files.js';
 import { exposedSecrets } from './exposed-secrets.js';
 import { mergeLayers, originOf } from './layers.js';
 import { joinLists } from './make-config.js';
@@ -21,14 +23,19 @@ export interface FileReport {
 /**
  * Checks configuration files as an agent does, without starting one, and continues after a mistake. Files that have no
  * problem are then checked together, as one configuration; its problems are reported for the last file.
+ * `newFile` is checked as if it had been copied among them.
  */
 export async function checkConfigFiles(
   paths: readonly string[],
-  options: Pick<CheckOptions, 'isElsewhere'> = {},
+  {
+    newFile,
+    ...options
+  }: Pick<CheckOptions, 'isElsewhere'> & { newFile?: string | undefined } = {},
 ): Promise<FileReport[]> {
   const reports: FileReport[] = [];
   const layers: Layer[] = [];
-  const files = await readConfigFiles(paths);
+  const present = await readConfigFiles(paths);
+  const files = newFile ? await withFile(present, newFile) : present;
   // Another file may have these settings. The check of all files together decides.
   const isOwn = (problem: string) =>
     files.length < 2 || ![needsOperators, needsClusterName].some((text) => problem.includes(text));
@@ -48,6 +55,16 @@ export async function checkConfigFiles(
   const areAllFine = reports.every(({ problems }) => problems.length === 0);
   if (last === undefined || !areAllFine || layers.length < 2) return reports;
   return [...reports.slice(0, -1), { ...last, problems: await problemsOf(layers, options) }];
+}
+
+/** Puts a file where its name belongs, in place of one with the same name. A draft has the name of its target. */
+async function withFile(files: readonly ReadFile[], path: string): Promise<ReadFile[]> {
+  const name = basename(path).replace(draftPrefix, '');
+  return [
+    ...files.filter(({ file }) => byCodePoint(basename(file), name) < 0),
+    ...(await readConfigFiles([path])),
+    ...files.filter(({ file }) => byCodePoint(basename(file), name) > 0),
+  ];
 }
 
 /** All problems of the merged layers, each with its place in front, as compilers print them. */

@@ -12,6 +12,9 @@ import { SourceSyntaxError } from './source-tree.js';
 /** Larger than any configuration, and small enough to be read at a start. */
 const sizeLimitBytes = 4 * 1024 * 1024;
 
+/** Begins the name of a file that `tserf push` has written beside its target, and has not validated yet. */
+export const draftPrefix = /^\.tserf-[0-9a-f]{8}\./;
+
 /** A configuration file. With an `error`, an agent does not start; the layer then has the settings without mistakes. */
 export interface ReadFile {
   readonly file: string;
@@ -23,7 +26,7 @@ export interface ReadFile {
  * Reads the files and directories that `-config-file` and `-config-dir` name, in order (protocol/agent §2.1), and goes
  * on after a bad one. A file may have any name; of a directory only `.json`, `.yaml` and `.yml` are read, in byte order
  * of their names. A directory may contain other files of the agent too: files that a setting names, such as the
- * keyring, and the JSON Schema for editors are not configuration. `ofFlags` are the settings of the command line.
+ * keyring, the JSON Schema for editors and drafts are not configuration. `ofFlags` are the settings of the command line.
  */
 export async function readConfigFiles(
   paths: readonly string[],
@@ -79,6 +82,7 @@ async function configFilesAt(path: string): Promise<string[]> {
   return entries
     .filter((entry) => !entry.isDirectory() && /(?<!\.schema)\.(json|yaml|yml)$/.test(entry.name))
     .map((entry) => entry.name)
+    .filter((name) => !draftPrefix.test(name))
     .sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)))
     .map((name) => join(path, name));
 }

@@ -1,5 +1,5 @@
 import { commandTable, defineCommand, defineCommandGroup } from '../command.js';
-import { bool, choice } from '../flags.js';
+import { bool, choice, text } from '../flags.js';
 import { printLine } from '../output.js';
 import { agentFlags, agentFlagTable } from './agent-flags.js';
 
@@ -15,15 +15,17 @@ const configCheck = defineCommand({
       'The files are for another machine: do not check interfaces, addresses, host names and other files.',
       false,
     ),
+    with: text('FILE', 'Check as if this file were added, or replaced the one with its name.'),
   },
   examples: [
     ['tserf config check /etc/serf', 'All files of a directory.'],
     ['tserf config check base.yaml web.yaml', 'Each file, and then both together.'],
     ['tserf config check -elsewhere web.yaml', 'Before the file is copied to another machine.'],
+    ['tserf config check -with new/web.yaml /etc/serf', 'Before the file is copied there.'],
   ],
   async run({ flags, args, io }) {
     const { checkConfigFiles } = await import('@tserf/agent');
-    const reports = await checkConfigFiles(args, { isElsewhere: flags.elsewhere });
+    const reports = await checkConfigFiles(args, { isElsewhere: flags.elsewhere, newFile: flags.with });
     for (const { file, problems, warnings } of reports) {
       for (const line of [...warnings, ...problems]) printLine(io.stderr, line);
       if (problems.length === 0) printLine(io.stdout, `${file}: ok`);

@@ -40,6 +40,21 @@ describe('config check', () => {
     });
   });
 
+  test('leaves out a draft of a push, which -with puts in place of its target', async () => {
+    const first = await write('1.yaml', 'bind: 127.0.0.1');
+    const target = await write('2.yaml', 'bind: 5');
+    const last = await write('3.yaml', '{}');
+    const draft = await write('.tserf-0123abcd.2.yaml', 'node_name: web');
+
+    expect((await run(['config', 'check', dir])).stdout).toBe(`${first}: ok\n${last}: ok\n`);
+    expect(await run(['config', 'check', '-with', draft, dir])).toEqual({
+      code: 0,
+      stdout: `${first}: ok\n${draft}: ok\n${last}: ok\n`,
+      stderr: '',
+    });
+    expect((await run(['config', 'check', '-with', target, first])).code).toBe(1);
+  });
+
   test('accepts a directory without configuration files', async () => {
     expect(await run(['config', 'check', dir])).toEqual({
       code: 0,
