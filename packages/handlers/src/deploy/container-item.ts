@@ -84,7 +84,7 @@ export class ContainerItem implements Item {
   /** Creates the next container, so that wrong arguments are found while the current one still runs. */
   async place(order: Order | undefined, context: StepContext): Promise<void> {
     const { signal } = context;
-    if (context.isGoingBack) await this.#list.mark(await this.#imageIn(this.#app, signal), 'tried');
+    if (context.isGoingBack) await this.#list.markFailed(await this.#imageIn(this.#app, signal));
     if ((await this.#imageIn(this.#next, signal)) !== undefined)
       await this.#run(`docker rm -f ${this.#next}`, signal);
     if (order === undefined) return;

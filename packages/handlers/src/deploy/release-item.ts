@@ -105,7 +105,7 @@ export class ReleaseItem implements Item {
 
   async place(order: Order | undefined, context: StepContext): Promise<void> {
     const running = (await this.#running())?.version;
-    if (context.isGoingBack && running !== order?.version) await this.#list.mark(running, 'tried');
+    if (context.isGoingBack && running !== order?.version) await this.#list.markFailed(running);
     if (order === undefined) {
       const { before } = await this.#list.read();
       // Undefined: nothing new was tried since version 0.1.

@@ -4,7 +4,7 @@ import { fromDisk } from '@tserf/agent/plugin';
 import { replaceFile } from '@tserf/core/internal';
 import { z } from 'zod';
 import type { Version } from '../rollout/order.js';
-import { writingTo } from '../shared/disk-full.js';
+import { isDiskFull, writingTo } from '../shared/disk-full.js';
 import { readJson } from '../shared/json.js';
 import { unlessMissing } from '../shared/unless-missing.js';
 import { nameSchema } from './options.js';
@@ -74,6 +74,13 @@ export class ReleaseList {
     if (release === undefined || release.state === state) return;
     const releases = list.releases.map((each) => (each === release ? { ...each, state } : each));
     await this.#write({ before: before === undefined ? list.before : before, releases });
+  }
+
+  /** The node goes back from this release. A full disk must not prevent that, because the release may have filled it. */
+  async markFailed(key: string | undefined): Promise<void> {
+    await this.mark(key, 'tried').catch((error) => {
+      if (!isDiskFull(error.cause)) throw error;
+    });
   }
 
   /** The release that runs is good. Deletes the oldest good ones that no order needs. */

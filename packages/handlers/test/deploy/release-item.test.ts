@@ -14,7 +14,8 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { replaceFile } from '@tserf/core/internal';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { z } from 'zod';
 import { optionsSchema } from '../../src/deploy/options.js';
 import { ReleaseItem } from '../../src/deploy/release-item.js';
@@ -23,6 +24,11 @@ import type { RolloutHost } from '../../src/rollout/host.js';
 import type { StepContext } from '../../src/rollout/item.js';
 import { ItemChanger } from '../../src/rollout/item-changer.js';
 import { type Order, writeOrder } from '../../src/rollout/order.js';
+
+vi.mock('@tserf/core/internal', async (original) => {
+  const actual = await original<{ replaceFile: typeof replaceFile }>();
+  return { ...actual, replaceFile: vi.fn(actual.replaceFile) };
+});
 
 const limits = { max_mib: 1, max_files: 10, timeout: 60_000 };
 const context: StepContext = {
@@ -161,6 +167,20 @@ test('the engine returns to the release before when a new one is not healthy', a
   expect(runs()).toBe('good');
   expect(readFileSync(join(folder, 'log'), 'utf8')).toBe('1\n2\n1\n');
   expect(await item.find('1')).toBeDefined();
+});
+
+test('goes back although the disk is full', async () => {
+  const item = open();
+  const [one, two] = [orderFor('1'), orderFor('2')];
+  for (const order of [one, two]) {
+    await deploy(item, order);
+    await item.tidy([order]);
+  }
+  vi.mocked(replaceFile).mockRejectedValueOnce(Object.assign(new Error(), { code: 'ENOSPC' }));
+
+  await item.place(one, { ...context, isGoingBack: true });
+
+  expect(runs()).toBe('1');
 });
 
 describe('keeps releases', () => {
