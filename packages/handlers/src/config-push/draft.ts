@@ -1,5 +1,14 @@
 import type { Stats } from 'node:fs';
-import { type FileHandle, open, readlink, realpath, rename, rm, stat } from 'node:fs/promises';
+import {
+  appendFile,
+  type FileHandle,
+  open,
+  readlink,
+  realpath,
+  rename,
+  rm,
+  stat,
+} from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { fromDisk, runCommand } from '@tserf/agent/plugin';
 import { errorCode } from '@tserf/core/internal';
@@ -95,8 +104,7 @@ export class Draft {
     try {
       if (owner !== undefined) await file.chown(draft.uid, draft.gid);
       if (draft.mode !== existing?.mode) await file.chmod(draft.mode & 0o777);
-      await file.truncate();
-      await writingTo(dirname(this.#target), file.writeFile(this.#new.content));
+      await writingTo(dirname(this.#target), overwrite(this.#target, file, this.#new.content));
       await file.sync();
     } finally {
       await file.close();
@@ -156,6 +164,19 @@ export class Draft {
 }
 
 const statOf = (path: string) => unlessMissing(stat(path));
+
+/** The file grows first, so that a full disk leaves its old content. */
+async function overwrite(path: string, file: FileHandle, content: Uint8Array): Promise<void> {
+  const { size } = await file.stat();
+  try {
+    await appendFile(path, content.subarray(size));
+  } catch (error) {
+    await file.truncate(size);
+    throw error;
+  }
+  await file.writeFile(content);
+  await file.truncate(content.length);
+}
 
 /** A file keeps its owner, and there any user could create it first, or a link in its place. */
 async function refusePublicFolder(folder: string): Promise<void> {

@@ -7,7 +7,7 @@ import { Draft, type NewContent } from '../../src/config-push/draft.js';
 
 vi.mock('node:fs/promises', async (original) => {
   const actual = await original<typeof files>();
-  return { ...actual, rename: vi.fn(actual.rename) };
+  return { ...actual, rename: vi.fn(actual.rename), appendFile: vi.fn(actual.appendFile) };
 });
 
 let folder: string;
@@ -63,6 +63,24 @@ test('writes a file in place that is mounted into a container', async () => {
   expect(await files.readFile(path, 'utf8')).toBe('new');
   expect(await files.stat(path)).toMatchObject({ ino, mode: 0o100600 });
   expect(await files.readdir(folder)).toEqual(['app.conf']);
+});
+
+test('a file that is written in place keeps its content when the disk is full', async () => {
+  const path = join(folder, 'app.conf');
+  const longer = { content: Buffer.from('a longer content') };
+  await files.writeFile(path, 'old');
+  vi.mocked(files.appendFile).mockImplementationOnce(async () => {
+    await files.appendFile(path, 'a part');
+    throw Object.assign(new Error('no space'), { code: 'ENOSPC' });
+  });
+  refuseRename('EBUSY');
+
+  await expect(replace(path, longer)).rejects.toThrow(`no space (in ${folder})`);
+  expect(await files.readFile(path, 'utf8')).toBe('old');
+
+  refuseRename('EBUSY');
+  await replace(path, longer);
+  expect(await files.readFile(path, 'utf8')).toBe('a longer content');
 });
 
 test('writes a secret in place only if the file is private already', async () => {
