@@ -130,8 +130,10 @@ class FileItem implements Item {
     return undefined;
   }
 
-  difference(): Promise<string | undefined> {
-    return this.#file.difference();
+  async difference(): Promise<string | undefined> {
+    return this.#file.isReplacing
+      ? 'the last change is incomplete: push the file again'
+      : this.#file.difference();
   }
 
   async isStale(order: Order): Promise<boolean> {

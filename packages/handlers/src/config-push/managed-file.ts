@@ -87,6 +87,11 @@ export class ManagedFile {
     return this.#memory.order;
   }
 
+  /** Whether the file may have any content, because a change, or going back from it, has begun and not ended. */
+  get isReplacing(): boolean {
+    return this.#memory.isReplacing === true;
+  }
+
   /** What `putBack` puts back. */
   get replaced(): Memory['before'] {
     return this.#memory.before;

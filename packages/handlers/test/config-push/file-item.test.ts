@@ -1,3 +1,4 @@
+import { renameSync } from 'node:fs';
 import * as fs from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -116,6 +117,23 @@ test('a file that its service refuses is put back with its mode, and the service
   expect(await read()).toBe('old');
   expect(await fs.stat(join(root, path))).toMatchObject({ mode: 0o100640 });
   expect(await read('reloads')).toBe('badold');
+});
+
+test('says so when a full disk has kept the file from going back, until the next push', async () => {
+  const good = await order('good');
+  await apply(open(), good);
+  await apply(open(), await order('bad'));
+  vi.mocked(fs.rename).mockImplementation(async (from, to) => {
+    if (to === join(root, path)) throw new Error('no space left on device');
+    renameSync(from, to);
+  });
+  await expect(open().place(good, back)).rejects.toThrow('no space');
+  vi.mocked(fs.rename).mockReset();
+
+  expect(await open().difference()).toContain('incomplete');
+
+  await apply(open(), good);
+  expect([await read(), await open().difference()]).toEqual(['good', undefined]);
 });
 
 test('a new file stays although its service does not run yet, and the next attempt succeeds', async () => {
