@@ -14,6 +14,7 @@ import { z } from 'zod';
 import { newService } from '../shared/checks/service-state.js';
 import { Services } from '../shared/checks/services.js';
 import type { Service } from '../shared/checks/watcher.js';
+import { writingTo } from '../shared/disk-full.js';
 import { readJson } from '../shared/json.js';
 import { problemText } from '../shared/problem-text.js';
 import { FileTransfer } from '../shared/transfer/file-transfer.js';
@@ -82,7 +83,8 @@ export class RolloutPlugin {
     context: HandlerContext<{ readonly unsigned: boolean }>,
     options: Options,
   ): Promise<RolloutPlugin> {
-    const store = await Store.open(join(context.folder, 'rollouts'));
+    const folder = join(context.folder, 'rollouts');
+    const store = await Store.open(folder);
     /** The items that keep this node out of the load balancers. */
     const draining = new Set<string>();
     /** Why the availability of the services cannot be saved. */
@@ -143,7 +145,7 @@ export class RolloutPlugin {
       },
       random: () => Math.random(),
       newId: () => randomUUID(),
-      write: (name, text) => store.write(name, text),
+      write: (name, text) => writingTo(folder, store.write(name, text)),
       drain(name, isDraining) {
         draining[isDraining ? 'add' : 'delete'](name);
         return context.setTag('drain', draining.size > 0 ? 'true' : undefined);
