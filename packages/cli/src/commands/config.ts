@@ -25,7 +25,10 @@ const configCheck = defineCommand({
   ],
   async run({ flags, args, io }) {
     const { checkConfigFiles } = await import('@tserf/agent');
-    const reports = await checkConfigFiles(args, { isElsewhere: flags.elsewhere, newFile: flags.with });
+    const reports = await checkConfigFiles(args, {
+      isElsewhere: flags.elsewhere,
+      newFile: flags.with,
+    });
     for (const { file, problems, warnings } of reports) {
       for (const line of [...warnings, ...problems]) printLine(io.stderr, line);
       if (problems.length === 0) printLine(io.stdout, `${file}: ok`);

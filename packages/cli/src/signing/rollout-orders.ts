@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { orderLifeMs, payloadHash } from '@tserf/agent/orders';
-import { pause } from '@tserf/core/internal';
+import { formatGoDuration, pause } from '@tserf/core/internal';
 import type { Draft, SigningRule } from '@tserf/handlers/deploy';
 import type { Patterns } from '../flags.js';
 import type { JsonValue } from '../format/json.js';
@@ -86,9 +86,10 @@ export async function giveOrder<Answer>(
  */
 async function waitUntil(atMs: number, tell: (text: string) => void): Promise<void> {
   const aheadMs = atMs - Date.now();
-  const problem = 'the last order is from the future (is the clock of this machine wrong?)';
+  const ahead = formatGoDuration(Math.ceil(aheadMs / 1_000) * 1_000);
+  const problem = `the last order is ${ahead} in the future (is the clock of this machine or of its signer wrong?)`;
   if (aheadMs > orderLifeMs) throw new CommandError(problem);
-  if (aheadMs > 1_000) tell(`Waiting ${Math.ceil(aheadMs / 1_000)} s: ${problem}`);
+  if (aheadMs > 1_000) tell(`Waiting, because ${problem}`);
   while (Date.now() < atMs) await pause(atMs - Date.now());
 }
 

@@ -63,7 +63,10 @@ test('an agent can choose neither the digest of an image, nor what is at an addr
 
   expect(image.given).toHaveProperty('content', {});
   expect(address).toMatchObject({ given: undefined, stdout: expect.stringContaining('-checksum') });
-  expect(later).toMatchObject({ given: undefined, stdout: expect.stringContaining('future') });
+  expect(later).toMatchObject({
+    given: undefined,
+    stdout: expect.stringContaining('in the future'),
+  });
 });
 
 test("without a key, an order is given only where 'signatures' is 'log', with a warning", async () => {
