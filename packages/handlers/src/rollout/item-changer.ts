@@ -161,11 +161,12 @@ export class ItemChanger {
       this.#try({ ...begun, phase: next, times: count, attempt: job.attempt });
     this.isOut = true;
     if (item.drainMs !== undefined) await this.#host.drain(this.#name, true);
+    // Also before a command that is repeated: an agent joins before its plugins set their tags, so the node has been in use again.
+    if (item.drainMs !== undefined && phase !== 'check') {
+      job.enter('draining');
+      await this.#host.pause(item.drainMs);
+    }
     if (phase === 'place') {
-      if (item.drainMs !== undefined) {
-        job.enter('draining');
-        await this.#host.pause(item.drainMs);
-      }
       await enter('place', times + 1);
       await item.place(version, step);
     }
