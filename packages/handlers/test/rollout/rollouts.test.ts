@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { writeOrder } from '../../src/rollout/order.js';
 import type { Rollouts } from '../../src/rollout/rollouts.js';
 import { simulate } from './simulate.js';
 import { item, minute, type SimulatedNode, second, World } from './world.js';
@@ -14,9 +15,10 @@ test.each(seeds)(
   120_000,
 );
 
+const plan = { canary: 1, batch: '1', maxFailures: 0 };
+
 /** Begins a rollout that changes one node after another. */
 function order(coordinator: SimulatedNode | undefined, version: string) {
-  const plan = { canary: 1, batch: '1', maxFailures: 0 };
   const about = { item, to: { role: 'web' }, by: 'ada', plan, version };
   return coordinator?.rollouts?.begin({ ...about, fetchContent: async () => ({}) });
 }
@@ -176,4 +178,17 @@ test.each([
   await until(() => rollout?.progress.end);
 
   expect([rollout?.progress.end?.result, nodes[2]?.running?.version]).toEqual([result, version]);
+});
+
+test('a restarted coordinator still names the signer, not the user that the order claims', async () => {
+  const { ops, until } = await runningCluster(2);
+  const about = { item, to: { role: 'web' }, plan, version: '2' };
+  const signed = writeOrder({ ...about, id: 'id', number: 2, atMs: 0, content: {}, by: 'root' });
+  ops?.rollouts?.begin({ ...about, by: 'ada', signed });
+  await until(() => ops?.disk.has(`rollout ${item}`));
+
+  ops?.crash(second);
+  await until(() => ops?.rollouts?.last(item));
+
+  expect(ops?.rollouts?.last(item)?.progress.by).toBe('ada');
 });
