@@ -112,7 +112,10 @@ export async function startRollout(
     await agent.close();
   }
   printResult(context, resultText(progress), progress as unknown as JsonValue);
-  return progress.end?.result === 'succeeded' && !progress.isRefused ? 0 : 1;
+  // A rollback goes on after any number of failures, which nobody has allowed with -max-failures.
+  const isPartial =
+    progress.action === 'rollback' && progress.nodes.some(({ state }) => state === 'failed');
+  return progress.end?.result === 'succeeded' && !progress.isRefused && !isPartial ? 0 : 1;
 }
 
 const statusSample = [

@@ -105,6 +105,13 @@ test('a failure names the nodes with the reason and the output', async () => {
   expect(code).toBe(1);
 });
 
+test('a rollback that has failed on a node exits with 1', async () => {
+  const nodes = [node('web-1', 'done'), node('web-2', 'failed', { reason: 'no disk' })];
+  const agent = agentWith({ ...running, action: 'rollback', nodes, end: succeeded });
+
+  expect(await run(['deploy', 'rollback', 'shop'], agent)).toMatchObject({ code: 1 });
+});
+
 test('members that are away are named', async () => {
   const nodes = [node('web-1', 'done'), node('web-2', 'failed', { reason: 'no disk' })];
   const end = { ...succeeded, reason: 'no disk' };
