@@ -1,57 +1,62 @@
-import { readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { readFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { json } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { eventually } from '../harness/eventually.ts';
-import { root } from '../harness/pages.ts';
 import { freePort } from '../harness/ports.ts';
-import { Running } from '../harness/processes.ts';
 import { generous, Site } from './site.ts';
 import { get, Traffic } from './traffic.ts';
 
 const site = new Site();
-const config = join(site.folder, 'haproxy.cfg');
+const { haproxy } = site;
 const toWeb = '-to=role=web';
-/** Where customers reach the shop. */
-let port: number;
+const shop = { drain: '1s', healthy_for: '5s' };
+/** What the plugin `notify` has sent. */
+let messages = '';
+const chat = createServer(async (request, response) => {
+  const { text } = (await json(request)) as { text: string };
+  messages += `${text}\n`;
+  response.end();
+});
 
 beforeAll(async () => {
-  port = await freePort();
-  const socket = join(site.folder, 'haproxy.sock');
-  const content = readFileSync(join(root, 'examples/load-balancer/haproxy.cfg'), 'utf8')
-    .replace('10.0.0.5:8000', `127.0.0.1:${port}`)
-    .replace('/run/haproxy/admin.sock', socket)
-    .replace('/var/lib/tserf', site.folder)
-    .replace('inter 1s', 'inter 100ms');
-  writeFileSync(config, content);
-  const haproxy = new Running('haproxy', ['-W', '-db', '-f', config]);
-  const state = join(site.folder, 'web.state');
-  const balancer = {
-    use: '@tserf/handlers/load-balancer',
-    with: { select: { role: 'web' }, port: 'http', haproxy: { socket, backend: 'web', state } },
-  };
+  await haproxy.start();
   const rule = {
     path: '/haproxy.cfg',
     validate: 'haproxy -c -f {}',
-    reload: `cp {} ${config}; kill -USR2 ${haproxy.pid}`,
-    health: `http://127.0.0.1:${port}/`,
+    reload: `cp {} ${haproxy.config}; kill -USR2 ${haproxy.pid}`,
+    health: `http://127.0.0.1:${haproxy.port}/`,
     healthy_for: '2s',
   };
+  const chatPort = await freePort();
+  chat.listen(chatPort, '127.0.0.1');
+  const webhook = { url: `http://127.0.0.1:${chatPort}/` };
+  const notify = { use: '@tserf/handlers/notify', with: { webhook, collect: '1s' } };
   await Promise.all([
-    site.start(['balancer'], { handlers: [balancer], files: [rule], tags: { role: 'lb' } }),
-    site.start(['web-1', 'web-2'], { shop: { drain: '1s', healthy_for: '5s' } }),
+    site.start(['balancer'], { handlers: [haproxy.plugin], files: [rule], tags: { role: 'lb' } }),
+    site.start(['web-1'], { shop, handlers: [notify] }),
+    site.start(['web-2'], { shop }),
   ]);
   await site.deploy('balancer', '1.0', toWeb, '-batch=2');
-  await eventually(async () => expect(await get(port)).toBe('1.0 hello'), generous);
+  await eventually(async () => expect(await get(haproxy.port)).toBe('1.0 hello'), generous);
 });
 
-afterAll(() => site.end());
+afterAll(async () => {
+  await site.end();
+  chat.close();
+});
 
 test('no request is lost while releases, their files and the load balancer change', async () => {
-  const traffic = new Traffic(port);
+  const traffic = new Traffic(haproxy.port);
 
   await site.deploy('balancer', '1.1', toWeb, '-batch=1');
   await site.push('balancer', '/greeting', 'good morning', toWeb, '-batch=1');
-  await site.push('balancer', '/haproxy.cfg', `# new\n${readFileSync(config)}`, '-to=role=lb');
+  await site.push(
+    'balancer',
+    '/haproxy.cfg',
+    `# new\n${readFileSync(haproxy.config)}`,
+    '-to=role=lb',
+  );
   const undone = await site.run('balancer', 'deploy', 'rollback', 'shop', '-batch=1');
   await traffic.stop();
 
@@ -86,6 +91,22 @@ test('a release that ends after three seconds reaches only one node', async () =
   await site.serves('1.0 good morning', 'web-1', 'web-2');
 });
 
+test.each([
+  ['succeeded', 'INFO', 'shop 1.1 succeeded on 2 nodes (ada@example.com)'],
+  ['failed', 'ERR', 'shop 2.0 failed on web-1 (ada@example.com): '],
+])(
+  'a deploy that has %s is in the log of its coordinator, and in the chat',
+  async (result, level, text) => {
+    const lines = site.agent('balancer').process.stdout.split('\n');
+
+    expect(
+      lines.find((line) => line.includes(text)),
+      site.report(),
+    ).toContain(`[${level}`);
+    await eventually(() => expect(messages).toContain(`event deploy-${result}: ${text}`), generous);
+  },
+);
+
 test('nodes that were away, and new ones, get the release and its files before any request', async () => {
   await site.cutPower('web-2');
   const members = async () =>
@@ -95,10 +116,10 @@ test('nodes that were away, and new ones, get the release and its files before a
     generous,
   );
   await site.deploy('balancer', '2.1', '-batch=1', toWeb);
-  const traffic = new Traffic(port);
+  const traffic = new Traffic(haproxy.port);
 
   await site.start(['web-2']);
-  await site.start(['web-3'], { shop: { drain: '1s', healthy_for: '5s' } });
+  await site.start(['web-3'], { shop });
   await site.serves('2.1 good morning', 'web-1', 'web-2', 'web-3');
   await eventually(
     async () => expect((await members()).get('web-3')?.tags).not.toHaveProperty('drain'),

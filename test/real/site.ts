@@ -15,7 +15,8 @@ import { TestKey } from '../../packages/agent/test/orders/keys.ts';
 import { Agent, call, lastWords, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { freePort } from '../harness/ports.ts';
-import { endAll } from '../harness/processes.ts';
+import { endAll, run } from '../harness/processes.ts';
+import { Haproxy } from './haproxy.ts';
 import { get } from './traffic.ts';
 
 const shop = new URL('./fixtures/shop.mjs', import.meta.url).pathname;
@@ -30,13 +31,17 @@ interface Ports {
 /** Settings of an agent and of its plugins. */
 export interface NodeSettings {
   readonly handlers?: readonly object[];
-  /** Options of the app `shop`, in addition to those of all nodes. */
+  /** Options of the app `shop` and of its file, in addition to those of all nodes. */
   readonly shop?: object;
+  /** Options of the app alone. */
+  readonly commands?: object;
   /** Rules for pushed files, in addition to the one of all nodes. */
   readonly files?: readonly object[];
   /** With `log`, the node also carries out orders without a signature. */
   readonly signatures?: 'log';
   readonly advertise?: string;
+  /** Default: the addresses on which the nodes listen. */
+  readonly seeds?: readonly string[];
   readonly tags?: Readonly<Record<string, string>>;
 }
 
@@ -45,6 +50,7 @@ export class Site {
   readonly folder = mkdtempSync(join(tmpdir(), 'tserf-site-'));
   /** Signs all orders, and has all roles in the file `/operators` of each node. */
   readonly ada = TestKey.make(this.folder, 'ada');
+  readonly haproxy = new Haproxy(this.folder);
   readonly #agents = new Map<string, Agent>();
   readonly #ports = new Map<string, Ports>();
   readonly #settings = new Map<string, NodeSettings>();
@@ -81,8 +87,20 @@ export class Site {
 
   /** Kills agents and apps at the same moment, as a power cut does. */
   async cutPower(...names: readonly string[]): Promise<void> {
-    await Promise.all(names.map((name) => this.agent(name).kill()));
+    const killed = names.map((name) => this.agent(name).kill());
     for (const name of names) this.#endShop(name);
+    await Promise.all(killed);
+  }
+
+  /** Starts the apps after a power cut, as a service manager does, with the release to which `current` leads. */
+  async startShops(...names: readonly string[]): Promise<void> {
+    for (const name of names) await run('sh', ['-c', await this.restartCommand(name)]);
+  }
+
+  /** The command that starts the app of a node, after it has ended the one that runs. */
+  async restartCommand(name: string): Promise<string> {
+    const [root, ports] = [join(this.folder, name), await this.ports(name)];
+    return `cd ${root}; kill $(cat pid); ${process.execPath} shop/current/shop.mjs ${ports.shop} greeting > log 2>&1 & echo $! > ${root}/pid`;
   }
 
   /** Packs a release of the shop. One with `livesMs` ends so long after its start; with 0, it does not start. */
@@ -166,14 +184,18 @@ export class Site {
     } catch {
       // It has ended.
     }
+    // Another process may get this number.
+    rmSync(file);
   }
 
   async #start(name: string): Promise<void> {
     const {
       handlers = [],
       shop = {},
+      commands,
       files = [],
       advertise,
+      seeds = [...this.#ports.values()].map(({ gossip }) => `127.0.0.1:${gossip}`),
       tags,
       signatures,
     } = this.#settings.get(name) ?? {};
@@ -183,7 +205,7 @@ export class Site {
     if (!existsSync(join(root, 'greeting'))) writeFileSync(join(root, 'greeting'), 'hello');
     const operators = join(root, 'operators');
     if (!existsSync(operators)) writeFileSync(operators, `ada@example.com ${this.ada.line}\n`);
-    const restart = `cd ${root}; kill $(cat pid); ${process.execPath} shop/current/shop.mjs ${ports.shop} greeting > log 2>&1 & echo $! > ${root}/pid`;
+    const restart = await this.restartCommand(name);
     const service = {
       health: `http://127.0.0.1:${ports.shop}/`,
       health_timeout: '60s',
@@ -195,9 +217,9 @@ export class Site {
       after: restart,
       log: `cat ${root}/log`,
       ...shop,
+      ...commands,
     };
     const greeting = { ...service, path: '/greeting', reload: restart, ...shop };
-    const seeds = [...this.#ports.values()].map(({ gossip }) => `127.0.0.1:${gossip}`);
     const config = {
       profile: 'local',
       data_dir: join(root, 'data'),

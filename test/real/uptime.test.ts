@@ -1,14 +1,11 @@
-import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer, type RequestListener, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, expect, test } from 'vitest';
 import { eventually } from '../harness/eventually.ts';
-import { root } from '../harness/pages.ts';
 import { freePort } from '../harness/ports.ts';
-import { Running, run } from '../harness/processes.ts';
+import { run } from '../harness/processes.ts';
 import { generous, Site } from './site.ts';
 import { Traffic } from './traffic.ts';
 
@@ -27,13 +24,13 @@ test('when the service of a node dies, the load balancer, DNS and people know, a
     response.end();
   });
   const webhook = { url: `http://127.0.0.1:${(chat.address() as AddressInfo).port}/` };
-  const [haproxy, dns] = [await freePort(), await freePort()];
-  const pool = { socket: startHaproxy(haproxy), backend: 'web' };
+  const dns = await freePort();
+  // Without checks of its own, and without second attempts.
+  await site.haproxy.start((config) =>
+    config.replace('option redispatch 1', 'retries 0').replace(/default-server check.*/, ''),
+  );
   const followers = [
-    {
-      use: '@tserf/handlers/load-balancer',
-      with: { select: { role: 'web' }, port: 'http', haproxy: pool },
-    },
+    site.haproxy.plugin,
     { use: '@tserf/handlers/dns', with: { zone: 'test', port: dns, port_tag: 'http' } },
     { use: '@tserf/handlers/notify', with: { webhook, collect: '1s' } },
   ];
@@ -62,7 +59,7 @@ test('when the service of a node dies, the load balancer, DNS and people know, a
 
   end(web2);
   await use('web-1', 'web-3');
-  const traffic = new Traffic(haproxy);
+  const traffic = new Traffic(site.haproxy.port);
   await eventually(
     () => expect(messages).toEqual(['web on web-2: down (connection refused)']),
     generous,
@@ -90,18 +87,4 @@ async function serve(port: number, listener: RequestListener): Promise<Server> {
 function end(server: Server | undefined): void {
   server?.close();
   server?.closeAllConnections();
-}
-
-/** Starts HAProxy without checks of its own, and without second attempts. Returns the path of its socket. */
-function startHaproxy(port: number): string {
-  const [socket, file] = [join(site.folder, 'haproxy.sock'), join(site.folder, 'haproxy.cfg')];
-  const config = readFileSync(join(root, 'examples/load-balancer/haproxy.cfg'), 'utf8')
-    .replace('10.0.0.5:8000', `127.0.0.1:${port}`)
-    .replace('/run/haproxy/admin.sock', socket)
-    .replace('option redispatch 1', 'retries 0')
-    .replace('default-server check inter 1s', '')
-    .replace(/.*server-?state.*\n/g, '');
-  writeFileSync(file, config);
-  void new Running('haproxy', ['-db', '-f', file]);
-  return socket;
 }
