@@ -62,6 +62,7 @@ export function shells() {
 /** The servers that the plugins work with, and their packages in Debian. */
 const servers = {
   age: 'age',
+  curl: 'curl',
   haproxy: 'haproxy',
   nginx: 'nginx-light',
   named: 'bind9',

@@ -1,4 +1,5 @@
 import { createSocket, type Socket as Datagrams } from 'node:dgram';
+import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { createConnection, createServer, type Server, type Socket } from 'node:net';
 
 const running = new Set<Nat>();
@@ -21,6 +22,8 @@ export class Nat {
   isCut = false;
   /** Datagrams from these ports are dropped. Streams do not show who opened them, so all are refused meanwhile. */
   refused: ReadonlySet<number> = new Set();
+  /** The process that has these ports. If it is known, only its streams are refused. */
+  refusedPid: number | undefined;
 
   /** Listens on UDP and TCP `port` of 127.0.0.1. */
   static async start(port: number, innerPort: number): Promise<Nat> {
@@ -72,7 +75,8 @@ export class Nat {
   }
 
   #join(outside: Socket): void {
-    if (this.isCut || this.refused.size > 0) {
+    const isRefused = () => this.refusedPid === undefined || mayBeFrom(this.refusedPid, outside);
+    if (this.isCut || (this.refused.size > 0 && isRefused())) {
       outside.destroy();
       return;
     }
@@ -95,6 +99,21 @@ export class Nat {
       from.pipe(to);
     }
   }
+}
+
+/** Whether the other end of a connection belongs to this process, or is closed and belongs to none. */
+function mayBeFrom(pid: number, { remotePort = 0, localPort = 0 }: Socket): boolean {
+  const address = (port: number) => `\\w+:${port.toString(16).padStart(4, '0')}`;
+  const row = new RegExp(`${address(remotePort)} ${address(localPort)}(?: +\\S+){6} +(\\d+)`, 'i');
+  const inode = row.exec(readFileSync('/proc/net/tcp', 'utf8'))?.[1] ?? '0';
+  if (inode === '0') return true;
+  return readdirSync(`/proc/${pid}/fd`).some((file) => {
+    try {
+      return readlinkSync(`/proc/${pid}/fd/${file}`) === `socket:[${inode}]`;
+    } catch {
+      return false; // It was closed meanwhile.
+    }
+  });
 }
 
 /** Closes every NAT that is still open; for `afterEach`. */

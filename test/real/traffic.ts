@@ -24,11 +24,24 @@ export class Traffic {
   failures: string[] = [];
   /** How many requests each back end has answered since the last `reset`. */
   served: Record<string, number> = {};
+  /** How many requests were in progress on a server that was killed. They are not among the failures. */
+  excused = 0;
+  readonly #waiting = new Map<{ isExcused: boolean }, Promise<unknown>>();
+  #kills = 0;
   readonly #stopping = new AbortController();
   readonly #finished: Promise<void>;
 
-  constructor(port: number) {
-    this.#finished = this.#run(port);
+  constructor(port: number, { path = '/', everyMs = 10 } = {}) {
+    this.#finished = this.#run(() => get(port, path), everyMs);
+  }
+
+  /** Kills a server. Requests that are in progress meanwhile may break off, which HAProxy reports with the status 502. */
+  async excuse(kill: () => Promise<void>): Promise<void> {
+    this.#kills += 1;
+    for (const request of this.#waiting.keys()) request.isExcused = true;
+    await kill().finally(() => {
+      this.#kills -= 1;
+    });
   }
 
   reset(): void {
@@ -41,19 +54,24 @@ export class Traffic {
     await this.#finished;
   }
 
-  async #run(port: number): Promise<void> {
-    const waiting = new Set<Promise<void>>();
+  async #run(send: () => Promise<string>, everyMs: number): Promise<void> {
     while (!this.#stopping.signal.aborted) {
-      const answered = get(port).then(
+      const request = { isExcused: this.#kills > 0 };
+      const answered = send().then(
         (name) => {
           this.served[name] = (this.served[name] ?? 0) + 1;
         },
-        (error) => void this.failures.push(String(error)),
+        (error) => {
+          if (request.isExcused && error.message === 'status 502') this.excused += 1;
+          else this.failures.push(`${new Date().toISOString()} ${error}`);
+        },
       );
-      waiting.add(answered);
-      void answered.finally(() => waiting.delete(answered));
-      await sleep(10);
+      this.#waiting.set(
+        request,
+        answered.finally(() => this.#waiting.delete(request)),
+      );
+      await sleep(everyMs);
     }
-    await Promise.all(waiting);
+    await Promise.all(this.#waiting.values());
   }
 }

@@ -1,0 +1,250 @@
+import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { closeSync, constants, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
+import { createServer, type ServerResponse } from 'node:http';
+import { join } from 'node:path';
+import type { HistoryEntry } from '@tserf/handlers/deploy';
+import { expect } from 'vitest';
+import { eventually } from '../harness/eventually.ts';
+import { freePort } from '../harness/ports.ts';
+import { generous, type NodeSettings, Site } from './site.ts';
+import { get, Traffic } from './traffic.ts';
+
+/** In the order in which they change. */
+export const webs = ['web-1', 'web-2', 'web-3'] as const;
+export const coordinator = 'web-3';
+/** Its agent also looks after HAProxy. */
+const balancer = 'web-2';
+
+/** What a node does during a rollout, in this order. */
+export type Phase =
+  | 'fetching'
+  | 'unpacking'
+  | 'draining'
+  | 'before'
+  | 'after'
+  | 'first health check'
+  | 'health check in use';
+
+export type Moment = readonly [name: string, phase: Phase, version: string];
+
+/** Lets a node go on. With the status 500, its command fails. */
+type Release = (status?: number) => void;
+
+/** Asks less often, because several sites run at the same time. */
+export const patient = { ...generous, everyMs: 250 };
+
+/** Three web servers behind HAProxy, under steady load. A test can hold a node in each phase of a rollout. */
+export class BusySite extends Site {
+  #traffic: Traffic | undefined;
+  /** That of the last order. */
+  #archive = '';
+  /** By the path that a command requests. */
+  readonly #holds = new Map<string, ((response: ServerResponse) => void)[]>();
+  /** The commands of the app report here, and wait for the answer. */
+  readonly #gate = createServer(({ url = '' }, response) => {
+    const hold = this.#holds.get(url)?.shift();
+    if (hold === undefined) response.end();
+    else hold(response);
+  });
+
+  get traffic(): Traffic {
+    if (this.#traffic === undefined) throw new Error('there is no traffic yet');
+    return this.#traffic;
+  }
+
+  /** Starts everything, with the release `first`. */
+  async open(settingsOf: (name: string) => NodeSettings = () => ({})): Promise<void> {
+    const gatePort = await freePort();
+    this.#gate.listen(gatePort, '127.0.0.1');
+    await this.haproxy.start();
+    const startWeb = async (name: string) => {
+      const curl = "curl -fsS --noproxy '*' http://127.0.0.1";
+      const report = (command: string) => `${curl}:${gatePort}/${name}/${command}/$DEPLOY_VERSION`;
+      const check = `${curl}:${(await this.ports(name)).shop}/ && ${report('health')}`;
+      const commands = {
+        before: report('before'),
+        after: `${report('after')} || exit; ${await this.restartCommand(name)}`,
+        health: { command: check, timeout: '5m' },
+      };
+      const shop = { drain: '3s', health_timeout: '15s', healthy_for: '2s' };
+      const handlers = name === balancer ? [this.haproxy.plugin] : [];
+      await this.start([name], { shop, commands, handlers, ...settingsOf(name) });
+    };
+    for (const name of webs) await this.ports(name);
+    await Promise.all(webs.map(startWeb));
+    await this.#meet();
+    await this.deploy(coordinator, 'first', '-to=role=web', '-canary=0', '-batch=3');
+    await this.startTraffic();
+  }
+
+  /** Begins as soon as HAProxy has a server. */
+  async startTraffic(): Promise<void> {
+    await eventually(() => get(this.haproxy.port), patient);
+    this.#traffic = new Traffic(this.haproxy.port, { path: '/slow', everyMs: 100 });
+  }
+
+  /** Deploys a new release to one node after another. Resolves when the command ends. */
+  order(version: string, about?: object) {
+    this.#archive = this.pack(version, about);
+    const flags = ['-artifact', this.#archive, '-to=role=web', '-batch=1'];
+    return this.run(coordinator, 'deploy', 'shop', version, ...flags);
+  }
+
+  /** Call it before the node gets there. Resolves when it is in this phase. It stays there, except in `draining`, which ends by itself. */
+  async hold(name: string, phase: Phase, version: string): Promise<Release> {
+    switch (phase) {
+      case 'fetching': {
+        const pipe = await blockAt(`${this.#copyOn(name)}.list`);
+        return () => closeSync(pipe);
+      }
+      case 'unpacking':
+        return this.#holdUnpacking(name, version);
+      case 'draining':
+        await eventually(async () => {
+          const members = await this.agent(balancer).members();
+          expect(members.find((each) => each.name === name)?.tags).toHaveProperty('drain');
+        }, patient);
+        return () => {};
+      case 'before':
+      case 'after':
+        return this.#holdCommand(`/${name}/${phase}/${version}`);
+      case 'first health check':
+        return this.#holdCommand(`/${name}/health/${version}`);
+      case 'health check in use': {
+        const path = `/${name}/health/${version}`;
+        this.#holds.set(path, [(first) => first.end()]);
+        return this.#holdCommand(path);
+      }
+    }
+  }
+
+  /** Makes the command `after` of this release fail on one node. */
+  fail(name: string, version: string): void {
+    this.#holds.set(`/${name}/after/${version}`, [(response) => response.writeHead(500).end()]);
+  }
+
+  override cutPower(...names: readonly string[]): Promise<void> {
+    return this.traffic.excuse(async () => {
+      await super.cutPower(...names);
+      for (const name of names) {
+        const { shop } = await this.ports(name);
+        await eventually(() => expect(get(shop)).rejects.toThrow('ECONNREFUSED'), generous);
+      }
+    });
+  }
+
+  /** Cuts the power of a node at each of these moments, and starts it again. */
+  async killAt(victim: string, ...moments: readonly Moment[]): Promise<void> {
+    const holdNext = (index: number) => moments[index] && this.hold(...moments[index]);
+    let held = holdNext(0);
+    for (const [index, [name]] of moments.entries()) {
+      const release = await held;
+      await this.cutPower(victim);
+      // Its commands end with a node. Those of other nodes go on.
+      held = holdNext(index + 1);
+      release?.(name === victim ? 500 : 200);
+      await Promise.all([this.#boot(victim), held]).catch((error) => {
+        throw new Error(`${error}\n${this.report()}`);
+      });
+    }
+  }
+
+  /** Begins with the errors of the coordinator, which are rarely among its last lines. */
+  override report(result?: unknown): string {
+    const errors = this.agent(coordinator).process.stdout.match(/.*\[ERR\] agent.*\n/g) ?? [];
+    return errors.join('') + super.report(result);
+  }
+
+  /** Waits for the end of the rollout of a version. */
+  resultOf(version: string): Promise<HistoryEntry['result']> {
+    const ask = async () => {
+      const { result } = await this.run(coordinator, 'history');
+      const entry = result.find((each: HistoryEntry) => each.version === version);
+      expect(entry, this.report(result)).toBeDefined();
+      return entry.result;
+    };
+    return eventually(ask, { ...generous, everyMs: 1_000 });
+  }
+
+  /** Waits until all nodes are in use with this version, and no rollout runs. No request may have been lost. */
+  async settles(version: string): Promise<void> {
+    const isSettled = async () => {
+      const { code, result } = await this.run(balancer, 'deploy', 'status', 'shop');
+      const nodes = webs.map((name) => ({ name, version, wanted: version, isCurrent: true }));
+      expect({ code, nodes: result[0].nodes }, this.report()).toEqual({ code: 0, nodes });
+      const members = await this.agent(balancer).members();
+      expect(members.filter(({ tags }) => 'drain' in tags || 'down' in tags)).toEqual([]);
+    };
+    await eventually(isSettled, { ...generous, everyMs: 1_000 });
+    await this.serves(`${version} hello`, ...webs);
+    expect(this.traffic.failures, this.report()).toEqual([]);
+  }
+
+  /** Unlike `end`, it leaves the processes of other sites alone. */
+  async close(): Promise<void> {
+    await this.#traffic?.stop();
+    this.#gate.close().closeAllConnections();
+    await Promise.all([this.haproxy.kill(), super.cutPower(...webs)]);
+  }
+
+  async #boot(name: string): Promise<void> {
+    await this.startShops(name);
+    await this.start([name]);
+    await this.#meet();
+  }
+
+  async #meet(): Promise<void> {
+    for (const name of webs)
+      await eventually(async () => {
+        const statuses = Object.values(await this.agent(name).statuses());
+        expect(statuses).toEqual(webs.map(() => 'alive'));
+      }, patient);
+  }
+
+  async #holdCommand(path: string): Promise<Release> {
+    let held: ServerResponse | undefined;
+    const hold = (response: ServerResponse) => {
+      held = response;
+    };
+    this.#holds.set(path, [...(this.#holds.get(path) ?? []), hold]);
+    await eventually(
+      () => expect(held, `no command has requested ${path}`).toBeDefined(),
+      generous,
+    );
+    return (status = 200) => held?.writeHead(status).end();
+  }
+
+  /** The node fetches into a file that has lost its name, and unpacks from a pipe, which lacks the last byte. */
+  async #holdUnpacking(name: string, version: string): Promise<Release> {
+    const [copy, content] = [this.#copyOn(name), readFileSync(this.#archive)];
+    const fetch = await this.hold(name, 'fetching', version);
+    const others = webs.filter((each) => each !== name).map((each) => this.agent(each));
+    for (const agent of others) agent.freeze();
+    fetch();
+    await eventually(() => rmSync(copy), { ...generous, everyMs: 5 });
+    const blocked = blockAt(copy);
+    for (const agent of others) agent.thaw();
+    const pipe = await blocked;
+    writeSync(pipe, content.subarray(0, -1));
+    return () => {
+      if (this.agent(name).process.alive) writeSync(pipe, content.subarray(-1));
+      closeSync(pipe);
+    };
+  }
+
+  /** Where a node keeps the archive. Before it fetches it, it looks for the list of its chunks. */
+  #copyOn(name: string): string {
+    const sha256 = createHash('sha256').update(readFileSync(this.#archive)).digest('hex');
+    return join(this.folder, name, 'data', name, 'deploy', 'archives', sha256);
+  }
+}
+
+/** Puts a pipe at this path until a process opens it. That process waits until the returned file is closed. */
+async function blockAt(path: string): Promise<number> {
+  execFileSync('mkfifo', [path]);
+  const open = () => openSync(path, constants.O_WRONLY | constants.O_NONBLOCK);
+  const pipe = await eventually(open, generous);
+  rmSync(path);
+  return pipe;
+}

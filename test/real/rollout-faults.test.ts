@@ -1,0 +1,153 @@
+import { afterAll, expect, type TestContext, test, vi } from 'vitest';
+import { eventually } from '../harness/eventually.ts';
+import { closeNats, Nat } from '../harness/nat.ts';
+import { freePort } from '../harness/ports.ts';
+import { BusySite, coordinator, type Moment, patient, webs } from './busy-site.ts';
+
+// No request may be lost, except those in progress on a killed node: `settles` checks that.
+
+// Each test has a site of its own, and waits most of the time. More sites at once would starve each other while their agents start.
+vi.setConfig({ testTimeout: 900_000, maxConcurrency: 2 });
+
+const sites: BusySite[] = [];
+
+afterAll(async () => {
+  for (const site of sites) await site.end();
+  closeNats();
+});
+
+function newSite({ onTestFinished }: TestContext): BusySite {
+  const site = new BusySite();
+  sites.push(site);
+  onTestFinished(() => site.close());
+  return site;
+}
+
+test.concurrent('a node is killed in each phase, and no request is lost', async (context) => {
+  const site = newSite(context);
+  await site.open();
+  let wanted = 'first';
+
+  for (const [version, phases] of [
+    ['second', ['fetching', 'unpacking', 'draining']],
+    ['third', ['before', 'after', 'first health check', 'health check in use']],
+  ] as const) {
+    const [{ code }] = await Promise.all([
+      site.order(version),
+      site.killAt('web-1', ...phases.map((phase) => ['web-1', phase, version] as const)),
+    ]);
+    // It depends on whether the node is back before the cluster takes it for failed.
+    if (code === 0) wanted = version;
+    await site.settles(wanted);
+  }
+
+  // The node goes back from a release that does not start.
+  const [broken] = await Promise.all([
+    site.order('broken', { livesMs: 0 }),
+    site.killAt('web-1', ['web-1', 'after', wanted]),
+  ]);
+  expect(broken.code).toBe(1);
+  await site.settles(wanted);
+
+  // It goes back because another node has failed.
+  site.fail('web-2', 'undone');
+  const [undone] = await Promise.all([
+    site.order('undone'),
+    site.killAt('web-1', ['web-1', 'after', wanted]),
+  ]);
+  expect(undone.code).toBe(1);
+  await site.settles(wanted);
+});
+
+test.concurrent('the coordinator is killed in each phase, and goes on, and no request is lost', async (context) => {
+  const site = newSite(context);
+  await site.open();
+  const resultAfterKills = async (version: string, ...moments: readonly Moment[]) => {
+    try {
+      await Promise.all([site.order(version), site.killAt(coordinator, ...moments)]);
+      return await site.resultOf(version);
+    } finally {
+      const isTooSlow = site.report().includes('its coordinator was away for too long');
+      context.skip(isTooSlow, 'this machine needs half a minute to start an agent');
+    }
+  };
+
+  const good = await resultAfterKills(
+    'good',
+    ['web-1', 'fetching', 'good'],
+    ['web-1', 'before', 'good'],
+    ['web-1', 'after', 'good'],
+    ['web-1', 'first health check', 'good'],
+    ['web-1', 'health check in use', 'good'],
+    [coordinator, 'after', 'good'],
+  );
+  expect(good, site.report()).toBe('succeeded');
+  await site.settles('good');
+
+  // It fails on the second node, which goes back. Then the first one is told to go back.
+  site.fail('web-2', 'bad');
+  const bad = await resultAfterKills(
+    'bad',
+    ['web-1', 'unpacking', 'bad'],
+    ['web-1', 'draining', 'bad'],
+    ['web-2', 'after', 'good'],
+    ['web-1', 'after', 'good'],
+  );
+  expect(bad, site.report()).toBe('failed');
+  await site.settles('good');
+});
+
+test.concurrent('after a partition with a deploy on each side, and after a power cut of all nodes, they run the same release, and no request is lost', async (context) => {
+  const site = newSite(context);
+  const relays = new Map<string, Nat>();
+  const addresses = new Map<string, string>();
+  for (const name of webs) {
+    const outside = await freePort();
+    relays.set(name, await Nat.start(outside, (await site.ports(name)).gossip));
+    addresses.set(name, `127.0.0.1:${outside}`);
+  }
+  const seeds = [...addresses.values()];
+  await site.open((name) => ({ advertise: addresses.get(name) ?? '', seeds }));
+  const { gossip } = await site.ports('web-3');
+  const part = (isParted: boolean) => {
+    for (const [name, relay] of relays) {
+      relay.isCut = isParted && name === 'web-3';
+      relay.refused = new Set(isParted ? [gossip] : []);
+      relay.refusedPid = site.agent('web-3').process.pid;
+    }
+  };
+  const sees = (name: string, ...statuses: readonly string[]) =>
+    eventually(
+      async () => expect(Object.values(await site.agent(name).statuses())).toEqual(statuses),
+      patient,
+    );
+
+  part(true);
+  await sees('web-3', 'failed', 'failed', 'alive');
+  for (const name of ['web-1', 'web-2']) await sees(name, 'alive', 'alive', 'failed');
+  await site.deploy('web-1', 'older', '-to=role=web', '-batch=1');
+  await site.deploy('web-3', 'newer', '-to=role=web', '-batch=1');
+  expect(await site.answers(...webs)).toEqual(['older hello', 'older hello', 'newer hello']);
+  part(false);
+
+  await site.settles('newer');
+
+  // The power fails when one node has the next release, one is changing, and one has the old one. No request is sent until it is back.
+  const ordered = site.order('next');
+  const release = await site.hold('web-2', 'after', 'next');
+  await site.traffic.stop();
+  expect(site.traffic.failures, site.report()).toEqual([]);
+
+  await Promise.all([site.cutPower(...webs), site.haproxy.kill()]);
+  release(500);
+  await site.haproxy.start();
+  await site.startShops(...webs);
+  await site.serves('next hello', 'web-1', 'web-2');
+  await site.serves('newer hello', 'web-3');
+  await site.startTraffic();
+  await site.start(webs);
+  await ordered;
+
+  // A coordinator that is away for half a minute gives up.
+  await site.settles((await site.resultOf('next')) === 'succeeded' ? 'next' : 'newer');
+});
