@@ -102,3 +102,16 @@ test.each([
     }
   },
 );
+
+test('a command that is repeated after a crash waits for open requests, too', async () => {
+  const saved = new Map<string, string>();
+  await new Promise<void>((crash) => {
+    start(saved, { start: () => new Promise(() => crash()) }).take(message);
+  });
+  const steps: string[] = [];
+  const item = { drainMs: 3_000, start: async () => void steps.push('start') };
+
+  await start(saved, item, { pause: async (ms) => void steps.push(`pause ${ms}`) }).idle();
+
+  expect(steps).toEqual(['pause 3000', 'start']);
+});
