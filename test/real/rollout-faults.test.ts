@@ -63,13 +63,8 @@ test.concurrent('the coordinator is killed in each phase, and goes on, and no re
   const site = newSite(context);
   await site.open();
   const resultAfterKills = async (version: string, ...moments: readonly Moment[]) => {
-    try {
-      await Promise.all([site.order(version), site.killAt(coordinator, ...moments)]);
-      return await site.resultOf(version);
-    } finally {
-      const isTooSlow = site.report().includes('its coordinator was away for too long');
-      context.skip(isTooSlow, 'this machine needs half a minute to start an agent');
-    }
+    await Promise.all([site.order(version), site.killAt(coordinator, ...moments)]);
+    return site.resultOf(version);
   };
 
   const good = await resultAfterKills(
