@@ -63,6 +63,7 @@ export function shells() {
 const servers = {
   age: 'age',
   curl: 'curl',
+  ss: 'iproute2',
   haproxy: 'haproxy',
   nginx: 'nginx-light',
   named: 'bind9',

@@ -1,6 +1,8 @@
+import { execFile } from 'node:child_process';
 import { createSocket, type Socket as Datagrams } from 'node:dgram';
-import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { readdirSync, readlinkSync } from 'node:fs';
 import { createConnection, createServer, type Server, type Socket } from 'node:net';
+import { promisify } from 'node:util';
 
 const running = new Set<Nat>();
 
@@ -49,7 +51,7 @@ export class Nat {
       const inner = this.#mappingFor(address, port);
       inner.send(bytes, innerPort, '127.0.0.1', () => {});
     });
-    this.#server = createServer({ allowHalfOpen: true }, (outside) => this.#join(outside));
+    this.#server = createServer({ allowHalfOpen: true }, (outside) => void this.#join(outside));
   }
 
   close(): void {
@@ -74,9 +76,10 @@ export class Nat {
     return inner;
   }
 
-  #join(outside: Socket): void {
+  async #join(outside: Socket): Promise<void> {
+    outside.on('error', () => {});
     const isRefused = () => this.refusedPid === undefined || mayBeFrom(this.refusedPid, outside);
-    if (this.isCut || (this.refused.size > 0 && isRefused())) {
+    if (this.isCut || (this.refused.size > 0 && (await isRefused())) || outside.destroyed) {
       outside.destroy();
       return;
     }
@@ -102,10 +105,11 @@ export class Nat {
 }
 
 /** Whether the other end of a connection belongs to this process, or is closed and belongs to none. */
-function mayBeFrom(pid: number, { remotePort = 0, localPort = 0 }: Socket): boolean {
-  const address = (port: number) => `\\w+:${port.toString(16).padStart(4, '0')}`;
-  const row = new RegExp(`${address(remotePort)} ${address(localPort)}(?: +\\S+){6} +(\\d+)`, 'i');
-  const inode = row.exec(readFileSync('/proc/net/tcp', 'utf8'))?.[1] ?? '0';
+async function mayBeFrom(pid: number, { remotePort = 0, localPort = 0 }: Socket): Promise<boolean> {
+  // Not from /proc/net/tcp: it lists thousands of closed connections, and reading them would hold up the datagrams.
+  const ports = `sport = :${remotePort} and dport = :${localPort}`;
+  const { stdout } = await promisify(execFile)('ss', ['-Htne', 'exclude', 'time-wait', ports]);
+  const [, inode = '0'] = /ino:(\d+)/.exec(stdout) ?? [];
   if (inode === '0') return true;
   return readdirSync(`/proc/${pid}/fd`).some((file) => {
     try {
