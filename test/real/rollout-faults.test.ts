@@ -79,7 +79,7 @@ test.concurrent('the coordinator is killed in each phase, and goes on, and no re
   expect(good, site.report()).toBe('succeeded');
   await site.settles('good');
 
-  // It fails on the second node, which goes back. Then the first one is told to go back.
+  // The release fails on web-2, which rolls back by itself. The coordinator then rolls back web-1.
   site.fail('web-2', 'bad');
   const bad = await resultAfterKills(
     'bad',

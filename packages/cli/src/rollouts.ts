@@ -112,7 +112,7 @@ export async function startRollout(
     await agent.close();
   }
   printResult(context, resultText(progress), progress as unknown as JsonValue);
-  // A rollback goes on after any number of failures, which nobody has allowed with -max-failures.
+  // A rollback counts as succeeded even if nodes fail, so the exit code must report them.
   const isPartial =
     progress.action === 'rollback' && progress.nodes.some(({ state }) => state === 'failed');
   return progress.end?.result === 'succeeded' && !progress.isRefused && !isPartial ? 0 : 1;

@@ -106,7 +106,7 @@ export class ItemChanger {
 
   async apply(order: Order, job: Job): Promise<void> {
     await job.item.prepare(order, job);
-    // A full disk ends the step here. Later, going back would restart the service.
+    // Fail now if the disk is full. A later failure would restart the service for nothing.
     await this.#host.write(savedName(this.#name), this.#record);
     await this.#change(firstTry(order), job);
   }
@@ -161,7 +161,7 @@ export class ItemChanger {
       this.#try({ ...begun, phase: next, times: count, attempt: job.attempt });
     this.isOut = true;
     if (item.drainMs !== undefined) await this.#host.drain(this.#name, true);
-    // Also before a command that is repeated: an agent joins before its plugins set their tags, so the node has been in use again.
+    // Drain after a crash, too: the agent joins before its plugins set their tags, so the node may be getting requests again.
     if (item.drainMs !== undefined && phase !== 'check') {
       job.enter('draining');
       await this.#host.pause(item.drainMs);

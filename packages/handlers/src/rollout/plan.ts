@@ -74,7 +74,7 @@ export function decide(limits: Limits, nodes: readonly PlannedNode[]): Decision 
   }
 
   const [fresh, preparing] = [named('new'), named('preparing')];
-  // A node that still ends an earlier change may take minutes. The others begin without it.
+  // A node that is still busy with an earlier change may take minutes. The others begin without it.
   if (fresh.length > 0 || nodes.some(({ state, isOut }) => state === 'preparing' && !isOut))
     return { type: 'prepare', nodes: fresh.slice(0, preparingLimit - preparing.length) };
 

@@ -122,7 +122,7 @@ export class RolloutNode {
     // A coordinator that has just started takes all other members for failed ones.
     const isGone = hasFailed && Number.isFinite(this.#heardMs);
     if (!isGone && !isLost) return;
-    // It must not hold up the others.
+    // A dead node must not keep its place in the batch.
     this.isOut = false;
     // Nothing has changed there, and it gets the version when it returns.
     if (this.step === 'prepare') this.leaveOut(this.silence);

@@ -60,7 +60,7 @@ class EarlyEnd extends Error {
 const savedSchema = z.object({
   id: z.string(),
   order: z.string(),
-  /** The signer, whom the order itself may name differently. */
+  /** The verified signer. The field `by` of the order is only what the command line claimed. */
   by: z.string().optional(),
   receipt: z.string().optional(),
   beganMs: z.number(),
@@ -277,11 +277,11 @@ export class Rollout {
       else if (isSame(has, order) && !node.isOut && (isCatchUp || report.problem === undefined))
         node.state = 'unchanged';
     }
-    // When its time has come, such an order would replace all those that were given until then.
+    // An order dated in the future would later outrank all orders given in the meantime.
     const behind = this.#nodes.filter(({ reason = '' }) => isTooEarly(reason));
     if (behind.length >= this.#nodes.length / 2)
       throw new EarlyEnd('failed', `${behind[0]?.name} says: ${behind[0]?.reason}`);
-    // A node that ends an earlier change would be a slow canary, or one that has nothing to try.
+    // Nodes that are still busy with an earlier change go last. As canaries, they would be slow, or might already have the version.
     this.#nodes = this.#nodes.toSorted((one, other) => Number(one.isOut) - Number(other.isOut));
     if (this.#nodes.every(({ state }) => state === 'absent'))
       throw new EarlyEnd('failed', this.#nodes[0]?.reason ?? 'no node accepts it');
@@ -352,7 +352,7 @@ export class Rollout {
     const beganMs = this.#host.nowMs();
     let left = this.#nodes;
     let isSafe = false;
-    // An agent that has just restarted ignores the message, and answers with its new token. So it is told once more.
+    // A restarted agent has a new lock token and ignores the first `end`. If a node answers without the order, send `end` again.
     const answered = new Set<RolloutNode>();
     const lacksOrder = ({ wanted }: RolloutNode) =>
       order !== undefined && wanted?.id !== this.#order?.id;

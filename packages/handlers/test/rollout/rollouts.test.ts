@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { writeOrder } from '../../src/rollout/order.js';
+import { type Order, writeOrder } from '../../src/rollout/order.js';
+import type { Rollout } from '../../src/rollout/rollout.js';
 import type { Rollouts } from '../../src/rollout/rollouts.js';
 import { simulate } from './simulate.js';
 import { item, minute, type SimulatedNode, second, World } from './world.js';
@@ -18,8 +19,12 @@ test.each(seeds)(
 const plan = { canary: 1, batch: '1', maxFailures: 0 };
 
 /** Begins a rollout that changes one node after another. */
-function order(coordinator: SimulatedNode | undefined, version: string) {
-  const about = { item, to: { role: 'web' }, by: 'ada', plan, version };
+function order(
+  coordinator: SimulatedNode | undefined,
+  version: string,
+  to: Order['to'] = { role: 'web' },
+) {
+  const about = { item, to, by: 'ada', plan, version };
   return coordinator?.rollouts?.begin({ ...about, fetchContent: async () => ({}) });
 }
 
@@ -191,4 +196,35 @@ test('a restarted coordinator still names the signer, not the user that the orde
   await until(() => ops?.rollouts?.last(item));
 
   expect(ops?.rollouts?.last(item)?.progress.by).toBe('ada');
+});
+
+test('a node that dies during its step has failed as soon as the cluster knows', async () => {
+  const { clock, nodes, ops, until } = await runningCluster(3);
+  const [dying] = nodes as [SimulatedNode];
+  const rollout = order(ops, '2');
+  await until(() => !dying.isServing);
+
+  dying.crash(60 * minute);
+  await clock.runUntil(clock.nowMs + 2 * second);
+  expect(rollout?.progress.nodes[0]?.state).toBe('working');
+  ops?.sees.delete(dying.name);
+  await clock.runUntil(clock.nowMs + 3 * second);
+
+  expect(rollout?.progress.nodes[0]?.state).toBe('failed');
+});
+
+test('a rollback undoes the last order, also if an earlier one came from a clock that is an hour ahead', async () => {
+  const { nodes, ops, until } = await runningCluster(3);
+  const ahead = nodes[3] as SimulatedNode;
+  const versionsAfter = async (rollout: Rollout | undefined) => {
+    await until(() => rollout?.progress.end);
+    return nodes.slice(0, 3).map(({ running }) => running?.version);
+  };
+  ahead.clockErrorMs = 60 * minute;
+  await versionsAfter(order(ahead, '2'));
+  expect(await versionsAfter(order(ops, '3', { zone: 'b' }))).toEqual(['2', '3', '3']);
+
+  const rollback = ops?.rollouts?.begin(ops.rollouts.intake.rollback({ item, by: 'ada', plan }));
+
+  expect(await versionsAfter(rollback)).toEqual(['2', '2', '2']);
 });

@@ -161,10 +161,10 @@ export class SimulatedNode {
   isExcused = false;
   isChangedByHand = false;
   isDiskFull = false;
+  clockErrorMs: number;
   /** Why it refuses all orders. */
   refusal: string | undefined;
   readonly #world: World;
-  readonly #clockErrorMs: number;
   readonly #usedOrders = new Set<string>();
   /** What belongs to an earlier life never goes on. */
   #life = 0;
@@ -176,7 +176,7 @@ export class SimulatedNode {
     const { clock } = world;
     // Signed orders need clocks that agree within five minutes.
     const limitMs = (world.isSigned ? 2 : 60) * minute;
-    this.#clockErrorMs = clock.chance(0.2) ? clock.between(-1, 1) * limitMs : 0;
+    this.clockErrorMs = clock.chance(0.2) ? clock.between(-1, 1) * limitMs : 0;
   }
 
   start(): void {
@@ -233,7 +233,7 @@ export class SimulatedNode {
       ended: ({ action, result, reason }) => log(`${action} ${result} ${reason ?? ''}`),
       report: () => {},
       failure: () => undefined,
-      clockMs: () => clock.nowMs + this.#clockErrorMs,
+      clockMs: () => clock.nowMs + this.clockErrorMs,
       nowMs: () => clock.nowMs,
       pause,
       signal: new AbortController().signal,
