@@ -47,11 +47,11 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
     const targets: PoolTarget[] = [];
     if (file !== undefined) {
       const contentOf = (backEnds: readonly BackEnd[]) => twemproxyFile(context.options, backEnds);
-      targets.push(poolFile('twemproxy', contentOf, { path: file, check, reload }));
+      targets.push(poolFile('twemproxy', { file, check, reload }, contentOf));
     }
     if (json !== undefined) {
       const ownReload = file === undefined ? reload : undefined;
-      targets.push(poolFile('list', listFile, { path: json, check: undefined, reload: ownReload }));
+      targets.push(poolFile('list', { file: json, reload: ownReload }, listFile));
     }
     return keepPool(context, targets);
   },

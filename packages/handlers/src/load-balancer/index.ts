@@ -43,11 +43,8 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
     const { haproxy, nginx } = context.options;
     const targets: PoolTarget[] = [];
     if (haproxy !== undefined) targets.push(new Haproxy(haproxy));
-    if (nginx !== undefined) {
-      const { upstream, file: path, check, reload } = nginx;
-      const contentOf = (backEnds: readonly BackEnd[]) => upstreamFile(upstream, backEnds);
-      targets.push(poolFile('nginx', contentOf, { path, check, reload }));
-    }
+    if (nginx !== undefined)
+      targets.push(poolFile('nginx', nginx, (backEnds) => upstreamFile(nginx.upstream, backEnds)));
     return keepPool(context, targets);
   },
 });
