@@ -12,26 +12,19 @@ import { Losses } from './losses.js';
 export class BackEndTable {
   readonly #options: BackEndOptions;
   readonly #losses: Losses<BackEnd>;
+  /** Sorted by name, each address once. Empty only if there has been no server yet. */
   #backEnds: readonly BackEnd[] = [];
-  #problems: readonly string[] = [];
 
   constructor(options: BackEndOptions) {
     this.#options = options;
     this.#losses = new Losses(options.max_loss);
   }
 
-  /** Sorted by name, each address once. Empty only if there has been no server yet. */
-  get backEnds(): readonly BackEnd[] {
-    return this.#backEnds;
-  }
-
-  /** What an operator should know: invalid tags, and servers that stay in the pool although they are gone. */
-  get problems(): readonly string[] {
-    return this.#problems;
-  }
-
-  /** Takes the members that `select` selects. */
-  update(selected: readonly SerfMember[], nowMs: number): void {
+  /**
+   * Takes the members that `select` selects. Returns the servers, and what an operator should know: invalid tags, and servers that stay in
+   * the pool although they are gone.
+   */
+  update(selected: readonly SerfMember[], nowMs: number) {
     const problems: string[] = [];
     const failed = selected.filter(({ status }) => status === 'failed').map(({ name }) => name);
     const living = selected.filter(({ status }) => status === 'alive');
@@ -56,7 +49,7 @@ export class BackEndTable {
     const next = withoutTwins(alive, lost, problems);
     if (next.length > 0) this.#backEnds = next;
     else problems.push(this.#emptyProblem());
-    this.#problems = problems;
+    return { backEnds: this.#backEnds, problems };
   }
 
   #read(members: readonly SerfMember[], problems: string[]): BackEnd[] {

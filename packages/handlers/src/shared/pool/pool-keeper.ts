@@ -111,8 +111,8 @@ class PoolKeeper {
     const { members, signal, log } = this.#context;
     this.#hasStarted = true;
     this.#firstChangeMs = undefined;
-    this.#table.update(members().filter(this.#isSelected), performance.now());
-    const { backEnds, problems } = this.#table;
+    const selected = members().filter(this.#isSelected);
+    const { backEnds, problems } = this.#table.update(selected, performance.now());
     try {
       if (backEnds.length > 0 && (await this.#target.apply(backEnds, signal)))
         log.info(`${this.#target.name}: ${listed(backEnds)}`);

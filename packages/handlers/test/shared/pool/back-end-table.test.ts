@@ -18,7 +18,7 @@ function members(...states: readonly Status[]) {
   );
 }
 
-function names({ backEnds }: BackEndTable): string[] {
+function names({ backEnds }: ReturnType<BackEndTable['update']>): string[] {
   return backEnds.map(({ name }) => name);
 }
 
@@ -26,7 +26,7 @@ test('contains the members that can serve, sorted by name', () => {
   const table = new BackEndTable({ ...options, port: 'http' });
   const web = { role: 'web', http: '8080' };
 
-  table.update(
+  const pool = table.update(
     [
       testMember({ name: 'web-2', address: '10.0.0.2', tags: { ...web, weight: '5' } }),
       testMember({ name: 'web-1', address: '10.0.0.1', tags: web }),
@@ -36,11 +36,11 @@ test('contains the members that can serve, sorted by name', () => {
     0,
   );
 
-  expect(table.backEnds).toEqual([
+  expect(pool.backEnds).toEqual([
     { name: 'web-1', host: '10.0.0.1', port: 8080, weight: 1 },
     { name: 'web-2', host: '10.0.0.2', port: 8080, weight: 5 },
   ]);
-  expect(table.problems).toEqual([]);
+  expect(pool.problems).toEqual([]);
 });
 
 test('leaves out members with invalid tags or the address of another one, and says so', () => {
@@ -48,7 +48,7 @@ test('leaves out members with invalid tags or the address of another one, and sa
   const member = (name: string, host: string, tags: Record<string, string>) =>
     testMember({ name, address: host, tags: { role: 'web', ...tags } });
 
-  table.update(
+  const pool = table.update(
     [
       member('a', '10.0.0.1', { http: '80' }),
       member('b', '10.0.0.1', { http: '80' }),
@@ -59,8 +59,8 @@ test('leaves out members with invalid tags or the address of another one, and sa
     0,
   );
 
-  expect(names(table)).toEqual(['a']);
-  expect(table.problems).toEqual([
+  expect(names(pool)).toEqual(['a']);
+  expect(pool.problems).toEqual([
     "c has no tag 'http'",
     'd has an invalid tag http="80; rm" (expected a number from 1 to 65535)',
     'e has an invalid tag weight="257" (expected a number from 0 to 256)',
@@ -72,30 +72,30 @@ test('removes members that leave or fail, and adds them when they return', () =>
   const table = new BackEndTable(options);
   table.update(members('alive', 'alive', 'alive', 'alive'), 0);
 
-  table.update(members('left', 'alive', 'failed', 'alive'), 1);
-  expect(names(table)).toEqual(['web-2', 'web-4']);
+  let pool = table.update(members('left', 'alive', 'failed', 'alive'), 1);
+  expect(names(pool)).toEqual(['web-2', 'web-4']);
 
-  table.update(members('alive', 'alive', 'alive', 'alive'), 2);
-  expect(names(table)).toEqual(['web-1', 'web-2', 'web-3', 'web-4']);
+  pool = table.update(members('alive', 'alive', 'alive', 'alive'), 2);
+  expect(names(pool)).toEqual(['web-1', 'web-2', 'web-3', 'web-4']);
 });
 
 test('keeps failed members when most fail within a minute, even one after another', () => {
   const table = new BackEndTable(options);
   table.update(members('alive', 'alive', 'alive', 'alive'), 0);
 
-  table.update(members('failed', 'failed', 'alive', 'alive'), 10_000);
-  expect(names(table)).toEqual(['web-3', 'web-4']);
+  let pool = table.update(members('failed', 'failed', 'alive', 'alive'), 10_000);
+  expect(names(pool)).toEqual(['web-3', 'web-4']);
 
-  table.update(members('failed', 'failed', 'failed', 'alive'), 20_000);
-  expect(names(table)).toEqual(['web-1', 'web-2', 'web-3', 'web-4']);
-  expect(table.problems).toEqual([expect.stringMatching(/^3 of 4 servers failed at once/)]);
+  pool = table.update(members('failed', 'failed', 'failed', 'alive'), 20_000);
+  expect(names(pool)).toEqual(['web-1', 'web-2', 'web-3', 'web-4']);
+  expect(pool.problems).toEqual([expect.stringMatching(/^3 of 4 servers failed at once/)]);
 
   // They stay until enough of them are back, or until an operator says that they are gone.
-  table.update(members('failed', 'failed', 'failed', 'alive'), 9_000_000);
-  expect(names(table)).toHaveLength(4);
-  table.update(members('failed', 'left', 'alive', 'alive'), 9_000_001);
-  expect(names(table)).toEqual(['web-3', 'web-4']);
-  expect(table.problems).toEqual([]);
+  pool = table.update(members('failed', 'failed', 'failed', 'alive'), 9_000_000);
+  expect(names(pool)).toHaveLength(4);
+  pool = table.update(members('failed', 'left', 'alive', 'alive'), 9_000_001);
+  expect(names(pool)).toEqual(['web-3', 'web-4']);
+  expect(pool.problems).toEqual([]);
 });
 
 test('a member whose service is down leaves the pool, unless most of them do', () => {
@@ -112,19 +112,18 @@ test('a member whose service is down leaves the pool, unless most of them do', (
   ) as [BackEndTable, BackEndTable];
 
   for (const table of [byRole, byOption]) update(table, '', '', '');
-  for (const table of [byRole, byOption]) update(table, 'redis,web', '', 'shop');
-  expect([names(byRole), names(byOption)]).toEqual([
+  const pools = [byRole, byOption].map((table) => update(table, 'redis,web', '', 'shop'));
+  expect(pools.map(names)).toEqual([
     ['web-1', 'web-2'],
     ['web-0', 'web-1'],
   ]);
-  expect(byRole.problems).toEqual([]);
+  expect(pools[0]?.problems).toEqual([]);
 
-  update(byRole, 'web', 'web', '');
-  expect(names(byRole)).toEqual(['web-0', 'web-1', 'web-2']);
-  expect(byRole.problems).toEqual(['2 of 3 servers failed at once: they stay in the pool']);
+  const pool = update(byRole, 'web', 'web', '');
+  expect(names(pool)).toEqual(['web-0', 'web-1', 'web-2']);
+  expect(pool.problems).toEqual(['2 of 3 servers failed at once: they stay in the pool']);
 
-  update(byRole, '', 'web', '');
-  expect(names(byRole)).toEqual(['web-0', 'web-2']);
+  expect(names(update(byRole, '', 'web', ''))).toEqual(['web-0', 'web-2']);
 });
 
 test('members that failed long ago do not count', () => {
@@ -132,22 +131,22 @@ test('members that failed long ago do not count', () => {
   table.update(members('alive', 'alive', 'alive', 'alive'), 0);
   table.update(members('failed', 'failed', 'alive', 'alive'), 1);
 
-  table.update(members('failed', 'failed', 'failed', 'alive'), 100_000);
+  const pool = table.update(members('failed', 'failed', 'failed', 'alive'), 100_000);
 
-  expect(names(table)).toEqual(['web-4']);
+  expect(names(pool)).toEqual(['web-4']);
 });
 
 test('keeps the last servers when nobody is left', () => {
   const table = new BackEndTable(options);
-  table.update([], 0);
-  expect(table.problems).toEqual(['no living member with role=web can serve']);
+  let pool = table.update([], 0);
+  expect(pool.problems).toEqual(['no living member with role=web can serve']);
   table.update(members('alive', 'alive'), 1);
   table.update(members('left', 'alive'), 2);
 
-  table.update(members('left', 'left'), 3);
+  pool = table.update(members('left', 'left'), 3);
 
-  expect(names(table)).toEqual(['web-2']);
-  expect(table.problems).toEqual([
+  expect(names(pool)).toEqual(['web-2']);
+  expect(pool.problems).toEqual([
     'no living member with role=web can serve; the last servers stay in the pool',
   ]);
 });
