@@ -1,5 +1,5 @@
 import type { HandlerContext, HandlerFunctions } from '@tserf/agent/plugin';
-import { after, type MemberSelector, memberSelector, type Timer } from '@tserf/core/internal';
+import { after, memberSelector, type Timer } from '@tserf/core/internal';
 import { problemText } from '../problem-text.js';
 import { BackEndTable } from './back-end-table.js';
 import type { BackEnd, BackEndOptions } from './back-ends.js';
@@ -34,95 +34,68 @@ export async function keepPool(
   context: HandlerContext<BackEndOptions>,
   targets: readonly PoolTarget[],
 ): Promise<HandlerFunctions> {
-  const isSelected = await memberSelector(context.options.select);
-  const problems = new Map<PoolTarget, readonly string[]>();
-  const keepers = targets.map(
-    (target) =>
-      new PoolKeeper(target, context, isSelected, (found) => {
-        problems.set(target, found);
-        context.problem(problemText([...new Set([...problems.values()].flat())]));
-      }),
-  );
+  const { options, members, signal, log } = context;
+  const isSelected = await memberSelector(options.select);
+  const problemsByTarget = new Map<PoolTarget, readonly string[]>();
+  const schedules = targets.map((target) => {
+    const table = new BackEndTable(options);
+    return schedule(context, target.intervalMs, async () => {
+      const { backEnds, problems } = table.update(members().filter(isSelected), performance.now());
+      try {
+        if (backEnds.length > 0 && (await target.apply(backEnds, signal)))
+          log.info(`${target.name}: ${listed(backEnds)}`);
+      } catch (error) {
+        if (signal.aborted) return;
+        problems.unshift(`${target.name}: ${withoutStamps((error as Error).message)}`);
+      }
+      problemsByTarget.set(target, problems);
+      context.problem(problemText([...new Set([...problemsByTarget.values()].flat())]));
+    });
+  });
   return {
     onMembers() {
-      for (const keeper of keepers) keeper.changed();
+      for (const { changed } of schedules) changed();
     },
     async stop() {
-      await Promise.all(keepers.map((keeper) => keeper.stop()));
+      await Promise.all(schedules.map(({ stop }) => stop()));
     },
   };
 }
 
-/** Keeps one target up to date. */
-class PoolKeeper {
-  readonly #target: PoolTarget;
-  readonly #table: BackEndTable;
-  readonly #context: HandlerContext<BackEndOptions>;
-  readonly #isSelected: MemberSelector;
-  /** Called with all present problems after each attempt. */
-  readonly #report: (problems: readonly string[]) => void;
-  #hasStarted = false;
-  #timer: Timer | undefined;
-  #firstChangeMs: number | undefined;
-  #running: Promise<void> | undefined;
+/** Runs `work` when members have changed, and otherwise after `intervalMs`. Two runs never overlap. */
+function schedule(context: HandlerContext, intervalMs: number, work: () => Promise<void>) {
+  let hasStarted = false;
+  let timer: Timer | undefined;
+  let firstChangeMs: number | undefined;
+  let running: Promise<void> | undefined;
 
-  constructor(
-    target: PoolTarget,
-    context: HandlerContext<BackEndOptions>,
-    isSelected: MemberSelector,
-    report: (problems: readonly string[]) => void,
-  ) {
-    this.#target = target;
-    this.#table = new BackEndTable(context.options);
-    this.#context = context;
-    this.#isSelected = isSelected;
-    this.#report = report;
-    this.#runAfter(joinMs);
-    this.changed();
-  }
-
-  /** Members of the cluster have changed. */
-  changed(): void {
-    if (!this.#hasStarted && this.#context.members().length < 2) return;
-    const nowMs = performance.now();
-    this.#firstChangeMs ??= nowMs;
-    if (this.#running !== undefined) return;
-    this.#runAfter(Math.min(quietMs, this.#firstChangeMs + longestWaitMs - nowMs));
-  }
-
-  /** Resolves when the target is no longer being changed. The signal of the context must have been aborted. */
-  async stop(): Promise<void> {
-    this.#timer?.cancel();
-    await this.#running;
-  }
-
-  #runAfter(delayMs: number): void {
-    this.#timer?.cancel();
-    this.#timer = after(delayMs, () => {
-      this.#running = this.#apply().finally(() => {
-        this.#running = undefined;
-        if (this.#context.signal.aborted) return;
-        this.#runAfter(this.#firstChangeMs === undefined ? this.#target.intervalMs : quietMs);
+  const runAfter = (delayMs: number) => {
+    timer?.cancel();
+    timer = after(delayMs, () => {
+      hasStarted = true;
+      firstChangeMs = undefined;
+      running = work().finally(() => {
+        running = undefined;
+        if (!context.signal.aborted) runAfter(firstChangeMs === undefined ? intervalMs : quietMs);
       });
     });
-  }
+  };
+  /** Members of the cluster have changed. */
+  const changed = () => {
+    if (!hasStarted && context.members().length < 2) return;
+    const nowMs = performance.now();
+    firstChangeMs ??= nowMs;
+    if (running === undefined) runAfter(Math.min(quietMs, firstChangeMs + longestWaitMs - nowMs));
+  };
+  /** Resolves when `work` no longer runs. The signal of the context must have been aborted. */
+  const stop = async () => {
+    timer?.cancel();
+    await running;
+  };
 
-  async #apply(): Promise<void> {
-    const { members, signal, log } = this.#context;
-    this.#hasStarted = true;
-    this.#firstChangeMs = undefined;
-    const selected = members().filter(this.#isSelected);
-    const { backEnds, problems } = this.#table.update(selected, performance.now());
-    try {
-      if (backEnds.length > 0 && (await this.#target.apply(backEnds, signal)))
-        log.info(`${this.#target.name}: ${listed(backEnds)}`);
-      this.#report(problems);
-    } catch (error) {
-      if (signal.aborted) return;
-      const reason = withoutStamps((error as Error).message);
-      this.#report([`${this.#target.name}: ${reason}`, ...problems]);
-    }
-  }
+  runAfter(joinMs);
+  changed();
+  return { changed, stop };
 }
 
 /**
