@@ -8,7 +8,7 @@ import {
   unservedBackEnds,
 } from './next-commands.js';
 import { askHaproxy } from './runtime-api.js';
-import { type HaproxyServer, parseServers, templateHost } from './servers.js';
+import { type HaproxyServer, parseServers } from './servers.js';
 
 export interface HaproxyOptions {
   /** The path of the stats socket. */
@@ -38,9 +38,11 @@ export class Haproxy implements PoolTarget {
   }
 
   async apply(backEnds: readonly BackEnd[], signal: AbortSignal): Promise<boolean> {
+    const { socket, backend } = this.#options;
     let answers = '';
     for (let step = 0; step < stepLimit; step += 1) {
-      const { servers, text } = await this.#read(signal);
+      const text = await askHaproxy(socket, `show servers state ${backend}`, signal);
+      const servers = parseServers(text, backend);
       noteHeldStates(this.#held, servers);
       const commands = nextCommands(servers, backEnds, this.#held);
       if (commands.length === 0) {
@@ -49,28 +51,11 @@ export class Haproxy implements PoolTarget {
         return step > 0;
       }
       answers = '';
-      for (const command of commands)
-        answers += await askHaproxy(this.#options.socket, command, signal);
+      for (const command of commands) answers += await askHaproxy(socket, command, signal);
     }
     const reasons = new Set(answers.split('\n').filter((line) => line !== ''));
     const hint = reasons.has('Permission denied') ? " (the stats socket needs 'level admin')" : '';
     throw new Error(`HAProxy refuses a change: ${[...reasons].join('; ')}${hint}`);
-  }
-
-  async #read(
-    signal: AbortSignal,
-  ): Promise<{ readonly servers: HaproxyServer[]; readonly text: string }> {
-    const { socket, backend } = this.#options;
-    const text = await askHaproxy(socket, `show servers state ${backend}`, signal);
-    let servers: HaproxyServer[];
-    try {
-      servers = parseServers(text);
-    } catch (error) {
-      throw new Error(`cannot read backend '${backend}': ${(error as Error).message}`);
-    }
-    if (servers.length > 0) return { servers, text };
-    const line = `server-template ${backend} 20 ${templateHost}:80 init-addr last,0.0.0.0 disabled`;
-    throw new Error(`backend '${backend}' has no servers for this plugin. Add the line: ${line}`);
   }
 
   #checkSize(servers: readonly HaproxyServer[], backEnds: readonly BackEnd[]): void {

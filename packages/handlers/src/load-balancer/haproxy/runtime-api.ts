@@ -1,4 +1,5 @@
 import { connect } from 'node:net';
+import { addAbortSignal } from 'node:stream';
 import { systemErrorText } from '@tserf/core/internal';
 
 /** HAProxy answers within milliseconds. */
@@ -12,28 +13,23 @@ const answerLimitCharacters = 16 * 1024 * 1024;
  *
  * @throws {Error} when HAProxy cannot be reached or does not answer
  */
-export function askHaproxy(
+export async function askHaproxy(
   socketPath: string,
   commands: string,
   signal: AbortSignal,
 ): Promise<string> {
-  return new Promise((resolve, reject) => {
+  const socket = addAbortSignal(signal, connect(socketPath)).setEncoding('utf8');
+  socket.setTimeout(answerLimitMs, () => socket.destroy(new Error('no answer')));
+  socket.on('connect', () => socket.write(`${commands}\n`));
+  try {
     let answer = '';
-    const socket = connect(socketPath, () => socket.write(`${commands}\n`));
-    const fail = (reason: string) => {
-      socket.destroy();
-      reject(new Error(`cannot reach HAProxy at ${socketPath}: ${reason}`));
-    };
-    const abort = () => fail('stopped');
-    signal.addEventListener('abort', abort);
-    socket.on('close', () => signal.removeEventListener('abort', abort));
-    socket.setTimeout(answerLimitMs, () => fail('no answer'));
-    socket.setEncoding('utf8').on('data', (text: string) => {
-      answer += text;
-      if (answer.length > answerLimitCharacters) fail('its answer is too long');
-    });
-    socket.on('error', (error) => fail(systemErrorText(error)));
     // HAProxy closes the connection after its answer.
-    socket.on('end', () => resolve(answer));
-  });
+    for await (const text of socket) {
+      answer += text;
+      if (answer.length > answerLimitCharacters) throw new Error('its answer is too long');
+    }
+    return answer;
+  } catch (cause) {
+    throw new Error(`cannot reach HAProxy at ${socketPath}: ${systemErrorText(cause)}`, { cause });
+  }
 }

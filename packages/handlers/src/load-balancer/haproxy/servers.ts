@@ -16,7 +16,7 @@ export interface HaproxyServer {
 /**
  * The host name in the `server-template` line. It marks the servers that belong to this plugin; HAProxy never resolves it.
  */
-export const templateHost = 'tserf';
+const templateHost = 'tserf';
 
 /** Bits of `srv_admin_state` and `srv_check_state`. */
 const forcedMaintenance = 0x01;
@@ -26,13 +26,14 @@ const checksEnabled = 0x04;
 /**
  * Reads the answer to `show servers state BACKEND`, without servers that do not come from the template of this plugin.
  *
- * @throws {Error} with HAProxy's answer when it is no table
+ * @throws {Error} with HAProxy's answer when it is no table, or when there is no such server
  */
-export function parseServers(answer: string): HaproxyServer[] {
+export function parseServers(answer: string, backend: string): HaproxyServer[] {
   const [, header = '', ...rows] = answer.split('\n');
   const columns = header.replace(/^# /, '').split(' ');
-  if (!columns.includes('srv_name')) throw new Error(answer.trim() || 'empty answer');
-  return rows
+  if (!columns.includes('srv_name'))
+    throw new Error(`cannot read backend '${backend}': ${answer.trim() || 'empty answer'}`);
+  const servers = rows
     .filter((row) => row.trim() !== '')
     .map((row) => {
       const fields = row.split(' ');
@@ -52,4 +53,7 @@ export function parseServers(answer: string): HaproxyServer[] {
         hasChecks: (Number(field('srv_check_state')) & checksEnabled) !== 0,
       };
     });
+  if (servers.length > 0) return servers;
+  const line = `server-template ${backend} 20 ${templateHost}:80 init-addr last,0.0.0.0 disabled`;
+  throw new Error(`backend '${backend}' has no servers for this plugin. Add the line: ${line}`);
 }

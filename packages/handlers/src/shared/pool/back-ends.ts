@@ -1,6 +1,6 @@
 import { isIP } from 'node:net';
 import type { SerfMember } from '@tserf/core';
-import { errorText, memberSelector, serviceName } from '@tserf/core/internal';
+import { errorText, joinHostPort, memberSelector, serviceName } from '@tserf/core/internal';
 import { z } from 'zod';
 
 /** One server of a pool: a member of the cluster, and the port of its service. */
@@ -56,7 +56,7 @@ export function backEndOf(member: SerfMember, options: BackEndOptions): BackEnd 
 
 /** `10.0.0.1:80`, `[::1]:80`. */
 export function addressOf({ host, port }: Pick<BackEnd, 'host' | 'port'>): string {
-  return isIP(host) === 6 ? `[${host}]:${port}` : `${host}:${port}`;
+  return joinHostPort(host, port);
 }
 
 function numberOf({ name, tags }: SerfMember, tag: string, least: number, most: number): number {
