@@ -1,5 +1,5 @@
-import { replaceFile, systemErrorText } from '@tserf/core/internal';
 import type { BackEnd } from '../../shared/pool/back-ends.js';
+import { replace } from '../../shared/pool/checked-file.js';
 import type { PoolTarget } from '../../shared/pool/pool-keeper.js';
 import {
   type HeldStates,
@@ -72,11 +72,7 @@ export class Haproxy implements PoolTarget {
     const { state } = this.#options;
     const key = JSON.stringify(servers);
     if (state === undefined || key === this.#savedServers) return;
-    try {
-      await replaceFile(state, `${text.trim()}\n`, stateFileMode);
-    } catch (error) {
-      throw new Error(`cannot write ${state}: ${systemErrorText(error)}`, { cause: error });
-    }
+    await replace(state, `${text.trim()}\n`, stateFileMode);
     this.#savedServers = key;
   }
 }

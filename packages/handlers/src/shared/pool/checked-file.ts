@@ -73,10 +73,11 @@ function textOf(path: string): Promise<string | undefined> {
   });
 }
 
-async function replace(path: string, content: string): Promise<void> {
+/** Replaces a file in one step, with an error that names it. `mode` is for a new file. */
+export async function replace(path: string, content: string, mode = newFileMode): Promise<void> {
   try {
     await fromDisk(path);
-    await replaceFile(path, content, newFileMode);
+    await replaceFile(path, content, mode);
   } catch (error) {
     throw new Error(`cannot write ${path}: ${systemErrorText(error)}`, { cause: error });
   }
