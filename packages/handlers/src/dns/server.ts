@@ -1,6 +1,6 @@
-import { createSocket, type Socket as UdpSocket } from 'node:dgram';
+import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { createServer, isIPv6, type Server, type Socket } from 'node:net';
+import { createServer, isIPv6, type Socket } from 'node:net';
 
 /** Clients with a connection that is idle for longer must connect again. */
 const idleLimitMs = 10_000;
@@ -38,7 +38,7 @@ export async function listen({ host, port, respond, onError }: ServerOptions) {
   tcp.maxConnections = connectionLimit;
   const stop = async () => {
     for (const connection of connections) connection.destroy();
-    await Promise.all([closed(udp), closed(tcp)]);
+    await Promise.all([udp[Symbol.asyncDispose](), tcp[Symbol.asyncDispose]()]);
   };
   try {
     await once(udp.bind({ port, address: host }), 'listening');
@@ -73,15 +73,4 @@ async function answerAll(
       if (!connection.write(Buffer.concat([length, response]))) await once(connection, 'drain');
     }
   }
-}
-
-function closed(socket: UdpSocket | Server): Promise<void> {
-  return new Promise((resolve) => {
-    try {
-      socket.close(() => resolve());
-    } catch {
-      // It was never open.
-      resolve();
-    }
-  });
 }
