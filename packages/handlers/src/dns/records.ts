@@ -3,6 +3,7 @@ import type { SerfMember } from '@tserf/core';
 import { addressBytes, downServices } from '@tserf/core/internal';
 import type { Answer } from 'dns-packet';
 import type { Options } from './options.js';
+import { longestText } from './wire.js';
 
 /** A DNS record. Its data is written as in a zone file, but texts have no quotes. */
 export interface ZoneRecord {
@@ -17,9 +18,6 @@ export interface ClusterRecords {
   /** Members and roles that have no name of their own, and why: for the log. */
   readonly problems: readonly string[];
 }
-
-/** The longest string in a TXT record. */
-const longestText = 255;
 
 /**
  * The records of all living members:

@@ -10,6 +10,7 @@ import {
   TRUNCATED_RESPONSE,
 } from 'dns-packet';
 import type { RecordTable } from './record-table.js';
+import { headerBytes, recordBytes } from './wire.js';
 
 /** Larger UDP packets can be split on their way and get lost. Most DNS servers have this limit. */
 const longestUdpBytes = 1_232;
@@ -17,7 +18,6 @@ const longestUdpBytes = 1_232;
 const shortestUdpBytes = 512;
 const longestTcpBytes = 65_535;
 
-const headerBytes = 12;
 const responseBit = 0x80;
 const opcodeBits = 0x78;
 const recursionDesiredBit = 0x01;
@@ -120,7 +120,7 @@ class Response {
 const encoded = new WeakMap<Answer, Buffer>();
 
 function bytesOf(record: Answer): Buffer {
-  const bytes = encoded.get(record) ?? encode({ answers: [record] }).subarray(headerBytes);
+  const bytes = encoded.get(record) ?? recordBytes(record);
   encoded.set(record, bytes);
   return bytes;
 }

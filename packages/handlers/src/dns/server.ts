@@ -1,6 +1,7 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer, isIPv6, type Socket } from 'node:net';
+import { framed, messagesOf } from './wire.js';
 
 /** Clients with a connection that is idle for longer must connect again. */
 const idleLimitMs = 10_000;
@@ -33,7 +34,7 @@ export async function listen({ host, port, respond, onError }: ServerOptions) {
     connection.on('close', () => connections.delete(connection));
     connection.setTimeout(idleLimitMs, () => connection.destroy());
     // Clients may break off at any time.
-    answerAll(connection, (query) => respond(query, 'tcp')).catch(() => connection.destroy());
+    answerAll(connection, respond).catch(() => connection.destroy());
   });
   tcp.maxConnections = connectionLimit;
   const stop = async () => {
@@ -52,25 +53,12 @@ export async function listen({ host, port, respond, onError }: ServerOptions) {
   }
 }
 
-/** Reads queries, each after its length in two bytes (RFC 1035 §4.2.2), until the connection ends. */
-async function answerAll(
-  connection: Socket,
-  respond: (query: Buffer) => Buffer | undefined,
-): Promise<void> {
-  let received = Buffer.alloc(0);
-  for await (const chunk of connection) {
-    received = Buffer.concat([received, chunk]);
-    while (received.length >= 2) {
-      const end = 2 + received.readUInt16BE(0);
-      if (end > longestQueryBytes) return void connection.destroy();
-      if (received.length < end) break;
-      const response = respond(received.subarray(2, end));
-      received = received.subarray(end);
-      if (response === undefined) continue;
-      const length = Buffer.alloc(2);
-      length.writeUInt16BE(response.length);
-      // Without waiting, a client that does not read its answers would fill the memory.
-      if (!connection.write(Buffer.concat([length, response]))) await once(connection, 'drain');
-    }
+/** Answers queries until the connection ends. */
+async function answerAll(connection: Socket, respond: ServerOptions['respond']): Promise<void> {
+  for await (const query of messagesOf(connection, longestQueryBytes)) {
+    const response = respond(query, 'tcp');
+    if (response === undefined) continue;
+    // Without waiting, a client that does not read its answers would fill the memory.
+    if (!connection.write(framed(response))) await once(connection, 'drain');
   }
 }

@@ -2,6 +2,7 @@ import { connect, type Socket } from 'node:net';
 import { joinHostPort, systemErrorText } from '@tserf/core/internal';
 import { type DecodedPacket, decode } from 'dns-packet';
 import type { UpdateOptions } from '../options.js';
+import { framed, messagesOf } from '../wire.js';
 import { explain } from './explain.js';
 import { sign, type TsigKey, verify } from './tsig.js';
 
@@ -20,7 +21,6 @@ export class DnsConnection {
   readonly #server: string;
   readonly #key: TsigKey;
   readonly #waiting = new Map<number, Waiting>();
-  #received = Buffer.alloc(0);
   #nextId = 0;
 
   constructor({ server: { host, port }, key }: UpdateOptions) {
@@ -30,9 +30,7 @@ export class DnsConnection {
     this.#socket.setTimeout(silenceLimitMs, () =>
       this.#socket.destroy(new Error(`no answer within ${silenceLimitMs / 1_000} seconds`)),
     );
-    this.#socket.on('data', (chunk) => this.#receive(chunk));
-    this.#socket.on('error', (error) => this.#fail(systemErrorText(error)));
-    this.#socket.on('close', () => this.#fail('it closed the connection'));
+    void this.#receive();
   }
 
   /**
@@ -48,9 +46,7 @@ export class DnsConnection {
       message.writeUInt16BE(id);
       const { bytes, mac } = sign(message, this.#key, Date.now());
       this.#waiting.set(id, { mac, resolve, reject });
-      const length = Buffer.alloc(2);
-      length.writeUInt16BE(bytes.length);
-      this.#socket.write(Buffer.concat([length, bytes]));
+      this.#socket.write(framed(bytes));
     });
   }
 
@@ -59,24 +55,22 @@ export class DnsConnection {
     this.#socket.destroy();
   }
 
-  #receive(chunk: Buffer): void {
-    this.#received = Buffer.concat([this.#received, chunk]);
-    while (this.#received.length >= 2) {
-      const end = 2 + this.#received.readUInt16BE(0);
-      if (this.#received.length < end) return;
-      const response = this.#received.subarray(2, end);
-      this.#received = this.#received.subarray(end);
-      this.#settle(response);
+  /** When the connection ends, the requests without a response are rejected. */
+  async #receive(): Promise<void> {
+    let reason = 'it closed the connection';
+    try {
+      for await (const response of messagesOf(this.#socket)) this.#settle(response);
+    } catch (error) {
+      reason = systemErrorText(error);
     }
+    for (const { reject } of this.#waiting.values())
+      reject(new Error(`${this.#server}: ${reason}`));
   }
 
   #settle(response: Buffer): void {
     const id = response.length < 2 ? -1 : response.readUInt16BE(0);
     const waiting = this.#waiting.get(id);
-    if (waiting === undefined) {
-      this.#socket.destroy(new Error('it sent a response without a request'));
-      return;
-    }
+    if (waiting === undefined) throw new Error('it sent a response without a request');
     this.#waiting.delete(id);
     try {
       const report = verify(response, { key: this.#key, requestMac: waiting.mac });
@@ -89,11 +83,5 @@ export class DnsConnection {
       const reason = isCutOff ? 'it sent a malformed response' : cause.message;
       waiting.reject(new Error(`${this.#server}: ${reason}`, { cause }));
     }
-  }
-
-  #fail(reason: string): void {
-    for (const { reject } of this.#waiting.values())
-      reject(new Error(`${this.#server}: ${reason}`));
-    this.#waiting.clear();
   }
 }

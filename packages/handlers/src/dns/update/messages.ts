@@ -1,9 +1,9 @@
 import { type Answer, encode } from 'dns-packet';
 import type { ZoneRecord } from '../records.js';
+import { recordBytes } from '../wire.js';
 
 /** Well below the limit of 65,535 bytes, so that a server answers within seconds. */
 const longestUpdateBytes = 16_384;
-const headerBytes = 12;
 const updateOpcode = 5 << 11;
 /** Deletes one record and leaves others of the same name and type (RFC 2136 §2.5.4). */
 const classNone = 254;
@@ -42,7 +42,7 @@ export function batchesOf(groups: readonly (readonly Change[])[]): Change[][] {
 }
 
 function changeBytes({ action, record }: Change): Buffer {
-  const bytes = encode({ answers: [record] }).subarray(headerBytes);
+  const bytes = recordBytes(record);
   if (action === 'add') return bytes;
   // The library cannot write this class. The name is followed by the type, the class and the TTL, which must be 0.
   const classAt = record.name.length + 4;

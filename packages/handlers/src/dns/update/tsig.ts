@@ -1,5 +1,6 @@
 import { createHmac, timingSafeEqual } from 'node:crypto';
-import { type Answer, decode, encode } from 'dns-packet';
+import { decode, encode } from 'dns-packet';
+import { headerBytes, recordBytes, uint } from '../wire.js';
 
 /** The key that a client shares with a DNS server. */
 export interface TsigKey {
@@ -25,7 +26,6 @@ export interface SignatureReport {
   readonly isSigned: boolean;
 }
 
-const headerBytes = 12;
 /** The position of the number of additional records in the header. */
 const additionalCountAt = 10;
 /** By how many seconds the clocks may differ; the value that RFC 8945 §10 recommends. */
@@ -45,8 +45,7 @@ export function sign(message: Buffer, key: TsigKey, nowMs: number): SignedMessag
     message.subarray(0, 2),
     noError,
   ]);
-  const record: Answer = { type: 'TSIG', name: key.name, class: 'ANY', data };
-  const signature = encode({ additionals: [record] }).subarray(headerBytes);
+  const signature = recordBytes({ type: 'TSIG', name: key.name, class: 'ANY', data });
   const bytes = Buffer.concat([message, signature]);
   bytes.writeUInt16BE(bytes.readUInt16BE(additionalCountAt) + 1, additionalCountAt);
   return { bytes, mac };
@@ -112,10 +111,4 @@ function macOf({ algorithm, secret }: TsigKey, parts: readonly Buffer[]): Buffer
 
 function nameBytes(name: string): Buffer {
   return encode({ questions: [{ type: 'A', name }] }).subarray(headerBytes, -4);
-}
-
-function uint(value: number, length: 2 | 4 | 6): Buffer {
-  const bytes = Buffer.alloc(length);
-  bytes.writeUIntBE(value, 0, length);
-  return bytes;
 }

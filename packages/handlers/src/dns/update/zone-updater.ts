@@ -1,11 +1,10 @@
 import { createHash } from 'node:crypto';
 import { type Answer, decode, encode } from 'dns-packet';
 import { answerOf, recordOf, recordText, type ZoneRecord, zoneOf } from '../records.js';
+import { longestText } from '../wire.js';
 import type { DnsConnection } from './connection.js';
 import { batchesOf, type Change, queryMessage, updateMessage } from './messages.js';
 
-/** The longest string in a TXT record. */
-const longestText = 255;
 /** Servers limit the number of records at one name, so the registry has many names. */
 const shards = Array.from({ length: 256 }, (_, index) => index.toString(16).padStart(2, '0'));
 
