@@ -1,14 +1,10 @@
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { decode, encode } from 'dns-packet';
+import type { UpdateOptions } from '../options.js';
 import { headerBytes, recordBytes, uint } from '../wire.js';
 
 /** The key that a client shares with a DNS server. */
-export interface TsigKey {
-  readonly name: string;
-  /** Such as `hmac-sha256`. */
-  readonly algorithm: string;
-  readonly secret: Uint8Array;
-}
+export type TsigKey = UpdateOptions['key'];
 
 export interface SignedMessage {
   readonly bytes: Buffer;
@@ -104,9 +100,7 @@ function withoutSignature(response: Buffer): Buffer {
 }
 
 function macOf({ algorithm, secret }: TsigKey, parts: readonly Buffer[]): Buffer {
-  const hmac = createHmac(algorithm.replace('hmac-', ''), secret);
-  for (const part of parts) hmac.update(part);
-  return hmac.digest();
+  return createHmac(algorithm.replace('hmac-', ''), secret).update(Buffer.concat(parts)).digest();
 }
 
 function nameBytes(name: string): Buffer {

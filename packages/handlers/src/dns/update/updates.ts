@@ -31,8 +31,7 @@ export class Updates implements HandlerFunctions {
     this.#context = context;
     this.#options = update;
     this.#zones = [zone, ...reverse_zones].map(
-      (name) =>
-        new ZoneUpdater({ zone: name, ttl, owner: update.owner, limit: update.max_records }),
+      (name) => new ZoneUpdater({ ...update, zone: name, ttl }),
     );
     // Until then, this agent may not know all members.
     this.#refreshAtMs = performance.now() + update.cleanup_after * 1_000;

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { type Answer, decode, encode } from 'dns-packet';
+import type { Options, UpdateOptions } from '../options.js';
 import { answerOf, recordOf, recordText, type ZoneRecord, zoneOf } from '../records.js';
 import { longestText } from '../wire.js';
 import type { DnsConnection } from './connection.js';
@@ -8,13 +9,7 @@ import { batchesOf, type Change, queryMessage, updateMessage } from './messages.
 /** Servers limit the number of records at one name, so the registry has many names. */
 const shards = Array.from({ length: 256 }, (_, index) => index.toString(16).padStart(2, '0'));
 
-export interface ZoneOptions {
-  readonly zone: string;
-  readonly ttl: number;
-  readonly owner: string;
-  /** The largest number of records of one type at one name. */
-  readonly limit: number;
-}
+type ZoneOptions = Pick<Options, 'zone' | 'ttl'> & Pick<UpdateOptions, 'owner' | 'max_records'>;
 
 export interface UpdateReport {
   readonly added: number;
@@ -133,7 +128,7 @@ export class ZoneUpdater {
       return next;
     };
     for (const text of existing) if (!deleted.has(text)) count(text);
-    return new Set(missing.filter((text) => count(text) <= this.#options.limit));
+    return new Set(missing.filter((text) => count(text) <= this.#options.max_records));
   }
 
   async #readRegistry(connection: DnsConnection, names: readonly string[]): Promise<Set<string>> {

@@ -7,7 +7,7 @@ const key = {
   name: 'ddns',
   algorithm: 'hmac-sha256',
   secret: Buffer.from('secretsecretsecretsecret'),
-};
+} as const;
 
 /** What BIND 9.18 accepted and answered. */
 const accepted = {
