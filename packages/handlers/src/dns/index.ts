@@ -1,7 +1,7 @@
 import { defineHandler, type HandlerDefinition } from '@tserf/agent/plugin';
 import { startNameServer } from './name-server.js';
 import { options } from './options.js';
-import { Updates } from './update/updates.js';
+import { startUpdates } from './update/updates.js';
 
 /**
  * Makes the living members available by DNS: as a DNS server, or with the option `update` as a client that writes their records to an
@@ -12,7 +12,7 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
   options,
   setup(context) {
     const { update } = context.options;
-    return update === undefined ? startNameServer(context) : new Updates(context, update);
+    return update === undefined ? startNameServer(context) : startUpdates(context, update);
   },
 });
 export default handler;

@@ -1,4 +1,5 @@
 import { connect, type Socket } from 'node:net';
+import { addAbortSignal } from 'node:stream';
 import { joinHostPort, systemErrorText } from '@tserf/core/internal';
 import { type DecodedPacket, decode } from 'dns-packet';
 import type { UpdateOptions } from '../options.js';
@@ -23,10 +24,10 @@ export class DnsConnection {
   readonly #waiting = new Map<number, Waiting>();
   #nextId = 0;
 
-  constructor({ server: { host, port }, key }: UpdateOptions) {
+  constructor({ server: { host, port }, key }: UpdateOptions, signal: AbortSignal) {
     this.#key = key;
     this.#server = `DNS server ${joinHostPort(host, port)}`;
-    this.#socket = connect({ host, port });
+    this.#socket = addAbortSignal(signal, connect({ host, port }));
     this.#socket.setTimeout(silenceLimitMs, () =>
       this.#socket.destroy(new Error(`no answer within ${silenceLimitMs / 1_000} seconds`)),
     );

@@ -34,6 +34,7 @@ export class ZoneUpdater {
   #registered: Set<string> | undefined;
   /** The records of the last update, as texts. */
   #previous: ReadonlySet<string> = new Set();
+  #cleansUp = false;
 
   constructor(options: ZoneOptions) {
     this.zone = options.zone;
@@ -41,20 +42,17 @@ export class ZoneUpdater {
   }
 
   /** The next update compares all records with the server, in case that somebody has changed them. */
-  forget(): void {
+  refresh(): void {
     this.#registered = undefined;
+    this.#cleansUp = true;
   }
 
   /**
-   * Makes the zone contain exactly these records of the cluster. Without `cleansUp`, it deletes only records of the previous update.
+   * Makes the zone contain exactly these records of the cluster. Until the first `refresh`, it deletes only records of the previous update.
    *
    * @throws {Error} when the server refuses a request or does not answer
    */
-  async update(
-    connection: DnsConnection,
-    records: readonly ZoneRecord[],
-    { cleansUp }: { readonly cleansUp: boolean },
-  ): Promise<UpdateReport> {
+  async update(connection: DnsConnection, records: readonly ZoneRecord[]): Promise<UpdateReport> {
     const wanted = new Set(records.map(recordText));
     const known = this.#registered;
     const registered = known ?? (await this.#readRegistry(connection, shards));
@@ -69,7 +67,7 @@ export class ZoneUpdater {
     for (const text of await this.#readRegistry(connection, [...touched])) registered.add(text);
 
     const deleted = [...registered].filter(
-      (text) => !wanted.has(text) && (cleansUp || this.#previous.has(text)),
+      (text) => !wanted.has(text) && (this.#cleansUp || this.#previous.has(text)),
     );
     const foreign = foreignNames(unexpected, registered);
     const missing = checked
