@@ -95,15 +95,15 @@ class FileItem implements Item {
   }
 
   async place(order: Order | undefined, context: StepContext): Promise<void> {
-    const { replaced, order: current } = this.#file;
+    const { before, order: current } = this.#file.memory;
     // Any member can make a rollout fail, and would so bring back the keys that it removes.
-    const wouldChange = order === undefined ? replaced !== undefined : current !== keyOf(order);
+    const wouldChange = order === undefined ? before !== undefined : current !== keyOf(order);
     if (context.isGoingBack && wouldChange && trustFileAt(this.#rule.path, this.#host.context))
       throw new Error('this file never goes back by itself (push the one that you want)');
     if (order === undefined) return this.#file.putBack();
     if (context.isGoingBack) {
       // A template may have another result by now.
-      if (replaced?.order === keyOf(order)) return this.#file.putBack();
+      if (before?.order === keyOf(order)) return this.#file.putBack();
       if (current === keyOf(order)) return;
     }
     await this.#file.begin();
@@ -112,13 +112,13 @@ class FileItem implements Item {
   }
 
   async start(order: Order | undefined, { enter, isGoingBack }: StepContext): Promise<void> {
-    const { path, replaced } = this.#file;
+    const { before } = this.#file.memory;
     // Nothing was put back.
-    if ((order === undefined || isGoingBack) && replaced === undefined) return;
-    const { reload } = order === undefined ? (replaced ?? {}) : this.#commandsOf(order);
+    if ((order === undefined || isGoingBack) && before === undefined) return;
+    const { reload } = order === undefined ? (before ?? {}) : this.#commandsOf(order);
     if (reload === undefined) return;
     enter('reloading');
-    await this.#run(reload, path, { leavesGroup: true });
+    await this.#run(reload, this.#file.path, { leavesGroup: true });
   }
 
   async tidy(orders: readonly Order[]): Promise<void> {
@@ -131,7 +131,7 @@ class FileItem implements Item {
   }
 
   async difference(): Promise<string | undefined> {
-    return this.#file.isReplacing
+    return this.#file.memory.isReplacing
       ? 'the last change is incomplete: push the file again'
       : this.#file.difference();
   }

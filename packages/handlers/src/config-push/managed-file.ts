@@ -17,12 +17,12 @@ type FileState = Readonly<z.output<typeof stateSchema>>;
 const memorySchema = z.object({
   /** The content that this plugin left in the file, as SHA-256. */
   sha256: z.string().optional(),
-  /** What its content belongs to. */
+  /** The order to which its content belongs. */
   order: z.string().optional(),
   isSecret: z.boolean().optional(),
-  /** The file may have any content: it is being replaced, or the agent ended meanwhile. */
+  /** The file may have any content: a change, or going back from it, has begun and not ended. */
   isReplacing: z.boolean().optional(),
-  /** The file that the last change replaced, and the command for its service. Its content is in the backup. */
+  /** What `putBack` puts back: the file that the last change replaced, and the command for its service. Its content is in the backup. */
   before: stateSchema
     .extend({
       order: z.string().optional(),
@@ -62,14 +62,14 @@ export class ManagedFile {
   }
 
   /** Read when it is needed: many items are opened only to see whether they exist. */
-  get #memory(): Memory {
+  get memory(): Memory {
     this.#known ??= readMemory(this.#memoryPath);
     return this.#known;
   }
 
   /** What somebody else did to the file since this plugin wrote it. */
   async difference(): Promise<'changed by hand' | 'deleted by hand' | undefined> {
-    const { sha256, isReplacing } = this.#memory;
+    const { sha256, isReplacing } = this.memory;
     if (sha256 === undefined || isReplacing) return undefined;
     const state = await stateOf(this.path);
     if (state === undefined) return 'deleted by hand';
@@ -78,23 +78,8 @@ export class ManagedFile {
 
   /** Whether the file neither has this content nor refused it last. */
   isNew(content: Uint8Array): boolean {
-    const { sha256, refused } = this.#memory;
+    const { sha256, refused } = this.memory;
     return ![sha256, refused].includes(sha256Of(content));
-  }
-
-  /** The order to which the content of the file belongs. */
-  get order(): string | undefined {
-    return this.#memory.order;
-  }
-
-  /** Whether the file may have any content, because a change, or going back from it, has begun and not ended. */
-  get isReplacing(): boolean {
-    return this.#memory.isReplacing === true;
-  }
-
-  /** What `putBack` puts back. */
-  get replaced(): Memory['before'] {
-    return this.#memory.before;
   }
 
   /** Validates a new content without changing the file. */
@@ -105,7 +90,7 @@ export class ManagedFile {
 
   /** Begins a change: until `replace`, there is nothing to put back. */
   async begin(): Promise<void> {
-    if (!this.#memory.isReplacing) await this.#remember({ before: undefined });
+    if (!this.memory.isReplacing) await this.#remember({ before: undefined });
   }
 
   /** Validates a new content and replaces the file in one step. */
@@ -115,10 +100,10 @@ export class ManagedFile {
       const { order, reload, isSecret } = change;
       const [before, next] = [await stateOf(this.path), await stateOf(draft.path)];
       // After a crash, and when the backup is put back, there is one already.
-      if (this.#memory.before === undefined && !isDeepStrictEqual(before, next)) {
+      if (this.memory.before === undefined && !isDeepStrictEqual(before, next)) {
         if (before !== undefined)
           await writeFile(this.#backup, await readFile(this.path), { mode: 0o600, flush: true });
-        const old = this.#memory;
+        const old = this.memory;
         const saved = before && { ...before, order: old.order, isSecret: old.isSecret, reload };
         await this.#remember({ isReplacing: true, before: saved });
       }
@@ -131,7 +116,7 @@ export class ManagedFile {
 
   /** Puts back what the last change replaced. If there was no file, the new one stays, because its service may come later. */
   async putBack(): Promise<void> {
-    const { before, sha256: refused } = this.#memory;
+    const { before, sha256: refused } = this.memory;
     if (before === undefined) return;
     const { mode, uid, gid, order, reload, isSecret } = before;
     const now = await stateOf(this.path);
@@ -162,9 +147,9 @@ export class ManagedFile {
   }
 
   async #remember(changes: Memory): Promise<void> {
-    this.#known = { ...this.#memory, ...changes };
+    this.#known = { ...this.memory, ...changes };
     await mkdir(dirname(this.#memoryPath), { recursive: true, mode: 0o700 });
-    await replaceFile(this.#memoryPath, JSON.stringify(this.#memory), 0o600);
+    await replaceFile(this.#memoryPath, JSON.stringify(this.memory), 0o600);
   }
 }
 
