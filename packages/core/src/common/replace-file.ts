@@ -97,6 +97,7 @@ async function syncFolder(path: string): Promise<void> {
   }
 }
 
-function isFolderRefusal(error: unknown): boolean {
+/** Systems answer like this where a file is mounted into a container, or where only the file itself may be written. */
+export function isFolderRefusal(error: unknown): boolean {
   return ['EACCES', 'EPERM', 'EBUSY', 'EXDEV', 'EROFS'].includes(errorCode(error) ?? '');
 }

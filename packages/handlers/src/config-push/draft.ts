@@ -11,7 +11,7 @@ import {
 } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { fromDisk, runCommand } from '@tserf/agent/plugin';
-import { errorCode } from '@tserf/core/internal';
+import { errorCode, isFolderRefusal } from '@tserf/core/internal';
 import { writingTo } from '../shared/disk-full.js';
 import { sha256Of } from '../shared/transfer/file-ref.js';
 import { unlessMissing } from '../shared/unless-missing.js';
@@ -37,9 +37,6 @@ const newFileMode = 0o644;
 /** For commands that only set attributes. */
 const commandLimitMs = 30_000;
 
-/** Systems answer with these where a file is mounted into a container, or where only the file itself may be written. */
-const refusals: ReadonlySet<unknown> = new Set(['EACCES', 'EBUSY', 'EPERM', 'EROFS', 'EXDEV']);
-
 /** The new content of a file, in a hidden file until it has been validated. Call `discard` in the end. */
 export class Draft {
   readonly path: string;
@@ -58,11 +55,11 @@ export class Draft {
     const file = await realpath(target).catch(() => refuseBrokenLink(target));
     if (content.isSecret)
       for (const path of [target, file]) await refusePublicFolder(dirname(path));
-    // Several agents may share a folder.
+    // Several agents may share a folder. They skip such files in their configuration: see `draftPrefix` of the agent.
     const name = `.tserf-${sha256Of(host.folder).slice(0, 8)}.${basename(file)}`;
     const writeIn = (folder: string) => new Draft(join(folder, name), file, content, host).#write();
     return writeIn(dirname(file)).catch((error) => {
-      if (!refusals.has(errorCode(error))) throw error;
+      if (!isFolderRefusal(error)) throw error;
       return writeIn(host.folder);
     });
   }
@@ -81,21 +78,17 @@ export class Draft {
   async replaceTarget(): Promise<void> {
     const [draft, existing] = [await stat(this.path), await statOf(this.#target)];
     const { owner } = this.#new;
-    const isOwned =
-      existing === undefined ||
-      owner !== undefined ||
-      (draft.uid === existing.uid && draft.gid === existing.gid);
+    const hasSameOwner = draft.uid === existing?.uid && draft.gid === existing.gid;
+    const isOwned = existing === undefined || owner !== undefined || hasSameOwner;
     try {
       // Only root may give files away.
       if (isOwned) return await rename(this.path, this.#target);
     } catch (cause) {
-      if (!refusals.has(errorCode(cause))) throw cause;
+      if (!isFolderRefusal(cause)) throw cause;
       if (existing === undefined)
         throw new Error(`this agent may not create files in ${dirname(this.#target)}`, { cause });
     }
-    const hasSameAccess =
-      draft.mode === existing?.mode &&
-      (owner === undefined || (draft.uid === existing.uid && draft.gid === existing.gid));
+    const hasSameAccess = draft.mode === existing?.mode && (owner === undefined || hasSameOwner);
     if (this.#new.isSecret && !hasSameAccess)
       throw new Error(
         `${this.#target} can only be written in place: first give it the mode and the owner of the secret`,

@@ -1,3 +1,5 @@
+import { errorCode } from '@tserf/core/internal';
+
 /**
  * Adds the folder to the error of a full disk, which does not say where it happened.
  *
@@ -12,9 +14,7 @@ export async function writingTo<Result>(folder: string, work: Promise<Result>): 
   }
 }
 
-export function isDiskFull(error: unknown): error is Error {
-  return error instanceof Error && 'code' in error && fullCodes.has(error.code);
-}
-
 /** No space, or a quota is used up. */
-const fullCodes: ReadonlySet<unknown> = new Set(['ENOSPC', 'EDQUOT']);
+export function isDiskFull(error: unknown): error is Error {
+  return ['ENOSPC', 'EDQUOT'].includes(errorCode(error) ?? '');
+}
