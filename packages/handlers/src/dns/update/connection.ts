@@ -1,7 +1,7 @@
 import { connect, type Socket } from 'node:net';
 import { addAbortSignal } from 'node:stream';
 import { joinHostPort, systemErrorText } from '@tserf/core/internal';
-import { type DecodedPacket, decode } from 'dns-packet';
+import { type Answer, decode } from 'dns-packet';
 import type { UpdateOptions } from '../options.js';
 import { framed, messagesOf } from '../wire.js';
 import { explain } from './explain.js';
@@ -11,9 +11,8 @@ import { sign, type TsigKey, verify } from './tsig.js';
 const silenceLimitMs = 10_000;
 
 interface Waiting {
-  readonly mac: Buffer;
-  readonly resolve: (response: DecodedPacket) => void;
-  readonly reject: (error: Error) => void;
+  readonly resolve: (response: Buffer) => void;
+  readonly reject: (error: unknown) => void;
 }
 
 /** A TCP connection to a DNS server, for any number of signed requests at the same time. */
@@ -21,6 +20,7 @@ export class DnsConnection {
   readonly #socket: Socket;
   readonly #server: string;
   readonly #key: TsigKey;
+  /** By the id of the request. */
   readonly #waiting = new Map<number, Waiting>();
   #nextId = 0;
 
@@ -35,20 +35,27 @@ export class DnsConnection {
   }
 
   /**
-   * Sends a message without an id and resolves to the response, which has the code `NOERROR` or `NXDOMAIN`.
+   * Sends a message without an id and resolves to the answers in the response, which has the code `NOERROR` or `NXDOMAIN`.
    *
    * @throws {Error} when the server refuses the message or does not answer
    */
-  ask(message: Buffer): Promise<DecodedPacket> {
-    return new Promise((resolve, reject) => {
-      if (this.#socket.destroyed) return reject(new Error(`${this.#server}: connection lost`));
-      const id = this.#nextId;
-      this.#nextId = (id + 1) % 65_536;
-      message.writeUInt16BE(id);
-      const { bytes, mac } = sign(message, this.#key, Date.now());
-      this.#waiting.set(id, { mac, resolve, reject });
-      this.#socket.write(framed(bytes));
-    });
+  async ask(message: Buffer): Promise<Answer[]> {
+    const id = this.#nextId;
+    this.#nextId = (id + 1) % 65_536;
+    message.writeUInt16BE(id);
+    const { bytes, mac } = sign(message, this.#key, Date.now());
+    try {
+      const response = await this.#exchange(id, bytes);
+      const report = verify(response, { key: this.#key, requestMac: mac });
+      const { flags = 0, answers = [] } = decode(response);
+      const problem = explain(flags & 0x0f, report, this.#key);
+      if (problem !== undefined) throw new Error(problem);
+      return answers;
+    } catch (cause) {
+      const isCutOff = cause instanceof RangeError;
+      const reason = isCutOff ? 'it sent a malformed response' : systemErrorText(cause);
+      throw new Error(`${this.#server}: ${reason}`, { cause });
+    }
   }
 
   /** Requests without a response are rejected. */
@@ -56,33 +63,27 @@ export class DnsConnection {
     this.#socket.destroy();
   }
 
-  /** When the connection ends, the requests without a response are rejected. */
-  async #receive(): Promise<void> {
-    let reason = 'it closed the connection';
-    try {
-      for await (const response of messagesOf(this.#socket)) this.#settle(response);
-    } catch (error) {
-      reason = systemErrorText(error);
-    }
-    for (const { reject } of this.#waiting.values())
-      reject(new Error(`${this.#server}: ${reason}`));
+  #exchange(id: number, request: Buffer): Promise<Buffer> {
+    return new Promise((resolve, reject) => {
+      if (this.#socket.destroyed) throw new Error('connection lost');
+      this.#waiting.set(id, { resolve, reject });
+      this.#socket.write(framed(request));
+    });
   }
 
-  #settle(response: Buffer): void {
-    const id = response.length < 2 ? -1 : response.readUInt16BE(0);
-    const waiting = this.#waiting.get(id);
-    if (waiting === undefined) throw new Error('it sent a response without a request');
-    this.#waiting.delete(id);
+  /** When the connection ends, the requests without a response are rejected. */
+  async #receive(): Promise<void> {
     try {
-      const report = verify(response, { key: this.#key, requestMac: waiting.mac });
-      const packet = decode(response);
-      const problem = explain((packet.flags ?? 0) & 0x0f, report, this.#key);
-      if (problem === undefined) waiting.resolve(packet);
-      else waiting.reject(new Error(`${this.#server}: ${problem}`));
-    } catch (cause) {
-      const isCutOff = cause instanceof RangeError || !(cause instanceof Error);
-      const reason = isCutOff ? 'it sent a malformed response' : cause.message;
-      waiting.reject(new Error(`${this.#server}: ${reason}`, { cause }));
+      for await (const response of messagesOf(this.#socket)) {
+        const id = response.length < 2 ? -1 : response.readUInt16BE(0);
+        const waiting = this.#waiting.get(id);
+        if (waiting === undefined) throw new Error('it sent a response without a request');
+        this.#waiting.delete(id);
+        waiting.resolve(response);
+      }
+      throw new Error('it closed the connection');
+    } catch (error) {
+      for (const { reject } of this.#waiting.values()) reject(error);
     }
   }
 }

@@ -105,7 +105,7 @@ export class ZoneUpdater {
       [...queries.values()].map(({ name, type }) => connection.ask(queryMessage(name, type))),
     );
     const existing = new Map<string, number>();
-    for (const answer of responses.flatMap(({ answers = [] }) => answers)) {
+    for (const answer of responses.flat()) {
       const record = recordOf(answer);
       if (record !== undefined && 'ttl' in answer)
         existing.set(recordText(record), answer.ttl ?? 0);
@@ -133,7 +133,7 @@ export class ZoneUpdater {
     const responses = await Promise.all(
       names.map((shard) => connection.ask(queryMessage(this.#registryName(shard), 'TXT'))),
     );
-    const answers = responses.flatMap((response) => response.answers ?? []);
+    const answers = responses.flat();
     const texts = answers.flatMap((answer) =>
       answer.type === 'TXT' ? Buffer.concat(answer.data as Buffer[]).toString() : [],
     );
