@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { addressOf, type BackEnd, backEndOptions } from '../shared/pool/back-ends.js';
 import { poolFile } from '../shared/pool/checked-file.js';
 import { keepPool, type PoolTarget } from '../shared/pool/pool-keeper.js';
-import { Haproxy } from './haproxy/haproxy.js';
+import { haproxyBackend } from './haproxy/haproxy.js';
 
 /** What HAProxy and nginx accept as a name without quotes. */
 const name = z.string().regex(/^[\w.:-]+$/, 'expected letters, digits and . : _ -');
@@ -42,7 +42,7 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
   setup(context) {
     const { haproxy, nginx } = context.options;
     const targets: PoolTarget[] = [];
-    if (haproxy !== undefined) targets.push(new Haproxy(haproxy));
+    if (haproxy !== undefined) targets.push(haproxyBackend(haproxy));
     if (nginx !== undefined)
       targets.push(poolFile('nginx', nginx, (backEnds) => upstreamFile(nginx.upstream, backEnds)));
     return keepPool(context, targets);

@@ -10,7 +10,7 @@ import {
 import { askHaproxy } from './runtime-api.js';
 import { type HaproxyServer, parseServers } from './servers.js';
 
-export interface HaproxyOptions {
+interface HaproxyOptions {
   /** The path of the stats socket. */
   readonly socket: string;
   readonly backend: string;
@@ -25,29 +25,22 @@ const stepLimit = 10;
 const stateFileMode = 0o640;
 
 /** A backend of HAProxy, changed through the runtime API without a reload. */
-export class Haproxy implements PoolTarget {
-  readonly name = 'haproxy';
-  /** HAProxy forgets its servers when it restarts without a state file. */
-  readonly intervalMs = 1_000;
-  readonly #options: HaproxyOptions;
-  readonly #held: HeldStates = new Map();
-  #savedServers = '';
+export function haproxyBackend({ socket, backend, state }: HaproxyOptions): PoolTarget {
+  const held: HeldStates = new Map();
+  let savedServers = '';
+  // HAProxy forgets its servers when it restarts without a state file.
+  return { name: 'haproxy', intervalMs: 1_000, apply };
 
-  constructor(options: HaproxyOptions) {
-    this.#options = options;
-  }
-
-  async apply(backEnds: readonly BackEnd[], signal: AbortSignal): Promise<boolean> {
-    const { socket, backend } = this.#options;
+  async function apply(backEnds: readonly BackEnd[], signal: AbortSignal): Promise<boolean> {
     let answers = '';
     for (let step = 0; step < stepLimit; step += 1) {
       const text = await askHaproxy(socket, `show servers state ${backend}`, signal);
       const servers = parseServers(text, backend);
-      noteHeldStates(this.#held, servers);
-      const commands = nextCommands(servers, backEnds, this.#held);
+      noteHeldStates(held, servers);
+      const commands = nextCommands(servers, backEnds, held);
       if (commands.length === 0) {
-        await this.#save(servers, text);
-        this.#checkSize(servers, backEnds);
+        await save(servers, text);
+        checkSize(servers, backEnds);
         return step > 0;
       }
       answers = '';
@@ -58,21 +51,20 @@ export class Haproxy implements PoolTarget {
     throw new Error(`HAProxy refuses a change: ${[...reasons].join('; ')}${hint}`);
   }
 
-  #checkSize(servers: readonly HaproxyServer[], backEnds: readonly BackEnd[]): void {
+  function checkSize(servers: readonly HaproxyServer[], backEnds: readonly BackEnd[]): void {
     const names = unservedBackEnds(servers, backEnds).map(({ name }) => name);
     if (names.length === 0) return;
-    const size = `backend '${this.#options.backend}' has ${servers.length} places for servers`;
+    const size = `backend '${backend}' has ${servers.length} places for servers`;
     throw new Error(
       `${size}, and none for ${names.join(', ')}: raise the number in server-template`,
     );
   }
 
   /** HAProxy reads this file at its start, so a restart or reload loses no server, and no state that an operator has set. */
-  async #save(servers: readonly HaproxyServer[], text: string): Promise<void> {
-    const { state } = this.#options;
+  async function save(servers: readonly HaproxyServer[], text: string): Promise<void> {
     const key = JSON.stringify(servers);
-    if (state === undefined || key === this.#savedServers) return;
+    if (state === undefined || key === savedServers) return;
     await replace(state, `${text.trim()}\n`, stateFileMode);
-    this.#savedServers = key;
+    savedServers = key;
   }
 }
