@@ -10,7 +10,7 @@ import {
   stat,
 } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { fromDisk, runCommand } from '@tserf/agent/plugin';
+import { fromDisk, type HandlerContext, runCommand } from '@tserf/agent/plugin';
 import { errorCode, isFolderRefusal } from '@tserf/core/internal';
 import { writingTo } from '../shared/disk-full.js';
 import { sha256Of } from '../shared/transfer/file-ref.js';
@@ -26,11 +26,8 @@ export interface NewContent {
   readonly isSecret?: boolean | undefined;
 }
 
-export interface DraftHost {
-  /** Belongs to this agent alone. For drafts where it may not create files. */
-  readonly folder: string;
-  readonly signal: AbortSignal;
-}
+/** `folder` belongs to this agent alone. It is for drafts where the agent may not create files. */
+export type DraftHost = Pick<HandlerContext, 'folder' | 'signal'>;
 
 const newFileMode = 0o644;
 
