@@ -1,11 +1,10 @@
 import { readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { fromDisk } from '@tserf/agent/plugin';
-import { replaceFile } from '@tserf/core/internal';
+import { readJson, replaceFile } from '@tserf/core/internal';
 import { z } from 'zod';
 import type { Version } from '../rollout/order.js';
 import { isDiskFull, writingTo } from '../shared/disk-full.js';
-import { readJson } from '../shared/json.js';
 import { unlessMissing } from '../shared/unless-missing.js';
 import { nameSchema } from './options.js';
 

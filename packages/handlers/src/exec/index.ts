@@ -1,5 +1,5 @@
 import { defineHandler, type HandlerDefinition } from '@tserf/agent/plugin';
-import { readJson } from '../shared/json.js';
+import { readJson } from '@tserf/core/internal';
 import { Jobs } from './jobs.js';
 import { requestSchema } from './messages.js';
 import { optionsSchema } from './options.js';

@@ -1,7 +1,6 @@
 import type { HandlerContext } from '@tserf/agent/plugin';
-import { onlyTserf, printable, servicesQuery } from '@tserf/core/internal';
+import { onlyTserf, printable, readJson, servicesQuery } from '@tserf/core/internal';
 import { z } from 'zod';
-import { readJson } from '../shared/json.js';
 import { type Notice, serviceOn } from './notices.js';
 
 const answerSchema = z.object({

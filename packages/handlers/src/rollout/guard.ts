@@ -1,7 +1,6 @@
 import type { AuditEntry, Expected, Verdict } from '@tserf/agent/orders';
-import { memberMismatch } from '@tserf/core/internal';
+import { memberMismatch, readJson } from '@tserf/core/internal';
 import { z } from 'zod';
-import { readJson } from '../shared/json.js';
 import { type RolloutHost, tryToWrite } from './host.js';
 import type { WorkMessage } from './messages.js';
 import {

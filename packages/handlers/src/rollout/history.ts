@@ -1,5 +1,6 @@
+import { readJson } from '@tserf/core/internal';
 import { z } from 'zod';
-import { fitting, readJson } from '../shared/json.js';
+import { fitting } from '../shared/json.js';
 import { type RolloutHost, tryToWrite } from './host.js';
 import { entrySchema, type HistoryEntry } from './messages.js';
 

@@ -1,5 +1,5 @@
+import { readJson } from '@tserf/core/internal';
 import { z } from 'zod';
-import { readJson } from '../shared/json.js';
 import { type RolloutHost, tryToWrite } from './host.js';
 import { type Item, type StepContext, StepError } from './item.js';
 import { isSame, type Order, readOrder } from './order.js';

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
-import { type MemberSelector, memberSelector } from '@tserf/core/internal';
+import { type MemberSelector, memberSelector, readJson } from '@tserf/core/internal';
 import { z } from 'zod';
-import { fitting, readJson } from '../shared/json.js';
+import { fitting } from '../shared/json.js';
 import type { Guard } from './guard.js';
 import { type Member, type RolloutHost, tryToWrite } from './host.js';
 import { admit, compare, type Order, readOrder, remember } from './order.js';

@@ -1,7 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { payloadHash, signedOrderLimit } from '@tserf/agent/orders';
+import { readJson } from '@tserf/core/internal';
 import { z } from 'zod';
-import { jsonBytes, readJson } from '../shared/json.js';
+import { jsonBytes } from '../shared/json.js';
 
 /** So many orders of one item, for different receivers, are stored: the newest. */
 export const ordersLimit = 100;

@@ -7,6 +7,7 @@ import {
   memberSelector,
   onlyTserf,
   pause,
+  readJson,
   servicesQuery,
   within,
 } from '@tserf/core/internal';
@@ -15,7 +16,6 @@ import { newService } from '../shared/checks/service-state.js';
 import { Services } from '../shared/checks/services.js';
 import type { Service } from '../shared/checks/watcher.js';
 import { writingTo } from '../shared/disk-full.js';
-import { readJson } from '../shared/json.js';
 import { problemText } from '../shared/problem-text.js';
 import { FileTransfer } from '../shared/transfer/file-transfer.js';
 import { startMs } from './catch-up.js';

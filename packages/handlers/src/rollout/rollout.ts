@@ -1,8 +1,7 @@
 import { isTooEarly } from '@tserf/agent/orders';
 import { reasonOf } from '@tserf/agent/plugin';
-import { memberSelector } from '@tserf/core/internal';
+import { memberSelector, readJson } from '@tserf/core/internal';
 import { z } from 'zod';
-import { readJson } from '../shared/json.js';
 import { type Member, type RolloutHost, tryToWrite } from './host.js';
 import { lockLimitMs } from './lock.js';
 import type { HistoryEntry, LockMessage, Report } from './messages.js';

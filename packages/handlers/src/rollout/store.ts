@@ -2,9 +2,8 @@ import { createHash } from 'node:crypto';
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createFolder } from '@tserf/agent/plugin';
-import { oneAtATime, replaceFile } from '@tserf/core/internal';
+import { oneAtATime, readJson, replaceFile } from '@tserf/core/internal';
 import { z } from 'zod';
-import { readJson } from '../shared/json.js';
 
 const entrySchema = z.object({ name: z.string(), text: z.string() });
 

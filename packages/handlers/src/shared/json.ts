@@ -1,8 +1,6 @@
 import type { HandlerRequest } from '@tserf/agent/plugin';
 import type { z } from 'zod';
 
-export { readJson } from '@tserf/core/internal';
-
 const newline = 0x0a;
 
 /**

@@ -1,6 +1,6 @@
 import type { HandlerContext } from '@tserf/agent/plugin';
 import type { QueryEvent } from '@tserf/core';
-import { onlyTserf, servicesQuery } from '@tserf/core/internal';
+import { onlyTserf, readJson, servicesQuery } from '@tserf/core/internal';
 import { z } from 'zod';
 import {
   type Check,
@@ -9,7 +9,6 @@ import {
   runCheck,
   targetShape,
 } from '../shared/checks/check.js';
-import { readJson } from '../shared/json.js';
 import { refusalFor } from './allowed-addresses.js';
 
 /** A check for another member takes no longer. */

@@ -2,6 +2,7 @@
 import { randomInt } from 'node:crypto';
 import { fileURLToPath } from 'node:url';
 import type { Operators } from '@tserf/agent/orders';
+import { readJson } from '@tserf/core/internal';
 import {
   damagedCopy,
   type FuzzTarget,
@@ -12,7 +13,6 @@ import {
 import type { TestKey } from '../../../agent/test/orders/keys.js';
 import { answerSchema, messageSchema } from '../../src/rollout/messages.js';
 import { jsonOf } from '../../src/rollout/order.js';
-import { readJson } from '../../src/shared/json.js';
 import { plan, startVictim } from './victim.js';
 
 /** A node that has accepted an order, or obeys a rollout, ignores much. So a new one starts after this many inputs. */

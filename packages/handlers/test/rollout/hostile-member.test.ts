@@ -1,9 +1,10 @@
 import { payloadHash } from '@tserf/agent/orders';
+import { readJson } from '@tserf/core/internal';
 import { expect, test, vi } from 'vitest';
 import { z } from 'zod';
 import { fuzz } from '../../../agent/test/orders/fuzz.js';
 import { readOrder } from '../../src/rollout/order.js';
-import { jsonBytes, readJson } from '../../src/shared/json.js';
+import { jsonBytes } from '../../src/shared/json.js';
 import { rolloutMessages } from './fuzz.js';
 import { plan, signed, startVictim } from './victim.js';
 import { Clock } from './world.js';

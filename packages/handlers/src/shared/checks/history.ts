@@ -1,9 +1,8 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type HandlerContext, reasonOf } from '@tserf/agent/plugin';
-import { errorCode, replaceFile } from '@tserf/core/internal';
+import { errorCode, readJson, replaceFile } from '@tserf/core/internal';
 import { z } from 'zod';
-import { readJson } from '../json.js';
 
 const time = z.number().nonnegative();
 

@@ -1,9 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { QueryEvent, SerfMember } from '@tserf/core';
 import { freeBytes } from '@tserf/core/free-bytes';
-import { abortable, oneAtATime } from '@tserf/core/internal';
+import { abortable, oneAtATime, readJson } from '@tserf/core/internal';
 import { isDiskFull, writingTo } from '../disk-full.js';
-import { readJson } from '../json.js';
 import {
   Fetch,
   type FetchOptions,
