@@ -1,4 +1,5 @@
 import type { FlagTable, FlagValues, GivenFlag, Syntax } from './flags.js';
+import type { JsonValue } from './format/json.js';
 import type { Io } from './io.js';
 import type { Connect } from './rpc-client.js';
 
@@ -57,8 +58,20 @@ export interface CommandDefinition<T extends FlagTable> extends CommandText, Syn
   check?(context: CommandContext<NoInfer<T>>): string | undefined;
   /** Explains the first argument that is too many, for example with the command that was probably meant. */
   explainExtra?(context: CommandContext<T>, argument: string): string;
-  /** Returns the exit code. */
-  run(context: CommandContext<T>): Promise<number>;
+  run(context: CommandContext<T>): Promise<Outcome>;
+}
+
+/** How a command ends: with a result to print, or only with its exit code. */
+export type Outcome = Result | number;
+
+export interface Result {
+  /** Printed on stdout, unless the command has `-format=json`. */
+  readonly text?: string | undefined;
+  readonly json: JsonValue;
+  /** Printed on stderr after the result, unless it is empty. */
+  readonly note?: string | undefined;
+  /** Default: 0. */
+  readonly exitCode?: number;
 }
 
 /** The definition of a command that shares the flags `Common` with others, and gets a `World` to work with. */
@@ -67,7 +80,7 @@ export interface SharingDefinition<T extends FlagTable, Common extends FlagTable
   /** Besides the common ones. */
   readonly flags?: T;
   check?(context: SharingContext<NoInfer<T>, Common>): string | undefined;
-  run(context: SharingContext<T, Common>, world: World): Promise<number>;
+  run(context: SharingContext<T, Common>, world: World): Promise<Outcome>;
 }
 
 export type SharingContext<T extends FlagTable, Common extends FlagTable> = CommandContext<T> &

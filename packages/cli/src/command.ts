@@ -5,13 +5,14 @@ import type {
   CommandEntry,
   CommandGroupDefinition,
   CommandWorld,
+  Outcome,
   SharingContext,
   SharingDefinition,
 } from './command-types.js';
 import { FlagError, type FlagTable, ProgramFlagError, parseFlags } from './flags.js';
 import { formatJson } from './format/json.js';
 import { didYouMean, formatGroupHelp, formatHelp } from './help.js';
-import { CommandError, printFailure, printLine, showText } from './output.js';
+import { CommandError, printFailure, printLine, printResult, showText } from './output.js';
 
 /** Makes a command from its declaration. Flags and arguments are checked before it runs. */
 export function defineCommand<const T extends FlagTable>(
@@ -24,9 +25,12 @@ export function defineCommand<const T extends FlagTable>(
       const { values, given, rest } = parseFlags(flags, args, definition);
       const context = { ...world, flags: values, given, args: rest, usage };
       const problem = argumentProblem(definition, context) ?? definition.check?.(context);
-      return problem === undefined
-        ? await definition.run(context)
-        : printUsageError(context, problem);
+      if (problem !== undefined) return printUsageError(context, problem);
+      const outcome = await definition.run(context);
+      if (typeof outcome === 'number') return outcome;
+      printResult(context, outcome.text, outcome.json);
+      if (outcome.note) printLine(world.io.stderr, outcome.note);
+      return outcome.exitCode ?? 0;
     } catch (error) {
       if (error instanceof CommandError) return printFailure(world.io, 'Error', error.message);
       if (!(error instanceof FlagError)) throw error;
@@ -52,7 +56,7 @@ export function defineCommand<const T extends FlagTable>(
 export function defineSharingCommand<T extends FlagTable, Common extends FlagTable>(
   definition: Omit<SharingDefinition<T, Common, unknown>, 'run'>,
   common: Common,
-  run: (context: SharingContext<T, Common>) => Promise<number>,
+  run: (context: SharingContext<T, Common>) => Promise<Outcome>,
 ): Command {
   const flags: FlagTable = { ...definition.flags, ...common };
   return defineCommand({ ...definition, flags, run } as CommandDefinition<FlagTable>);

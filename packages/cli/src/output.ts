@@ -48,11 +48,11 @@ export function printFailure({ stdout }: Io, prefix: string, reason: string): nu
 
 /** Prints the result of a command as JSON or as text, and returns the exit code 0. Without a `message`, the text is empty. */
 export function printResult(
-  { flags, io }: FormatContext,
+  { flags, io }: Pick<CommandContext<FlagTable>, 'flags' | 'io'>,
   message: string | undefined,
   result: JsonValue,
 ): number {
-  if (flags.format === 'json') printLine(io.stdout, formatJson(result));
+  if (flags['format'] === 'json') printLine(io.stdout, formatJson(result));
   else if (message !== undefined) printLine(io.stdout, message);
   return 0;
 }

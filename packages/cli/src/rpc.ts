@@ -4,6 +4,7 @@ import { defineSharingCommand } from './command.js';
 import type {
   Command,
   CommandContext,
+  Outcome,
   SharingContext,
   SharingDefinition,
 } from './command-types.js';
@@ -89,11 +90,11 @@ export function failureText(error: unknown): string {
  * Connects, runs `use`, and closes the connection. Prints the error when the connection fails, and, after the prefix
  * `failure`, when `use` fails.
  */
-export async function withAgent(
+export async function withAgent<T extends Outcome>(
   { flags, io, connect }: Pick<CommandContext<typeof rpcFlags>, 'flags' | 'io' | 'connect'>,
   failure: string,
-  use: (client: RpcClient) => Promise<number>,
-): Promise<number> {
+  use: (client: RpcClient) => Promise<T>,
+): Promise<T | number> {
   const target = rpcTarget(flags, io.env);
   const fail = (prefix: string, error: unknown) => {
     const reason = failureText(error);

@@ -1,8 +1,8 @@
 import type { Audit } from '@tserf/aws-tools';
-import type { CommandContext } from '../command-types.js';
-import { bool, type FlagTable, integer } from '../flags.js';
+import type { Result } from '../command-types.js';
+import { bool, type FlagTable, type FlagValues, integer } from '../flags.js';
 import { exitCodeOf, failOnFlag, findingTable } from '../operations/findings.js';
-import { type formatFlag, printResult, showValue } from '../output.js';
+import { showValue } from '../output.js';
 import { vpcFlag } from './flags.js';
 
 /** The flags of all audits. */
@@ -14,14 +14,12 @@ export const auditFlags = {
   apply: bool('Make these changes.', false),
 } satisfies FlagTable;
 
-/** Runs an audit, and prints its findings, and with -fix or -apply the changes. Returns the exit code. */
-export async function reportAudit(
-  context: Pick<CommandContext<typeof auditFlags & typeof formatFlag>, 'flags' | 'io'>,
-  run: () => Promise<Audit>,
-): Promise<number> {
-  const { flags } = context;
+/** The findings of an audit, and with -fix or -apply the changes. Makes them for -apply. */
+export async function finishAudit(
+  audit: Audit,
+  flags: FlagValues<typeof auditFlags>,
+): Promise<Result> {
   const limit = flags['fail-on'];
-  const audit = await run();
   const fix = flags.fix || flags.apply ? audit.planFix(limit) : undefined;
   if (flags.apply) await fix?.apply();
 
@@ -34,10 +32,10 @@ export async function reportAudit(
   } else if (fix !== undefined && exitCode !== 0) {
     blocks.push('No change of rules would fix this.');
   }
-  printResult(context, blocks.join('\n\n'), {
-    findings: audit.findings.map(({ severity, text, subjects }) => ({ severity, text, subjects })),
-    changes,
-    applied: flags.apply,
-  });
-  return exitCode;
+  const findings = audit.findings.map(({ severity, text, subjects }) => ({
+    severity,
+    text,
+    subjects,
+  }));
+  return { text: blocks.join('\n\n'), json: { findings, changes, applied: flags.apply }, exitCode };
 }

@@ -2,9 +2,7 @@ import type { Instance, Selection } from '@tserf/aws-tools';
 import { OperationError } from '@tserf/core/internal';
 import type { CommandContext } from '../command-types.js';
 import { type FlagTable, list, splitPair, text } from '../flags.js';
-import { toJson } from '../format/json.js';
-import type { FormatContext } from '../output.js';
-import { printTable } from './list.js';
+import { formatTable } from '../format/columns.js';
 
 /** The flag of commands that work on instances or on a whole cluster. */
 export const clusterFlag = {
@@ -43,16 +41,11 @@ export function readTags(pairs: readonly string[]): ReadonlyMap<string, string> 
   );
 }
 
-/** Prints instances as a table, or as JSON. */
-export function printInstances(
-  context: FormatContext,
-  instances: readonly Instance[],
-  json = toJson(instances),
-): number {
+export function instanceTable(instances: readonly Instance[]): string {
   const titles = ['NAME', 'INSTANCE', 'STATE', 'TYPE', 'ZONE', 'PRIVATE', 'PUBLIC'];
   const rows = instances.map((instance) => {
     const { id, name, state, type, zone, privateAddress, publicAddress } = instance;
     return [name, id, state, type, zone, privateAddress, publicAddress];
   });
-  return printTable(context, titles, rows, json);
+  return formatTable(titles, rows);
 }

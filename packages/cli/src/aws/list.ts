@@ -1,19 +1,8 @@
 import type { Command, CommandText } from '../command-types.js';
 import type { FlagTable, FlagValues } from '../flags.js';
 import { formatTable, type Value } from '../format/columns.js';
-import { type JsonValue, toJson } from '../format/json.js';
-import { type FormatContext, printResult } from '../output.js';
+import { toJson } from '../format/json.js';
 import { type AwsWorld, defineAwsCommand } from './client.js';
-
-/** Prints a list as a table with a title in each column, or as JSON. An empty table is only its titles. */
-export function printTable(
-  context: FormatContext,
-  titles: readonly string[],
-  rows: readonly (readonly Value[])[],
-  json: JsonValue,
-): number {
-  return printResult(context, formatTable(titles, rows), json);
-}
 
 interface Listing<T extends FlagTable, Item> extends CommandText {
   readonly flags?: T;
@@ -27,9 +16,9 @@ export function defineList<const T extends FlagTable, Item>(listing: Listing<T, 
   const { read, titles, row, ...definition } = listing;
   return defineAwsCommand({
     ...definition,
-    async run(context, world) {
-      const items = await read(world, context.flags);
-      return printTable(context, titles, items.map(row), toJson(items));
+    async run({ flags }, world) {
+      const items = await read(world, flags);
+      return { text: formatTable(titles, items.map(row)), json: toJson(items) };
     },
   });
 }

@@ -62,8 +62,8 @@ export const command = defineCommand({
       if (isForSome(context)) return sendToSome({ name, payload }, client, context);
       const { coalesce } = flags;
       await client.event(name, payload, { coalesce });
-      const message = `Event '${name}' dispatched! Coalescing enabled: ${coalesce}`;
-      return printResult(context, message, { name, coalesce });
+      const text = `Event '${name}' dispatched! Coalescing enabled: ${coalesce}`;
+      return { text, json: { name, coalesce } };
     });
   },
 });

@@ -1,5 +1,5 @@
 import { bool } from '../flags.js';
-import { printLine, printResult, showValue } from '../output.js';
+import { showValue } from '../output.js';
 import { defineAgentCommand } from '../rpc.js';
 
 export const command = defineAgentCommand({
@@ -14,21 +14,15 @@ export const command = defineAgentCommand({
   },
   examples: [['tserf force-leave -prune web-7', 'Remove a machine that will not come back.']],
   failure: 'Error force leaving',
-  async run(context, client) {
-    const { args, flags, io } = context;
-    const [node = ''] = args;
+  async run({ args: [node = ''], flags, io }, client) {
     const { prune } = flags;
     const member = (await client.members()).find(({ name }) => name === node);
     await client.forceLeave(node, { prune });
-    printResult(context, undefined, { node, prune });
-    if (member?.status === 'alive') {
-      printLine(
-        io.stderr,
-        `Note: ${showValue(node)} is alive and will rejoin unless it stops. To stop it, use "tserf leave" on its own agent.`,
-      );
-    } else if (member === undefined && io.stderr.isTTY === true) {
-      printLine(io.stderr, `Note: the cluster has no member "${showValue(node)}".`);
-    }
-    return 0;
+    let note: string | undefined;
+    if (member?.status === 'alive')
+      note = `Note: ${showValue(node)} is alive and will rejoin unless it stops. To stop it, use "tserf leave" on its own agent.`;
+    else if (member === undefined && io.stderr.isTTY === true)
+      note = `Note: the cluster has no member "${showValue(node)}".`;
+    return { json: { node, prune }, note };
   },
 });

@@ -1,10 +1,11 @@
 import { type HandlerRecord, type MemberRecord, type Received, readHandlers } from '@tserf/client';
 import { handlersQuery } from '@tserf/client/protocol';
 import { byCodePoint } from '@tserf/core/internal';
+import type { Outcome, Result } from '../command-types.js';
 import { bool, type FlagTable } from '../flags.js';
 import { alignColumns } from '../format/columns.js';
 import { handlerJson, handlerLine, handlerText } from '../format/handler-text.js';
-import { printLine, printResult, showValue } from '../output.js';
+import { printLine, showValue } from '../output.js';
 import { eachUpdate } from '../query-updates.js';
 import { type AgentContext, defineAgentCommand, failureText } from '../rpc.js';
 import type { RpcClient } from '../rpc-client.js';
@@ -30,7 +31,7 @@ export const command = defineAgentCommand({
   failure: 'Error retrieving handlers',
   async run(context, client) {
     try {
-      return await (context.flags.all ? showAll(client, context) : showOwn(client, context));
+      return await (context.flags.all ? showAll(client, context) : showOwn(client));
     } catch (error) {
       const isUnknown = /^(Unsupported command|Queries cannot contain)/.test(failureText(error));
       if (!isUnknown) throw error;
@@ -41,19 +42,19 @@ export const command = defineAgentCommand({
   },
 });
 
-async function showOwn(client: RpcClient, context: HandlersContext): Promise<number> {
+async function showOwn(client: RpcClient): Promise<Result> {
   const handlers = await client.handlers();
   const text =
     handlers.length === 0
       ? 'No handlers are configured'
       : handlers.map((handler) => handlerText(handler, Date.now())).join('\n');
-  return printResult(context, text, { handlers: handlers.map(handlerJson) });
+  return { text, json: { handlers: handlers.map(handlerJson) } };
 }
 
 /** The handlers of a member, or why they are unknown. */
 type Answer = readonly HandlerRecord[] | string;
 
-async function showAll(client: RpcClient, context: HandlersContext): Promise<number> {
+async function showAll(client: RpcClient, context: HandlersContext): Promise<Outcome> {
   const live = (await client.members()).filter(({ status }) => status === 'alive');
   const answers = await askAll(client, live, context);
   if (answers === undefined) return 1;
@@ -66,13 +67,12 @@ async function showAll(client: RpcClient, context: HandlersContext): Promise<num
     else for (const each of answer) rows.push([showValue(node), ...handlerLine(each, Date.now())]);
   }
   const text = [...(rows.length > 0 ? [alignColumns(rows)] : []), ...others].join('\n');
-  return printResult(context, text, {
-    members: nodes.map(([node, answer]) =>
-      typeof answer === 'string'
-        ? { node, handlers: null, reason: answer }
-        : { node, handlers: answer.map(handlerJson) },
-    ),
-  });
+  const members = nodes.map(([node, answer]) =>
+    typeof answer === 'string'
+      ? { node, handlers: null, reason: answer }
+      : { node, handlers: answer.map(handlerJson) },
+  );
+  return { text, json: { members } };
 }
 
 /** Every member that runs acknowledges the question, but only agents of tserf answer it. */

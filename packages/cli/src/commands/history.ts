@@ -1,10 +1,11 @@
 import type { HistoryEntry } from '@tserf/handlers/deploy';
 import { verifyFlags } from '../audit/verify-flags.js';
 import { defineCommand } from '../command.js';
+import type { Result } from '../command-types.js';
 import { duration } from '../flags.js';
 import { alignColumns } from '../format/columns.js';
 import type { JsonValue } from '../format/json.js';
-import { type FormatContext, printResult, showValue } from '../output.js';
+import { showValue } from '../output.js';
 import { askPlugin } from '../plugin-answer.js';
 import { countNodes } from '../rollout-view.js';
 import { deployKind, pushKind, type RolloutKind } from '../rollouts.js';
@@ -51,13 +52,11 @@ export const command = defineCommand({
     const { verify, since = verify ? Number.POSITIVE_INFINITY : weekMs } = context.flags;
     const sinceMs = Date.now() - since;
     if (verify) return (await import('../audit/verify.js')).verifyHistory(context, sinceMs);
-    return withAgent(context, 'Error asking for the history', (client) =>
-      show(context, client, sinceMs),
-    );
+    return withAgent(context, 'Error asking for the history', (client) => show(client, sinceMs));
   },
 });
 
-async function show(context: FormatContext, client: RpcClient, sinceMs: number): Promise<number> {
+async function show(client: RpcClient, sinceMs: number): Promise<Result> {
   const both = await Promise.allSettled(
     [deployKind, pushKind].map((kind) => entriesOf(client, kind, sinceMs)),
   );
@@ -66,7 +65,7 @@ async function show(context: FormatContext, client: RpcClient, sinceMs: number):
   if (known.length === 0) throw (both[0] as PromiseRejectedResult).reason;
   const entries = known.flat().sort((one, other) => one.endedMs - other.endedMs);
   const text = alignColumns(entries.map(lineOf)) || 'Nothing was changed in this time';
-  return printResult(context, text, entries as unknown as JsonValue);
+  return { text, json: entries as unknown as JsonValue };
 }
 
 async function entriesOf(client: RpcClient, kind: RolloutKind, sinceMs: number): Promise<Entry[]> {

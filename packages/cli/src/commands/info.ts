@@ -1,6 +1,6 @@
 import { trimSpace } from '../format/columns.js';
 import { sortedEntries } from '../format/order.js';
-import { printResult, showValue } from '../output.js';
+import { showValue } from '../output.js';
 import { defineAgentCommand } from '../rpc.js';
 
 type Sections = Readonly<Record<string, Readonly<Record<string, string>>>>;
@@ -10,12 +10,12 @@ export const command = defineAgentCommand({
   description: "Shows the agent's name, tags, counters, queues and runtime.",
   examples: [['tserf info -format=json | jq -r .serf.health_score', 'Read one value in a script.']],
   failure: 'Error querying agent',
-  async run(context, client) {
+  async run(_, client) {
     const stats = await client.stats();
     const sections = Object.entries(stats).map(
       ([section, values]) => [section, new Map(Object.entries(values))] as const,
     );
-    return printResult(context, formatText(stats), new Map(sections));
+    return { text: formatText(stats), json: new Map(sections) };
   },
 });
 

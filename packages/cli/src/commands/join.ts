@@ -1,6 +1,5 @@
 import { joinHostPort } from '@tserf/core/internal';
 import { bool } from '../flags.js';
-import { printResult } from '../output.js';
 import { defineAgentCommand } from '../rpc.js';
 import type { RpcClient } from '../rpc-client.js';
 
@@ -14,13 +13,12 @@ export const command = defineAgentCommand({
     ["tserf join 'provider=dns name=seeds.example.com'", 'Contact the members that DNS knows.'],
   ],
   failure: 'Error joining the cluster',
-  async run(context, client) {
-    const { args, flags } = context;
+  async run({ args, flags }, client) {
     const needsProvider = args.some((text) => text.includes('provider='));
     const addresses = needsProvider ? await findMembers(client, args) : args;
     const contacted = await client.join(addresses, { replay: flags.replay });
-    const message = `Successfully joined cluster by contacting ${contacted} nodes.`;
-    return printResult(context, message, { contacted });
+    const text = `Successfully joined cluster by contacting ${contacted} nodes.`;
+    return { text, json: { contacted } };
   },
 });
 

@@ -1,10 +1,11 @@
 import { KeyError, type KeyReport } from '@tserf/client';
 import { defineCommand, printUsageError } from '../command.js';
+import type { Outcome } from '../command-types.js';
 import { bool, type FlagTable, text } from '../flags.js';
 import { formatColumns } from '../format/columns.js';
 import type { JsonValue } from '../format/json.js';
 import { sortedEntries } from '../format/order.js';
-import { printFailure, printLine, printResult, printText, showValue } from '../output.js';
+import { printFailure, printLine, printText, showValue } from '../output.js';
 import { type AgentContext, agentFlags, failureText, withAgent } from '../rpc.js';
 import type { RpcClient } from '../rpc-client.js';
 
@@ -86,7 +87,7 @@ async function carryOut(
   operation: Operation,
   client: RpcClient,
   context: KeysContext,
-): Promise<number> {
+): Promise<Outcome> {
   const { flags, io } = context;
   printText(context, `==> ${operation.start}`);
 
@@ -103,7 +104,7 @@ async function carryOut(
   // Such as a truncated list of keys. On stderr, because Serf does not print these and scripts read stdout.
   for (const [node, message] of sortedEntries(report.messages))
     printLine(io.stderr, `Note: ${showValue(node)}: ${showValue(message)}`);
-  return printResult(context, successText(operation, report), reportJson(report));
+  return { text: successText(operation, report), json: reportJson(report) };
 }
 
 function successText({ success }: Operation, { keys, numNodes }: KeyReport): string {

@@ -1,4 +1,3 @@
-import { printResult } from '../output.js';
 import { defineAgentCommand } from '../rpc.js';
 
 export const command = defineAgentCommand({
@@ -9,8 +8,8 @@ export const command = defineAgentCommand({
   explainExtra: (_, node) =>
     `"tserf leave" stops the agent on this machine. Did you mean "tserf force-leave ${node}"?`,
   failure: 'Error leaving',
-  async run(context, client) {
+  async run(_, client) {
     await client.leave();
-    return printResult(context, 'Graceful leave complete', { left: true });
+    return { text: 'Graceful leave complete', json: { left: true } };
   },
 });

@@ -1,7 +1,7 @@
 import { bool, pairs, text } from '../flags.js';
 import { formatMembersText } from '../format/members-text.js';
 import { membersJson } from '../format/record-json.js';
-import { printLine, printResult } from '../output.js';
+import { printLine } from '../output.js';
 import { defineAgentCommand } from '../rpc.js';
 import { choosePaint } from '../terminal/paint.js';
 
@@ -33,8 +33,7 @@ export const command = defineAgentCommand({
   explainExtra: (_, name) =>
     `unexpected argument "${name}". Did you mean "tserf members -name=${name}"?`,
   failure: 'Error retrieving members',
-  async run(context, client) {
-    const { flags, io } = context;
+  async run({ flags, io }, client) {
     if (flags.role !== '')
       printLine(io.stdout, "Deprecation warning: 'Role' has been replaced with 'Tags'");
     // -role wins over -tag role=….
@@ -43,6 +42,6 @@ export const command = defineAgentCommand({
     const { name, status, detailed } = flags;
     const found = await client.membersFiltered({ name, status, tags });
     const text = formatMembersText(found, detailed).replace(servicesDown, choosePaint(io).red);
-    return printResult(context, text, membersJson(found));
+    return { text, json: membersJson(found) };
   },
 });

@@ -4,7 +4,7 @@ import { errorText } from '@tserf/core/internal';
 import type { PushCommand } from '@tserf/handlers/config-push';
 import { commandTable, defineCommandGroup } from '../command.js';
 import { bool, text } from '../flags.js';
-import { CommandError, printResult, showValue } from '../output.js';
+import { CommandError, showValue } from '../output.js';
 import { askPlugin } from '../plugin-answer.js';
 import { orderFlags, orderOf, pushKind, rolloutCommands, startRollout } from '../rollouts.js';
 import { defineAgentCommand } from '../rpc.js';
@@ -85,9 +85,9 @@ const showKey = defineAgentCommand({
     'Prints the public key with which this agent receives secrets. Run it on the node itself, and compare the key with the one that "tserf push -secret" shows.',
   examples: [['tserf push key', 'Show the key of this node.']],
   failure: 'Error asking for the key',
-  async run(context, client) {
+  async run(_, client) {
     const key = await askPlugin<string>(client, pushKind.plugin, { type: 'key' }, '');
-    return printResult(context, showValue(key), { key });
+    return { text: showValue(key), json: { key } };
   },
 });
 

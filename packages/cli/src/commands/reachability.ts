@@ -1,7 +1,8 @@
 import type { QueryUpdate } from '@tserf/client';
 import { byCodePoint } from '@tserf/core/internal';
+import type { Outcome } from '../command-types.js';
 import { bool, type FlagTable } from '../flags.js';
-import { printFailure, printLine, printResult, printText, showValue } from '../output.js';
+import { printFailure, printLine, printText, showValue } from '../output.js';
 import { eachUpdate } from '../query-updates.js';
 import { type AgentContext, defineAgentCommand, failureText } from '../rpc.js';
 import type { RpcClient } from '../rpc-client.js';
@@ -26,7 +27,7 @@ export const command = defineAgentCommand({
   run: test,
 });
 
-async function test(context: ReachabilityContext, client: RpcClient): Promise<number> {
+async function test(context: ReachabilityContext, client: RpcClient): Promise<Outcome> {
   const { flags, io } = context;
   const say = (line: string) => printText(context, line);
 
@@ -84,8 +85,7 @@ async function test(context: ReachabilityContext, client: RpcClient): Promise<nu
     duplicates,
     reachable,
   };
-  printResult(context, verdictOf(findings), findings);
-  return reachable ? 0 : 1;
+  return { text: verdictOf(findings), json: findings, exitCode: reachable ? 0 : 1 };
 }
 
 function seconds(ms: number): string {

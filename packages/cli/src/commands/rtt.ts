@@ -1,6 +1,6 @@
 import type { CoordinateRecord } from '@tserf/client';
 import { distanceNanoseconds, goQuote } from '@tserf/core/internal';
-import { CommandError, printFailure, printLine, printResult, showValue } from '../output.js';
+import { CommandError, printFailure, printLine, showValue } from '../output.js';
 import { defineAgentCommand, failureText } from '../rpc.js';
 
 export const command = defineAgentCommand({
@@ -10,9 +10,7 @@ export const command = defineAgentCommand({
   argument: 'node',
   examples: [['tserf rtt web-1 db-1', 'Estimate the round trip between these two.']],
   failure: 'Error getting coordinates',
-  async run(context, client) {
-    const { args, io } = context;
-
+  async run({ args, io }, client) {
     let [first = '', other] = args;
     if (other === undefined) {
       try {
@@ -39,9 +37,7 @@ export const command = defineAgentCommand({
     // As in Serf, it is not zero for a node and itself (protocol/command-line §4.12).
     const ms = distanceNanoseconds(a, b) / 1e6;
     const pair = `${showValue(first)} <-> ${showValue(other)}`;
-    return printResult(context, `Estimated ${pair} rtt: ${ms.toFixed(3)} ms`, {
-      nodes: [first, other],
-      rtt_ms: ms,
-    });
+    const text = `Estimated ${pair} rtt: ${ms.toFixed(3)} ms`;
+    return { text, json: { nodes: [first, other], rtt_ms: ms } };
   },
 });

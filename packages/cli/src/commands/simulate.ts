@@ -1,6 +1,6 @@
 import { defineCommand } from '../command.js';
 import { choice, duration, integer, text } from '../flags.js';
-import { formatFlag, printLine, printResult } from '../output.js';
+import { formatFlag, printLine } from '../output.js';
 import { forecastJson, forecastText, phaseNames } from '../simulate/forecast-text.js';
 
 export const command = defineCommand({
@@ -41,8 +41,7 @@ export const command = defineCommand({
     if (kill < 0 || kill >= nodes) return `-kill=${kill} must be from 0 to ${nodes - 1}`;
     return undefined;
   },
-  async run(context) {
-    const { flags, io } = context;
+  async run({ flags, io }) {
     const { nodes, latency: latencyMs, events, join, kill, seed, profile } = flags;
     const loss = shareOf(flags.loss) ?? 0;
     const { ForecastMemoryError, runForecast } = await import('@tserf/simulator');
@@ -51,7 +50,7 @@ export const command = defineCommand({
       const forecast = await runForecast(plan, (phase) => {
         if (io.stderr.isTTY) printLine(io.stderr, `Simulating ${phaseNames[phase]} …`);
       });
-      return printResult(context, forecastText(plan, forecast), forecastJson(plan, forecast));
+      return { text: forecastText(plan, forecast), json: forecastJson(plan, forecast) };
     } catch (error) {
       if (!(error instanceof ForecastMemoryError)) throw error;
       printLine(io.stderr, `Error: ${error.message}`);

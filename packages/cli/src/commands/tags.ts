@@ -1,5 +1,4 @@
 import { list, pairs } from '../flags.js';
-import { printResult } from '../output.js';
 import { defineAgentCommand } from '../rpc.js';
 
 export const command = defineAgentCommand({
@@ -13,13 +12,10 @@ export const command = defineAgentCommand({
   check: ({ flags }) =>
     flags.set.length + flags.delete.length === 0 ? 'Give -set or -delete.' : undefined,
   failure: 'Error setting tags',
-  async run(context, client) {
-    const { flags } = context;
+  async run({ flags }, client) {
     const set = new Map(flags.set);
     await client.updateTags({ set: Object.fromEntries(set), delete: flags.delete });
-    return printResult(context, 'Successfully updated agent tags', {
-      set,
-      deleted: flags.delete.filter((key) => !set.has(key)),
-    });
+    const deleted = flags.delete.filter((key) => !set.has(key));
+    return { text: 'Successfully updated agent tags', json: { set, deleted } };
   },
 });

@@ -1,6 +1,6 @@
 import { defineCommand } from '../command.js';
 import { choice, duration, text } from '../flags.js';
-import { printFailure, printLine, printResult } from '../output.js';
+import { printFailure } from '../output.js';
 import { agentFlags, withAgent } from '../rpc.js';
 import { arrange, sortKeys, type TopRow } from '../top/rows.js';
 import { Sampler } from '../top/sampler.js';
@@ -36,10 +36,8 @@ export const command = defineCommand({
       const sampler = new Sampler(client, () => undefined);
       await sampler.sampleOnce();
       const rows = arrange(sampler.rows, sort, filter);
-      const table = tableText(rows, sort);
-      printResult(context, table, { members: rows.map(jsonOf) });
-      if (sampler.isPluginMissing) printLine(io.stderr, pluginHint);
-      return 0;
+      const note = sampler.isPluginMissing ? pluginHint : undefined;
+      return { text: tableText(rows, sort), json: { members: rows.map(jsonOf) }, note };
     });
   },
 });

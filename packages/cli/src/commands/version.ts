@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { defineCommand } from '../command.js';
-import { formatFlag, printResult } from '../output.js';
+import { formatFlag } from '../output.js';
 
 /** Versions of the protocol between agents. */
 const PROTOCOL = { max: 5, min: 2 };
@@ -11,12 +11,12 @@ export const command = defineCommand({
     'Shows the version of tserf and the versions of the agent protocol that it supports.',
   flags: { ...formatFlag },
   examples: [['tserf --version', 'The same.']],
-  async run(context) {
+  async run() {
     const version = packageVersion();
     const { max, min } = PROTOCOL;
     // Scripts read the protocol numbers from Serf's second line (protocol/command-line §4.15).
     const text = `${version}\nAgent Protocol: ${max} (Understands back to: ${min})`;
-    return printResult(context, text, { version, protocol: { max, min } });
+    return { text, json: { version, protocol: { max, min } } };
   },
 });
 

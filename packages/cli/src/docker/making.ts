@@ -1,11 +1,11 @@
 import type { Step } from '@tserf/core/internal';
 import type { PlannedStep, UpOptions } from '@tserf/docker-tools';
-import type { CommandContext } from '../command-types.js';
+import type { CommandContext, Result } from '../command-types.js';
 import { bool, duration, type FlagTable } from '../flags.js';
 import type { JsonValue } from '../format/json.js';
 import type { Io } from '../io.js';
 import { progressFlag, readGivenFile, stepPrinter } from '../operations/operation.js';
-import { type FormatContext, printLine, printResult, showValue } from '../output.js';
+import { printLine, showValue } from '../output.js';
 import type { EngineWorld } from './engine.js';
 
 /** The flag of commands that change something. */
@@ -69,8 +69,8 @@ export async function refreshSetup(
   if (path !== undefined) printLine(stderr, `Updated ${path}.`);
 }
 
-/** Prints the steps that a command would take, and returns its exit code. */
-export function printPlan(context: FormatContext, steps: readonly PlannedStep[]): number {
+/** The result of a dry run: the steps that the command would take. */
+export function planResult(steps: readonly PlannedStep[]): Result {
   const lines = steps.map(({ name, subject, summary = '' }) =>
     showValue(`${name} ${subject} ${summary}`.trimEnd()),
   );
@@ -79,7 +79,7 @@ export function printPlan(context: FormatContext, steps: readonly PlannedStep[])
     subject,
     parameters: parameters as JsonValue,
   }));
-  return printResult(context, lines.join('\n'), json);
+  return { text: lines.join('\n'), json };
 }
 
 /** Reads the encryption keys in a file, the primary first. Without a file, there are none. */

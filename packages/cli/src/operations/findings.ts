@@ -5,9 +5,10 @@ import {
   type Severity,
   severities,
 } from '@tserf/core/internal';
+import type { Result } from '../command-types.js';
 import { choice, type FlagTable } from '../flags.js';
 import { alignColumns } from '../format/columns.js';
-import { type FormatContext, printResult, showValue } from '../output.js';
+import { showValue } from '../output.js';
 
 /** Exit code of a command that has found something. It tells findings from errors. */
 export const foundSomething = 7;
@@ -33,13 +34,12 @@ export function findingTable(findings: readonly Finding[]): string {
   return alignColumns(rows) || 'Nothing found.';
 }
 
-/** Prints the result of a `doctor`, and returns its exit code. */
-export function printChecks(context: FormatContext, checks: readonly Check[]): number {
+/** The result of a `doctor`. */
+export function checksResult(checks: readonly Check[]): Result {
   const lines = checks.flatMap(({ isOk, text, remedy }) => [
     `${isOk ? 'ok     ' : 'problem'}  ${showValue(text)}`,
     ...(remedy === undefined ? [] : [`         What to do: ${showValue(remedy)}`]),
   ]);
   const json = checks.map(({ isOk, text, remedy = null }) => ({ ok: isOk, text, hint: remedy }));
-  printResult(context, lines.join('\n'), json);
-  return checks.every(({ isOk }) => isOk) ? 0 : 1;
+  return { text: lines.join('\n'), json, exitCode: checks.every(({ isOk }) => isOk) ? 0 : 1 };
 }

@@ -6,6 +6,7 @@ import {
   type OperationErrorCode,
   type Step,
 } from '@tserf/core/internal';
+import type { Outcome } from '../command-types.js';
 import { choice, type FlagTable } from '../flags.js';
 import { formatJson, formatJsonLine } from '../format/json.js';
 import { type Io, onEndSignal } from '../io.js';
@@ -23,15 +24,15 @@ const exitCodes: Readonly<Record<OperationErrorCode, number>> = {
 };
 
 /**
- * Runs a longer operation and returns its exit code. Prints its error, with what to do about it. The first SIGINT, SIGTERM
+ * Runs a longer operation and returns its outcome. Prints its error, with what to do about it. The first SIGINT, SIGTERM
  * or SIGHUP aborts the signal, so that `work` ends and cleans up; the second one does not wait for that, and prints
  * `leftovers`, which says how to find what is left.
  */
 export async function runOperation(
   context: FormatContext,
   leftovers: string | (() => Promise<string>),
-  work: (signal: AbortSignal) => Promise<number>,
-): Promise<number> {
+  work: (signal: AbortSignal) => Promise<Outcome>,
+): Promise<Outcome> {
   const { flags, io } = context;
   const interruption = new AbortController();
   let giveUp = (_exitCode: number) => {};

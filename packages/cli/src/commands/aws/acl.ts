@@ -1,10 +1,11 @@
 import { OperationError } from '@tserf/core/internal';
-import { auditFlags, reportAudit } from '../../aws/audit.js';
+import { auditFlags, finishAudit } from '../../aws/audit.js';
 import { defineAwsCommand } from '../../aws/client.js';
 import { vpcFlag } from '../../aws/flags.js';
-import { defineList, printTable } from '../../aws/list.js';
+import { defineList } from '../../aws/list.js';
 import { commandTable, defineCommandGroup } from '../../command.js';
 import { list, text } from '../../flags.js';
+import { formatTable } from '../../format/columns.js';
 import { toJson } from '../../format/json.js';
 
 const aclAudit = defineAwsCommand({
@@ -22,11 +23,10 @@ const aclAudit = defineAwsCommand({
     ...auditFlags,
   },
   examples: [['tserf aws acl audit -cluster=lab -fix', 'See what keeps a cluster apart.']],
-  async run(context, { tools, aws, signal }) {
-    const { flags } = context;
+  async run({ flags }, { tools, aws, signal }) {
     const { vpc, cluster, subnet: subnets } = flags;
     const options = { vpc, cluster, subnets, gossipPort: flags['gossip-port'], signal };
-    return reportAudit(context, () => tools.auditAcls(aws, options));
+    return finishAudit(await tools.auditAcls(aws, options), flags);
   },
 });
 
@@ -46,8 +46,7 @@ const aclShow = defineAwsCommand({
   usage: 'aws acl show [options] acl',
   description:
     'Shows the rules of a network ACL. For each direction, the first one that matches a packet decides.',
-  async run(context, { tools, aws, signal }) {
-    const [id = ''] = context.args;
+  async run({ args: [id = ''] }, { tools, aws, signal }) {
     const found = (await tools.listAcls(aws, undefined, signal)).find((acl) => acl.id === id);
     if (found === undefined) {
       const remedy = '"tserf aws acl ls" lists all of the region';
@@ -59,7 +58,7 @@ const aclShow = defineAwsCommand({
         .map((rule) => [direction, rule.number, tools.aclRuleText(rule)]),
       [direction, '*', 'deny the rest'],
     ]);
-    return printTable(context, ['DIRECTION', 'NUMBER', 'RULE'], rows, toJson(found));
+    return { text: formatTable(['DIRECTION', 'NUMBER', 'RULE'], rows), json: toJson(found) };
   },
 });
 

@@ -4,7 +4,7 @@ import { commandTable, defineCommandGroup } from '../../command.js';
 import { text } from '../../flags.js';
 import { alignColumns } from '../../format/columns.js';
 import { toJson } from '../../format/json.js';
-import { printResult, showValue } from '../../output.js';
+import { showValue } from '../../output.js';
 
 const amiLs = defineList({
   usage: 'aws ami ls [options]',
@@ -29,14 +29,13 @@ const amiLs = defineList({
 const amiShow = defineAwsCommand({
   usage: 'aws ami show [options] image',
   description: 'Shows one image.',
-  async run(context, { tools, aws, signal }) {
-    const [id = ''] = context.args;
+  async run({ args: [id = ''] }, { tools, aws, signal }) {
     const json = toJson(await tools.findImage(aws, id, signal));
     const rows = Object.entries(json ?? {}).map(([key, value]) => [
       key.replaceAll('_', ' '),
       showValue(String(value ?? '-')),
     ]);
-    return printResult(context, alignColumns(rows), json);
+    return { text: alignColumns(rows), json };
   },
 });
 

@@ -1,6 +1,7 @@
 import { defineAwsCommand } from '../../aws/client.js';
-import { defineList, printTable } from '../../aws/list.js';
+import { defineList } from '../../aws/list.js';
 import { commandTable, defineCommandGroup } from '../../command.js';
+import { formatTable } from '../../format/columns.js';
 import { toJson } from '../../format/json.js';
 
 const lcLs = defineList({
@@ -32,15 +33,11 @@ const asgLs = defineList({
 const asgShow = defineAwsCommand({
   usage: 'aws asg show [options] name',
   description: 'Shows the instances of a scaling group.',
-  async run(context, { tools, aws, signal }) {
-    const [name = ''] = context.args;
+  async run({ args: [name = ''] }, { tools, aws, signal }) {
     const group = await tools.findScalingGroup(aws, name, signal);
-    return printTable(
-      context,
-      ['INSTANCE', 'ZONE', 'STATE', 'HEALTHY'],
-      group.instances.map(({ id, zone, state, isHealthy }) => [id, zone, state, isHealthy]),
-      toJson(group),
-    );
+    const titles = ['INSTANCE', 'ZONE', 'STATE', 'HEALTHY'];
+    const rows = group.instances.map((each) => [each.id, each.zone, each.state, each.isHealthy]);
+    return { text: formatTable(titles, rows), json: toJson(group) };
   },
 });
 

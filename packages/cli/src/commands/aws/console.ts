@@ -1,6 +1,6 @@
 import { defineAwsCommand } from '../../aws/client.js';
 import { checkSelection, clusterFlag, selectionOf } from '../../aws/instances.js';
-import { printResult, showText, showValue } from '../../output.js';
+import { showText, showValue } from '../../output.js';
 
 export const command = defineAwsCommand({
   usage: 'aws console [options] [instance ...]',
@@ -20,6 +20,6 @@ export const command = defineAwsCommand({
       const title = outputs.length > 1 ? `==> ${showValue(name ?? id)} <==\n` : '';
       return `${title}${text || 'There is no output yet.'}`;
     });
-    return printResult(context, texts.join('\n\n') || 'There are no instances.', outputs);
+    return { text: texts.join('\n\n') || 'There are no instances.', json: outputs };
   },
 });

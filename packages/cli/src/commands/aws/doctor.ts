@@ -1,16 +1,15 @@
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { defineAwsCommand } from '../../aws/client.js';
-import { printChecks } from '../../operations/findings.js';
+import { checksResult } from '../../operations/findings.js';
 
 export const command = defineAwsCommand({
   usage: 'aws doctor [options]',
   description:
     'Checks your AWS credentials, the region, the clock of this machine, and the most important permissions. Changes nothing. Exits with 1 if something is wrong.',
-  async run(context, { tools, aws, signal }) {
-    const { AWS_SHARED_CREDENTIALS_FILE: file } = context.io.env;
+  async run({ io }, { tools, aws, signal }) {
+    const { AWS_SHARED_CREDENTIALS_FILE: file } = io.env;
     const credentialsFile = file || join(homedir(), '.aws', 'credentials');
-    const checks = await tools.checkAws(aws, { signal, credentialsFile });
-    return printChecks(context, checks);
+    return checksResult(await tools.checkAws(aws, { signal, credentialsFile }));
   },
 });

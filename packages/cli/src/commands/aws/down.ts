@@ -4,7 +4,7 @@ import { bool, duration, text } from '../../flags.js';
 import { alignColumns } from '../../format/columns.js';
 import { isConfirmed, yesFlag } from '../../operations/confirm.js';
 import { progressFlag, stepPrinter } from '../../operations/operation.js';
-import { printLine, printResult, showValue } from '../../output.js';
+import { printLine, showValue } from '../../output.js';
 
 export const command = defineAwsCommand({
   usage: 'aws down [options]',
@@ -22,27 +22,24 @@ export const command = defineAwsCommand({
   },
   examples: [['tserf aws down -cluster=lab', 'Remove a cluster.']],
   check: ({ flags }) => (flags.cluster === undefined ? 'missing option: -cluster' : undefined),
-  async run(context, { tools, aws, signal }) {
-    const { flags, io } = context;
+  async run({ flags, io }, { tools, aws, signal }) {
     const { cluster = '' } = flags;
     const parts = await tools.findClusterParts(aws, cluster, signal);
     const rows = partRows(parts);
     const json = rows.map(([kind = '', id = '', name = '']) => ({ kind, id, name }));
     const table = alignColumns(rows.map((row) => row.map(showValue)));
-    if (rows.length === 0) {
-      printResult(context, `There is nothing of "${cluster}".`, { removed: [] });
-    } else if (flags['dry-run']) {
+    if (rows.length === 0)
+      return { text: `There is nothing of "${cluster}".`, json: { removed: [] } };
+    if (flags['dry-run']) {
       const living = parts.instances.filter(({ state }) => state !== 'terminated');
       await tools.changeInstances(aws, 'terminate', living, { isDryRun: true });
-      printResult(context, table, { would_remove: json });
-    } else {
-      printLine(io.stderr, table);
-      if (!(await isConfirmed(io, `Remove all this?`, flags.yes))) return 1;
-      const options = { signal, timeoutMs: flags.timeout, onStep: stepPrinter(io, flags.progress) };
-      await tools.removeClusterParts(aws, parts, options);
-      printResult(context, `Removed "${cluster}".`, { removed: json });
+      return { text: table, json: { would_remove: json } };
     }
-    return 0;
+    printLine(io.stderr, table);
+    if (!(await isConfirmed(io, `Remove all this?`, flags.yes))) return 1;
+    const options = { signal, timeoutMs: flags.timeout, onStep: stepPrinter(io, flags.progress) };
+    await tools.removeClusterParts(aws, parts, options);
+    return { text: `Removed "${cluster}".`, json: { removed: json } };
   },
 });
 

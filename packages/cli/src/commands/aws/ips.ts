@@ -3,7 +3,7 @@ import { isOperationError } from '@tserf/core/internal';
 import { defineAwsCommand } from '../../aws/client.js';
 import { readTags, tagFlag } from '../../aws/instances.js';
 import { bool, text } from '../../flags.js';
-import { printLine, printResult, showText } from '../../output.js';
+import { showText } from '../../output.js';
 
 const addresses = {
   public: ({ publicAddress }: Instance) => publicAddress,
@@ -34,8 +34,7 @@ export const command = defineAwsCommand({
     [flags.public, flags.private, flags.v6].filter(Boolean).length > 1
       ? 'Expected only one of -public, -private and -v6.'
       : undefined,
-  async run(context, { tools, aws, inRegion, signal }) {
-    const { flags, io } = context;
+  async run({ flags }, { tools, aws, inRegion, signal }) {
     const kind = flags.private ? 'private' : flags.v6 ? 'v6' : 'public';
     const { cluster, state, 'all-regions': isEverywhere } = flags;
     const filter = { cluster, tags: readTags(flags.tag), states: [state] };
@@ -60,9 +59,8 @@ export const command = defineAwsCommand({
         return address === undefined ? [] : [{ address, id, name, region: regions[at] ?? '' }];
       }),
     );
-    const lines = rows.map(({ address }) => address);
-    printResult(context, lines.length === 0 ? undefined : lines.join('\n'), rows);
-    for (const problem of problems) printLine(io.stderr, showText(problem));
-    return problems.length === 0 ? 0 : 1;
+    const text = rows.map(({ address }) => address).join('\n') || undefined;
+    const note = showText(problems.join('\n'));
+    return { text, json: rows, note, exitCode: problems.length === 0 ? 0 : 1 };
   },
 });

@@ -5,7 +5,6 @@ import { defineList } from '../../aws/list.js';
 import { commandTable, defineCommandGroup } from '../../command.js';
 import { text } from '../../flags.js';
 import { isConfirmed, yesFlag } from '../../operations/confirm.js';
-import { printResult } from '../../output.js';
 
 const keyCreate = defineAwsCommand({
   usage: 'aws key create -out=FILE [options] name',
@@ -20,15 +19,13 @@ const keyCreate = defineAwsCommand({
     ['tserf aws key create lab -cluster=lab -out=lab.pem', 'Make a key pair for a cluster.'],
   ],
   check: ({ flags }) => (flags.out === undefined ? 'missing option: -out' : undefined),
-  async run(context, { tools, aws }) {
-    const { args, flags } = context;
-    const [name = ''] = args;
+  async run({ args: [name = ''], flags }, { tools, aws }) {
     const { out: file = '', cluster, 'dry-run': isDryRun } = flags;
     await tools.createKeyPair(aws, name, file, { cluster, isDryRun });
     const text = isDryRun
       ? `AWS would make "${name}".`
       : `Made "${name}". The private key is in ${file}.`;
-    return printResult(context, text, { name, file, dry_run: isDryRun });
+    return { text, json: { name, file, dry_run: isDryRun } };
   },
 });
 
@@ -37,14 +34,12 @@ const keyImport = defineAwsCommand({
   description: 'Gives AWS the public key of a pair that you have. The private key stays with you.',
   flags: { ...newClusterFlag, ...dryRunFlag },
   examples: [['tserf aws key import me ~/.ssh/id_ed25519.pub', 'Use your own key.']],
-  async run(context, { tools, aws, signal }) {
-    const { args, flags } = context;
-    const [name = '', file = ''] = args;
+  async run({ args: [name = '', file = ''], flags }, { tools, aws, signal }) {
     const { cluster, 'dry-run': isDryRun } = flags;
     const isNew = await tools.importKeyPair(aws, name, file, { cluster, isDryRun, signal });
     const done = isDryRun ? 'AWS would accept it' : 'AWS has the public key';
     const text = `${name}: ${isNew ? done : 'unchanged'}`;
-    return printResult(context, text, { name, new: isNew, dry_run: isDryRun });
+    return { text, json: { name, new: isNew, dry_run: isDryRun } };
   },
 });
 
@@ -61,9 +56,7 @@ const keyRm = defineAwsCommand({
   description:
     'Removes a key pair that tserf has created or imported. Instances that run with it keep it, and your file stays.',
   flags: { ...yesFlag, ...dryRunFlag },
-  async run(context, { tools, aws, signal }) {
-    const { args, flags, io } = context;
-    const [name = ''] = args;
+  async run({ args: [name = ''], flags, io }, { tools, aws, signal }) {
     const found = (await tools.listKeyPairs(aws, signal)).find((pair) => pair.name === name);
     if (found === undefined) {
       const remedy = '"tserf aws key ls" lists those of the region';
@@ -71,11 +64,11 @@ const keyRm = defineAwsCommand({
     }
     if (flags['dry-run']) {
       await tools.removeKeyPair(aws, found, { isDryRun: true, signal });
-      return printResult(context, `AWS would remove "${name}".`, { would_remove: name });
+      return { text: `AWS would remove "${name}".`, json: { would_remove: name } };
     }
     if (!(await isConfirmed(io, `Remove the key pair "${name}"?`, flags.yes))) return 1;
     await tools.removeKeyPair(aws, found, { signal });
-    return printResult(context, `Removed "${name}".`, { removed: name });
+    return { text: `Removed "${name}".`, json: { removed: name } };
   },
 });
 

@@ -1,11 +1,11 @@
 import { defineAwsCommand } from '../../aws/client.js';
 import { sshFlags } from '../../aws/flags.js';
-import { printInstances, readTags } from '../../aws/instances.js';
+import { instanceTable, readTags } from '../../aws/instances.js';
 import { userDataFlags, userDataOf } from '../../aws/user-data.js';
 import { bool, choice, duration, integer, list, text } from '../../flags.js';
 import { formatJson, toJson } from '../../format/json.js';
 import { progressFlag, stepPrinter } from '../../operations/operation.js';
-import { printLine } from '../../output.js';
+import { printLine, printResult } from '../../output.js';
 
 const goals = ['none', 'running', 'reachable', 'ssh'] as const;
 
@@ -111,7 +111,7 @@ export const command = defineAwsCommand({
         printStep(step);
       },
     });
-    printInstances(context, instances, { instances: toJson(instances), steps });
+    printResult(context, instanceTable(instances), { instances: toJson(instances), steps });
     const [first] = instances;
     if (!flags.ssh || first === undefined) return 0;
     return tools.openSsh(first, { user, identityFile, port });

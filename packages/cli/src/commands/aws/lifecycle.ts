@@ -2,10 +2,10 @@ import type { InstanceChange } from '@tserf/aws-tools';
 import { type AwsWorld, defineAwsCommand } from '../../aws/client.js';
 import { dryRunFlag } from '../../aws/flags.js';
 import { checkSelection, clusterFlag, selectionOf } from '../../aws/instances.js';
-import type { CommandContext } from '../../command-types.js';
+import type { CommandContext, Outcome } from '../../command-types.js';
 import type { FlagTable } from '../../flags.js';
 import { isConfirmed, yesFlag } from '../../operations/confirm.js';
-import { type formatFlag, printResult, showValue } from '../../output.js';
+import { showValue } from '../../output.js';
 
 /** The flags of `tserf aws start`, `stop` and `terminate`. */
 const changeFlags = { ...clusterFlag, ...dryRunFlag } satisfies FlagTable;
@@ -21,11 +21,11 @@ const settled: Readonly<Record<InstanceChange, readonly string[]>> = {
 
 /** Changes the selected instances. `isSure` gets their names, and may ask a person. */
 async function changeSelected(
-  context: CommandContext<typeof changeFlags & typeof formatFlag>,
+  context: CommandContext<typeof changeFlags>,
   { tools, aws, signal }: AwsWorld,
   change: InstanceChange,
   isSure: (names: string) => Promise<boolean> = async () => true,
-): Promise<number> {
+): Promise<Outcome> {
   const selection = selectionOf(context);
   const found = await tools.findInstances(aws, selection, signal);
   // In a cluster, some may be ending. EC2 would refuse to start them, and the others with them.
@@ -37,17 +37,14 @@ async function changeSelected(
   }
   const ids = open.map(({ id }) => id);
   const names = open.map(({ name, id }) => showValue(name ?? id)).join(', ');
-  if (open.length === 0) {
-    printResult(context, 'Nothing to do.', { changed: [] });
-  } else if (context.flags['dry-run']) {
+  if (open.length === 0) return { text: 'Nothing to do.', json: { changed: [] } };
+  if (context.flags['dry-run']) {
     await tools.changeInstances(aws, change, open, { isDryRun: true });
-    printResult(context, `AWS would ${change} ${names}.`, { would_change: ids });
-  } else {
-    if (!(await isSure(names))) return 1;
-    await tools.changeInstances(aws, change, open);
-    printResult(context, `${done[change]} ${names}.`, { changed: ids });
+    return { text: `AWS would ${change} ${names}.`, json: { would_change: ids } };
   }
-  return 0;
+  if (!(await isSure(names))) return 1;
+  await tools.changeInstances(aws, change, open);
+  return { text: `${done[change]} ${names}.`, json: { changed: ids } };
 }
 
 export const start = defineAwsCommand({

@@ -1,10 +1,10 @@
 import { OperationError } from '@tserf/core/internal';
 import { defineAwsCommand } from '../../aws/client.js';
-import { printTable } from '../../aws/list.js';
 import { integer, list } from '../../flags.js';
+import { formatTable } from '../../format/columns.js';
 import { toJson } from '../../format/json.js';
 import { foundSomething } from '../../operations/findings.js';
-import { printLine, showText } from '../../output.js';
+import { showText } from '../../output.js';
 
 export const command = defineAwsCommand({
   usage: 'aws limits [options]',
@@ -16,8 +16,7 @@ export const command = defineAwsCommand({
     service: list('NAME', 'Only ec2, vpc, ebs or autoscaling. Commas separate several.'),
     'warn-at': integer('PERCENT', `Exit with ${foundSomething} if a quota is used this far.`, 80),
   },
-  async run(context, { tools, aws, signal }) {
-    const { flags, io } = context;
+  async run({ flags }, { tools, aws, signal }) {
     const names = flags.service.flatMap((service) => service.split(','));
     const services = tools.limitServices.filter((service) => names.includes(service));
     const unknown = names.find((name) => !services.some((service) => service === name));
@@ -31,16 +30,15 @@ export const command = defineAwsCommand({
       signal,
     );
     const rows = limits.map((limit) => ({ ...limit, percent: tools.percentUsed(limit) }));
-    printTable(
-      context,
+    const text = formatTable(
       ['SERVICE', 'QUOTA', 'VALUE', 'USED', '%', 'SOURCE', 'CODE'],
       rows.map(({ service, name, value, used, percent, source, code }) => {
         const rounded = used === undefined ? undefined : Math.round(used * 100) / 100;
         return [service, name, value, rounded, percent, source, code];
       }),
-      toJson(rows),
     );
-    for (const problem of problems) printLine(io.stderr, `Unknown values: ${showText(problem)}`);
-    return rows.some(({ percent = 0 }) => percent >= flags['warn-at']) ? foundSomething : 0;
+    const note = problems.map((problem) => `Unknown values: ${showText(problem)}`).join('\n');
+    const isNear = rows.some(({ percent = 0 }) => percent >= flags['warn-at']);
+    return { text, json: toJson(rows), note, exitCode: isNear ? foundSomething : 0 };
   },
 });

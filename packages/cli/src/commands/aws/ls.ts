@@ -1,6 +1,7 @@
 import { defineAwsCommand } from '../../aws/client.js';
-import { printInstances, readTags, tagFlag } from '../../aws/instances.js';
+import { instanceTable, readTags, tagFlag } from '../../aws/instances.js';
 import { list, text } from '../../flags.js';
+import { toJson } from '../../format/json.js';
 
 export const command = defineAwsCommand({
   usage: 'aws ls [options]',
@@ -12,12 +13,11 @@ export const command = defineAwsCommand({
     state: list('STATE', 'Only instances in this state, such as running.'),
   },
   examples: [['tserf aws ls -cluster=lab', 'List the instances of a cluster.']],
-  async run(context, { tools, aws, signal }) {
-    const { flags } = context;
+  async run({ flags }, { tools, aws, signal }) {
     const { cluster, state } = flags;
     const tags = readTags(flags.tag);
     const states = state.length === 0 ? undefined : state;
     const instances = await tools.listInstances(aws, { cluster, tags, states }, signal);
-    return printInstances(context, instances);
+    return { text: instanceTable(instances), json: toJson(instances) };
   },
 });

@@ -1,6 +1,6 @@
 import { defineCommand } from '../../command.js';
 import { runOperation } from '../../operations/operation.js';
-import { formatFlag, printLine, printResult } from '../../output.js';
+import { formatFlag, printLine } from '../../output.js';
 
 export const command = defineCommand({
   usage: 'aws peers [options] address ...',
@@ -20,7 +20,7 @@ export const command = defineCommand({
       const { findAddresses } = await import('@tserf/agent');
       const found = await findAddresses(address, { signal });
       if (found.length === 0) printLine(context.io.stderr, 'No members found.');
-      return printResult(context, found.length === 0 ? undefined : found.join('\n'), found);
+      return { text: found.join('\n') || undefined, json: found };
     });
   },
 });

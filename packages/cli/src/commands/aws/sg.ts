@@ -1,14 +1,15 @@
 import type { Permission } from '@tserf/aws-tools';
 import { OperationError } from '@tserf/core/internal';
-import { auditFlags, reportAudit } from '../../aws/audit.js';
+import { auditFlags, finishAudit } from '../../aws/audit.js';
 import { defineAwsCommand } from '../../aws/client.js';
 import { dryRunFlag, newClusterFlag, vpcFlag } from '../../aws/flags.js';
-import { defineList, printTable } from '../../aws/list.js';
+import { defineList } from '../../aws/list.js';
 import { commandTable, defineCommandGroup } from '../../command.js';
 import { bool, choice, integer, list, text } from '../../flags.js';
+import { formatTable } from '../../format/columns.js';
 import { toJson } from '../../format/json.js';
 import { isConfirmed, yesFlag } from '../../operations/confirm.js';
-import { printLine, printResult } from '../../output.js';
+import { printLine } from '../../output.js';
 
 const sgAllow = defineAwsCommand({
   usage: 'aws sg allow -from=PEER [options] group',
@@ -25,9 +26,7 @@ const sgAllow = defineAwsCommand({
   examples: [['tserf aws sg allow lab -port=22 -from=203.0.113.7', 'Let one address use SSH.']],
   check: ({ flags: { from, to } }) =>
     (from === undefined) === (to === undefined) ? 'Expected -from or -to.' : undefined,
-  async run(context, { tools, aws, signal }) {
-    const { args, flags } = context;
-    const [name = ''] = args;
+  async run({ args: [name = ''], flags }, { tools, aws, signal }) {
     const peer = flags.from ?? flags.to ?? '';
     const group = await tools.findGroup(aws, name, flags.vpc, signal);
     const direction = flags.from === undefined ? 'out' : 'in';
@@ -37,12 +36,10 @@ const sgAllow = defineAwsCommand({
     const isNew = !group.rules.some((each) => tools.permissionText(each) === rule);
     if (isNew) await tools.addRule(aws, group.id, permission, { isDryRun, signal });
     const state = isDryRun ? 'AWS would allow' : 'now allows';
-    return printResult(context, `${group.name}: ${isNew ? state : 'unchanged, allows'} ${rule}`, {
-      group: group.id,
-      new: isNew,
-      dry_run: isDryRun,
-      permission: toJson(permission),
-    });
+    return {
+      text: `${group.name}: ${isNew ? state : 'unchanged, allows'} ${rule}`,
+      json: toJson({ group: group.id, isNew, isDryRun, permission }),
+    };
   },
 });
 
@@ -54,10 +51,9 @@ const sgAudit = defineAwsCommand({
   ],
   flags: auditFlags,
   examples: [['tserf aws sg audit -fix -fail-on=critical', 'See how to close the worst gaps.']],
-  async run(context, { tools, aws, signal }) {
-    const { flags } = context;
+  async run({ flags }, { tools, aws, signal }) {
     const options = { vpc: flags.vpc, gossipPort: flags['gossip-port'], signal };
-    return reportAudit(context, () => tools.auditGroups(aws, options));
+    return finishAudit(await tools.auditGroups(aws, options), flags);
   },
 });
 
@@ -81,9 +77,7 @@ const sgCreateGossip = defineAwsCommand({
       'Make a group for a cluster, and let one address use SSH.',
     ],
   ],
-  async run(context, { tools, aws, signal }) {
-    const { args, flags, io } = context;
-    const [name = ''] = args;
+  async run({ args: [name = ''], flags, io }, { tools, aws, signal }) {
     const isDryRun = flags['dry-run'];
     const { id, isNew, added, removed } = await tools.createGossipGroup(aws, name, {
       vpc: flags.vpc ?? (await tools.findDefaultVpc(aws, signal)),
@@ -107,13 +101,7 @@ const sgCreateGossip = defineAwsCommand({
       ...added.map(line('+')),
       ...removed.map(line('-')),
     ];
-    return printResult(context, lines.join('\n'), {
-      id: id ?? null,
-      state,
-      dry_run: isDryRun,
-      added: toJson(added),
-      removed: toJson(removed),
-    });
+    return { text: lines.join('\n'), json: toJson({ id, state, isDryRun, added, removed }) };
   },
 });
 
@@ -134,9 +122,7 @@ const sgRevoke = defineAwsCommand({
   description: 'Removes rules from a security group. "tserf aws sg show" lists their IDs.',
   flags: { ...dryRunFlag, ...vpcFlag },
   examples: [['tserf aws sg revoke lab sgr-0123456789abcdef0', 'Remove one rule.']],
-  async run(context, { tools, aws, signal }) {
-    const { args, flags } = context;
-    const [name = '', ...ids] = args;
+  async run({ args: [name = '', ...ids], flags }, { tools, aws, signal }) {
     const group = await tools.findGroup(aws, name, flags.vpc, signal);
     const rules = ids.map((id) => {
       const found = group.rules.find((rule) => rule.id === id);
@@ -149,7 +135,7 @@ const sgRevoke = defineAwsCommand({
     const done = isDryRun ? 'AWS would remove' : 'removed';
     const lines = rules.map((rule) => `${group.name}: ${done} ${tools.permissionText(rule)}`);
     const key = isDryRun ? 'would_remove' : 'removed';
-    return printResult(context, lines.join('\n'), { group: group.id, [key]: ids });
+    return { text: lines.join('\n'), json: { group: group.id, [key]: ids } };
   },
 });
 
@@ -158,18 +144,16 @@ const sgRm = defineAwsCommand({
   description:
     'Removes a security group that tserf has created. AWS refuses while an instance or a rule uses it.',
   flags: { ...yesFlag, ...dryRunFlag, ...vpcFlag },
-  async run(context, { tools, aws, signal }) {
-    const { args, flags, io } = context;
-    const [name = ''] = args;
+  async run({ args: [name = ''], flags, io }, { tools, aws, signal }) {
     const group = await tools.findGroup(aws, name, flags.vpc, signal);
     const label = `the security group "${group.name}" (${group.id})`;
     if (flags['dry-run']) {
       await tools.removeGroup(aws, group, { isDryRun: true, signal });
-      return printResult(context, `AWS would remove ${label}.`, { would_remove: group.id });
+      return { text: `AWS would remove ${label}.`, json: { would_remove: group.id } };
     }
     if (!(await isConfirmed(io, `Remove ${label}?`, flags.yes))) return 1;
     await tools.removeGroup(aws, group, { signal });
-    return printResult(context, `Removed ${label}.`, { removed: group.id });
+    return { text: `Removed ${label}.`, json: { removed: group.id } };
   },
 });
 
@@ -177,11 +161,10 @@ const sgShow = defineAwsCommand({
   usage: 'aws sg show [options] group',
   description: 'Shows the rules of a security group, which is given by its ID or name.',
   flags: { ...vpcFlag },
-  async run(context, { tools, aws, signal }) {
-    const [name = ''] = context.args;
-    const group = await tools.findGroup(aws, name, context.flags.vpc, signal);
+  async run({ args: [name = ''], flags }, { tools, aws, signal }) {
+    const group = await tools.findGroup(aws, name, flags.vpc, signal);
     const rows = group.rules.map((rule) => [rule.id, rule.direction, tools.permissionText(rule)]);
-    return printTable(context, ['RULE', 'DIRECTION', 'ALLOWS'], rows, toJson(group));
+    return { text: formatTable(['RULE', 'DIRECTION', 'ALLOWS'], rows), json: toJson(group) };
   },
 });
 

@@ -3,7 +3,7 @@ import { defineAwsCommand } from '../../aws/client.js';
 import { checkSelection, clusterFlag, selectionOf } from '../../aws/instances.js';
 import { alignColumns } from '../../format/columns.js';
 import { toJson } from '../../format/json.js';
-import { printResult, showValue } from '../../output.js';
+import { showValue } from '../../output.js';
 
 export const command = defineAwsCommand({
   usage: 'aws show [options] [instance ...]',
@@ -14,7 +14,7 @@ export const command = defineAwsCommand({
   async run(context, { tools, aws, signal }) {
     const instances = await tools.findInstances(aws, selectionOf(context), signal);
     const text = instances.map(details).join('\n\n');
-    return printResult(context, text || 'There are no instances.', toJson(instances));
+    return { text: text || 'There are no instances.', json: toJson(instances) };
   },
 });
 

@@ -13,9 +13,7 @@ export const command = defineAwsCommand({
     ['tserf aws ssh lab-001', 'Open a shell.'],
     ['tserf aws ssh lab-001 -user=admin df -h /', 'Run a command as another user.'],
   ],
-  async run(context, { tools, aws, signal }) {
-    const { args, flags } = context;
-    const [word = '', ...command] = args;
+  async run({ args: [word = '', ...command], flags }, { tools, aws, signal }) {
     const [instance] = await tools.findInstances(aws, { instances: [word] }, signal);
     if (instance === undefined) return 1;
     const { user, 'identity-file': identityFile, port } = flags;

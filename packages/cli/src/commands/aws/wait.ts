@@ -1,7 +1,8 @@
 import { doStep, OperationError } from '@tserf/core/internal';
 import { defineAwsCommand } from '../../aws/client.js';
-import { checkSelection, clusterFlag, printInstances, selectionOf } from '../../aws/instances.js';
+import { checkSelection, clusterFlag, instanceTable, selectionOf } from '../../aws/instances.js';
 import { choice, duration, integer } from '../../flags.js';
+import { toJson } from '../../format/json.js';
 import { progressFlag, stepPrinter } from '../../operations/operation.js';
 
 const goals = ['running', 'reachable', 'ssh', 'stopped', 'terminated'] as const;
@@ -37,6 +38,6 @@ export const command = defineAwsCommand({
     const instances = await doStep({ onStep }, goal, flags.cluster ?? args.join(', '), () =>
       tools.waitForInstances(aws, ids, goal, options),
     );
-    return printInstances(context, instances);
+    return { text: instanceTable(instances), json: toJson(instances) };
   },
 });

@@ -1,10 +1,10 @@
 import type { Fault, Recovery, Rehearsal, TimedSighting } from '@tserf/docker-tools';
 import { defineEngineCommand } from '../../docker/engine.js';
-import { dryRunFlag, printPlan, refreshSetup } from '../../docker/making.js';
+import { dryRunFlag, planResult, refreshSetup } from '../../docker/making.js';
 import { bool, duration, integer } from '../../flags.js';
 import { toJson } from '../../format/json.js';
 import { progressFlag, stepPrinter } from '../../operations/operation.js';
-import { printResult, printText, showValue } from '../../output.js';
+import { printText, showValue } from '../../output.js';
 
 /** The faults of `@tserf/docker-tools`, which is loaded only when the command runs, and their end. */
 const actions: readonly (Fault | 'heal')[] = ['pause', 'kill', 'cut', 'lossy', 'heal'];
@@ -58,7 +58,7 @@ export const command = defineEngineCommand({
         action === 'heal'
           ? await tools.previewHeal(engine, name)
           : await tools.previewRehearsal(engine, name, nodes, action, { keepsFault });
-      return printPlan(context, steps);
+      return planResult(steps);
     }
     const options = {
       signal,
@@ -69,7 +69,7 @@ export const command = defineEngineCommand({
     if (action === 'heal') {
       const recovery = await tools.watchRecovery(engine, name, options);
       await refreshSetup(world, name, io);
-      return printResult(context, recoveryText(recovery), toJson(recovery));
+      return { text: recoveryText(recovery), json: toJson(recovery) };
     }
     const rehearsal = await tools.rehearseFailure(engine, name, nodes, action, {
       ...options,
@@ -81,11 +81,7 @@ export const command = defineEngineCommand({
     const next = keepsFault
       ? `Repair with: tserf docker cluster chaos ${name} heal`
       : recoveryText(rehearsal);
-    return printResult(
-      context,
-      `${detectionText(rehearsal, flags.for)}\n${next}`,
-      toJson(rehearsal),
-    );
+    return { text: `${detectionText(rehearsal, flags.for)}\n${next}`, json: toJson(rehearsal) };
   },
 });
 

@@ -3,7 +3,6 @@ import { statusJson, statusTable } from '../../docker/cluster-text.js';
 import { defineEngineCommand } from '../../docker/engine.js';
 import { renderStatus } from '../../docker/watch-status.js';
 import { bool } from '../../flags.js';
-import { printResult } from '../../output.js';
 import { watch } from '../../terminal/watch.js';
 
 export const command = defineEngineCommand({
@@ -24,8 +23,7 @@ export const command = defineEngineCommand({
     const text = ({ nodes }: ClusterStatus) => statusTable(nodes);
     if (!flags.watch) {
       const status = await read(signal);
-      printResult(context, text(status), statusJson(status));
-      return status.isComplete ? 0 : 1;
+      return { text: text(status), json: statusJson(status), exitCode: status.isComplete ? 0 : 1 };
     }
     await watch(context, signal, { read, render: renderStatus, text, json: statusJson });
     return 0;

@@ -6,13 +6,13 @@ import {
   makingFlags,
   makingOptions,
   noteUnchanged,
-  printPlan,
+  planResult,
   readKeyFile,
 } from '../../docker/making.js';
 import { bool, choice, type FlagTable, type FlagValues, integer, list, text } from '../../flags.js';
 import type { Io } from '../../io.js';
 import { stepJson } from '../../operations/operation.js';
-import { printLine, printResult } from '../../output.js';
+import { printLine } from '../../output.js';
 
 const publishable: readonly Publishable[] = ['gossip', 'rpc'];
 
@@ -80,7 +80,7 @@ export const command = defineEngineCommand({
     const what = { isRecreated: flags.recreate, pull: policy };
     if (flags['dry-run']) {
       const steps = await tools.previewUp(engine, name, flags.n, settings, what);
-      return printPlan(context, image === undefined ? steps.map(built) : steps);
+      return planResult(image === undefined ? steps.map(built) : steps);
     }
     const making = makingOptions(context, world);
     if (image === undefined) await tools.ownImage(engine, { ...making, tserf: ownFolder() });
@@ -94,7 +94,7 @@ export const command = defineEngineCommand({
         : (await tools.initCluster(engine, name, n, settings, { ...options, folder })).cluster;
     noteUnchanged(io, name, making);
     const json = { ...clusterJson(cluster), steps: making.steps.map(stepJson) };
-    return printResult(context, nodeTable(cluster.nodes), json);
+    return { text: nodeTable(cluster.nodes), json };
   },
 });
 

@@ -6,22 +6,21 @@ import {
   makingFlags,
   makingOptions,
   noteUnchanged,
-  printPlan,
+  planResult,
   refreshSetup,
 } from '../../docker/making.js';
 import { duration, integer } from '../../flags.js';
 import { isConfirmed, yesFlag } from '../../operations/confirm.js';
 import { progressFlag, stepPrinter } from '../../operations/operation.js';
-import { printResult } from '../../output.js';
 
 const ls = defineEngineCommand({
   usage: 'docker cluster ls [options]',
   description: 'Lists the clusters on a Docker Engine that tserf has created.',
   changesNothing: true,
-  async run(context, { tools, engine }) {
+  async run(_, { tools, engine }) {
     const clusters = await tools.listClusters(engine);
     const text = clusters.length === 0 ? 'There are no clusters.' : clusterTable(clusters);
-    return printResult(context, text, clusters.map(clusterJson));
+    return { text, json: clusters.map(clusterJson) };
   },
 });
 
@@ -39,12 +38,12 @@ const scale = defineEngineCommand({
     const [name = ''] = args;
     const { n = 0 } = flags;
     const { tools, engine } = world;
-    if (flags['dry-run']) return printPlan(context, await tools.previewScale(engine, name, n));
+    if (flags['dry-run']) return planResult(await tools.previewScale(engine, name, n));
     const options = makingOptions(context, world);
     const cluster = await tools.clusterScale(engine, name, n, options);
     noteUnchanged(io, name, options);
     await refreshSetup(world, name, io);
-    return printResult(context, nodeTable(cluster.nodes), clusterJson(cluster));
+    return { text: nodeTable(cluster.nodes), json: clusterJson(cluster) };
   },
 });
 
@@ -59,10 +58,10 @@ const heal = defineEngineCommand({
     const { args, flags, io } = context;
     const [name = ''] = args;
     const { tools, engine } = world;
-    if (flags['dry-run']) return printPlan(context, await tools.previewHeal(engine, name));
+    if (flags['dry-run']) return planResult(await tools.previewHeal(engine, name));
     const cluster = await tools.clusterHeal(engine, name, makingOptions(context, world));
     await refreshSetup(world, name, io);
-    return printResult(context, nodeTable(cluster.nodes), clusterJson(cluster));
+    return { text: nodeTable(cluster.nodes), json: clusterJson(cluster) };
   },
 });
 
@@ -81,18 +80,16 @@ const down = defineEngineCommand({
     ...dryRunFlag,
   },
   examples: [['tserf docker cluster down lab -yes', 'Remove a cluster in a script.']],
-  async run(context, { tools, engine, signal }) {
-    const { args, flags, io } = context;
-    const [name = ''] = args;
+  async run({ args: [name = ''], flags, io }, { tools, engine, signal }) {
     const found = await tools.findCluster(engine, name);
     if (found === undefined)
-      return printResult(context, `There is no cluster "${name}".`, { removed: 0 });
-    if (flags['dry-run']) return printPlan(context, await tools.previewDown(engine, name));
+      return { text: `There is no cluster "${name}".`, json: { removed: 0 } };
+    if (flags['dry-run']) return planResult(await tools.previewDown(engine, name));
     const question = `Remove the cluster "${name}" (containers: ${found.nodes.length})?`;
     if (!(await isConfirmed(io, question, flags.yes))) return 1;
     const options = { signal, timeoutMs: flags.timeout, onStep: stepPrinter(io, flags.progress) };
     const removed = await tools.clusterDown(engine, name, options);
-    return printResult(context, `Removed "${name}" (containers: ${removed}).`, { removed });
+    return { text: `Removed "${name}" (containers: ${removed}).`, json: { removed } };
   },
 });
 

@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { isOperationError } from '@tserf/core/internal';
 import { defineCommand } from '../../command.js';
 import { connect, engineFlags, loadDockerTools } from '../../docker/engine.js';
-import { printChecks } from '../../operations/findings.js';
+import { checksResult } from '../../operations/findings.js';
 import { runOperation } from '../../operations/operation.js';
 
 export const command = defineCommand({
@@ -25,7 +25,7 @@ export const command = defineCommand({
         processStatus: await readFile('/proc/self/status', 'utf8').catch(() => ''),
         path: io.env['PATH'] ?? '',
       });
-      return printChecks(context, [...engine, ...machine]);
+      return checksResult([...engine, ...machine]);
     });
   },
 });

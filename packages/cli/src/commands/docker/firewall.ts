@@ -3,7 +3,7 @@ import { defineEngineCommand } from '../../docker/engine.js';
 import { bool, choice } from '../../flags.js';
 import { formatTable } from '../../format/columns.js';
 import { exitCodeOf, failOnFlag, findingTable } from '../../operations/findings.js';
-import { printLine, printResult, showValue } from '../../output.js';
+import { showValue } from '../../output.js';
 
 const audit = defineEngineCommand({
   usage: 'docker firewall audit [options]',
@@ -11,12 +11,10 @@ const audit = defineEngineCommand({
     'Looks for gaps between the containers on this machine. Follows the rules of the packet filter for packets within and between all networks, and names the rule that lets them through. Also checks published ports and settings, and tries whether agents take commands without a key. Needs root, iptables, and the engine on this machine.',
   flags: { ...failOnFlag('medium') },
   changesNothing: true,
-  async run(context, { tools, engine }) {
-    const { flags } = context;
+  async run({ flags }, { tools, engine }) {
     const findings = await tools.auditFirewall(engine);
     const json = findings.map((finding) => ({ ...finding }));
-    printResult(context, findingTable(findings), json);
-    return exitCodeOf(findings, flags['fail-on']);
+    return { text: findingTable(findings), json, exitCode: exitCodeOf(findings, flags['fail-on']) };
   },
 });
 
@@ -32,16 +30,14 @@ const show = defineEngineCommand({
     ipv6: bool('Show the rules for IPv6.', false),
   },
   changesNothing: true,
-  async run(context, { tools, engine }) {
-    const { flags, io } = context;
+  async run({ flags }, { tools, engine }) {
     const kind = flags.ipv6 ? 'ipv6' : 'ipv4';
     const { policies, rules, warning } = await tools.firewallRules(engine, flags.table, kind);
     const ends = [...policies].map(([chain, policy]) => [chain, '-', `otherwise ${policy}`]);
     const rows = rules.map(({ chain, packets, text }) => [chain, packets, text]);
-    const shown = formatTable(['CHAIN', 'PACKETS', 'RULE'], [...rows, ...ends]);
-    printResult(context, shown, { policies, rules: rules.map((rule) => ({ ...rule })) });
-    if (warning !== undefined) printLine(io.stderr, `Warning: ${showValue(warning)}`);
-    return 0;
+    const text = formatTable(['CHAIN', 'PACKETS', 'RULE'], [...rows, ...ends]);
+    const json = { policies, rules: rules.map((rule) => ({ ...rule })) };
+    return { text, json, note: warning && `Warning: ${showValue(warning)}` };
   },
 });
 

@@ -1,7 +1,6 @@
 import { commandTable, defineCommandGroup } from '../../command.js';
 import { defineEngineCommand, ownFolder } from '../../docker/engine.js';
 import { bool, list, text } from '../../flags.js';
-import { printResult } from '../../output.js';
 
 const build = defineEngineCommand({
   usage: 'docker image build -tserf [options] [-plugins package ...]',
@@ -25,8 +24,7 @@ const build = defineEngineCommand({
     ['tserf docker image build -plugins=@acme/pager', 'Let all clusters have a plugin.'],
     ['tserf docker image build -base=registry.example/node:24-alpine', 'Use a private registry.'],
   ],
-  async run(context, { tools, engine, signal }) {
-    const { args, flags, io } = context;
+  async run({ args, flags, io }, { tools, engine, signal }) {
     const image = await tools.buildOwnImage(engine, {
       tserf: ownFolder(),
       plugins: [...flags.plugins, ...args].map((name) => tools.findPackage(process.cwd(), name)),
@@ -35,7 +33,7 @@ const build = defineEngineCommand({
       signal,
       onOutput: (bytes) => io.stderr.write(bytes),
     });
-    return printResult(context, image, { image });
+    return { text: image, json: { image } };
   },
 });
 

@@ -1,9 +1,8 @@
 import { clusterJson } from '../../docker/cluster-text.js';
 import { defineEngineCommand } from '../../docker/engine.js';
-import { makingFlags, makingOptions, noteUnchanged, printPlan } from '../../docker/making.js';
+import { makingFlags, makingOptions, noteUnchanged, planResult } from '../../docker/making.js';
 import { bool, text } from '../../flags.js';
 import { toJson } from '../../format/json.js';
-import { printResult } from '../../output.js';
 
 export const command = defineEngineCommand({
   usage: 'docker init [options] image n',
@@ -26,15 +25,13 @@ export const command = defineEngineCommand({
     const [image = '', count = ''] = args;
     const { tools, engine } = world;
     const what = [engine, flags.name, Number(count), { image }] as const;
-    if (flags['dry-run']) return printPlan(context, await tools.previewUp(...what));
+    if (flags['dry-run']) return planResult(await tools.previewUp(...what));
     const making = makingOptions(context, world);
     const options = { ...making, folder: flags.dir, hasEc2Names: flags['ec2-metadata'] };
     const { cluster, setup } = await tools.initCluster(...what, options);
     noteUnchanged(io, flags.name, making);
     const veths = new Map(setup.rows.map(({ node, veth }) => [node, veth]));
-    return printResult(context, tools.formatSetupDb(setup).trimEnd(), {
-      ...clusterJson(cluster),
-      nodes: toJson(cluster.nodes.map((node) => ({ ...node, veth: veths.get(node.name) }))),
-    });
+    const nodes = toJson(cluster.nodes.map((node) => ({ ...node, veth: veths.get(node.name) })));
+    return { text: tools.formatSetupDb(setup).trimEnd(), json: { ...clusterJson(cluster), nodes } };
   },
 });

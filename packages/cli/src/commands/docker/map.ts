@@ -3,7 +3,6 @@ import { bool, text } from '../../flags.js';
 import { formatTable } from '../../format/columns.js';
 import { toJson } from '../../format/json.js';
 import { readGivenFile } from '../../operations/operation.js';
-import { printLine, printResult } from '../../output.js';
 
 export const command = defineEngineCommand({
   usage: 'docker map [options] [cluster]',
@@ -25,9 +24,7 @@ export const command = defineEngineCommand({
     ],
   ],
   changesNothing: true,
-  async run(context, { tools, engine }) {
-    const { args, flags, io } = context;
-    const [cluster] = args;
+  async run({ args: [cluster], flags }, { tools, engine }) {
     const rows = await tools.mapContainers(engine, {
       isAll: flags.all,
       ...(cluster === undefined ? {} : { cluster }),
@@ -35,8 +32,8 @@ export const command = defineEngineCommand({
     if (flags.check !== undefined) {
       const file = await readGivenFile(flags.check, 'the file');
       const changes = tools.compareSetup(tools.parseSetupDb(file), rows);
-      printResult(context, changes.join('\n') || `${flags.check} is up to date`, { changes });
-      return changes.length === 0 ? 0 : 1;
+      const text = changes.join('\n') || `${flags.check} is up to date`;
+      return { text, json: { changes }, exitCode: changes.length === 0 ? 0 : 1 };
     }
     const table = formatTable(
       ['NODE', 'CONTAINER', 'NETWORK', 'ADDRESS', 'VETH'],
@@ -44,13 +41,9 @@ export const command = defineEngineCommand({
         ...[row.node, containerId.slice(0, 12), row.network, row.address, row.veth],
       ]),
     );
-    printResult(context, table, toJson(rows));
-    if (rows.some(({ address, veth }) => address !== undefined && veth === undefined)) {
-      printLine(
-        io.stderr,
-        'Some interfaces are unknown: run this as root, on the machine of the engine.',
-      );
-    }
-    return 0;
+    const note = rows.some(({ address, veth }) => address !== undefined && veth === undefined)
+      ? 'Some interfaces are unknown: run this as root, on the machine of the engine.'
+      : undefined;
+    return { text: table, json: toJson(rows), note };
   },
 });

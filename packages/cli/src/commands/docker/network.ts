@@ -2,21 +2,20 @@ import { commandTable, defineCommandGroup } from '../../command.js';
 import { defineEngineCommand } from '../../docker/engine.js';
 import { formatTable } from '../../format/columns.js';
 import { toJson } from '../../format/json.js';
-import { printResult } from '../../output.js';
 
 const ls = defineEngineCommand({
   usage: 'docker network ls [options]',
   description:
     'Lists the networks of an engine. "ICC" says whether the containers of a network may talk to each other, which gossip needs; "INTERFACE" is what connects them on the machine of the engine.',
   changesNothing: true,
-  async run(context, { tools, engine }) {
+  async run(_, { tools, engine }) {
     const networks = await tools.listNetworks(engine);
     const rows = networks.map(({ name, driver, subnets, interfaceName, allowsTraffic }) => {
       const icc = interfaceName && (allowsTraffic ? 'on' : 'off');
       return [name, driver, subnets.join(', '), icc, interfaceName];
     });
     const table = formatTable(['NETWORK', 'DRIVER', 'SUBNET', 'ICC', 'INTERFACE'], rows);
-    return printResult(context, table, toJson(networks));
+    return { text: table, json: toJson(networks) };
   },
 });
 

@@ -1,7 +1,6 @@
 import { defineEngineCommand } from '../../docker/engine.js';
 import { integer } from '../../flags.js';
 import { toJson } from '../../format/json.js';
-import { printLine, printResult } from '../../output.js';
 
 export const command = defineEngineCommand({
   usage: 'docker ping [options] from to',
@@ -10,17 +9,13 @@ export const command = defineEngineCommand({
   flags: { count: integer('N', 'How many pings to send, one each second.', 3) },
   examples: [['tserf docker ping lab-001 lab-002', 'See whether two nodes reach each other.']],
   check: ({ flags }) => (flags.count < 1 ? '-count is at least 1.' : undefined),
-  async run(context, { tools, engine, signal }) {
-    const { args, flags, io } = context;
-    const [from = '', to = ''] = args;
+  async run({ args: [from = '', to = ''], flags }, { tools, engine, signal }) {
     const result = await tools.pingContainer(engine, from, to, { count: flags.count, signal });
     const { address, sent, received, averageMs, reason } = result;
     const time = averageMs === undefined ? '' : `, ${averageMs.toFixed(2)} ms on average`;
     const text = `${from} > ${to} (${address}): ${received} of ${sent} pings answered${time}`;
     const json = toJson({ from, to, address, sent, received, averageMs, reason });
-    printResult(context, text, json);
-    if (received > 0) return 0;
-    if (reason !== undefined) printLine(io.stderr, `Reason: ${reason}.`);
-    return 1;
+    if (received > 0) return { text, json };
+    return { text, json, note: reason && `Reason: ${reason}.`, exitCode: 1 };
   },
 });
