@@ -235,9 +235,9 @@ function readValue(name: string, { kind, choices = [] }: FlagDeclaration, text: 
       return text;
     case 'pairs':
     case 'patterns': {
-      const pair = splitPair(text);
-      if (pair !== undefined) return [pair.key, pair.value] as const;
-      throw invalid('write NAME=VALUE');
+      const equals = text.indexOf('=');
+      if (equals < 1) throw invalid('write NAME=VALUE');
+      return [text.slice(0, equals), text.slice(equals + 1)] as const;
     }
     case 'choice':
       if (choices.includes(text)) return text;
@@ -261,11 +261,4 @@ function readValue(name: string, { kind, choices = [] }: FlagDeclaration, text: 
         throw error;
       }
   }
-}
-
-/** Splits `KEY=VALUE` at the first `=`. `undefined` without a `=` or without a key; the value may be empty. */
-export function splitPair(pair: string): { key: string; value: string } | undefined {
-  const equals = pair.indexOf('=');
-  if (equals < 1) return undefined;
-  return { key: pair.slice(0, equals), value: pair.slice(equals + 1) };
 }

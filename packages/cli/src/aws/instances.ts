@@ -1,7 +1,6 @@
 import type { Instance, Selection } from '@tserf/aws-tools';
-import { OperationError } from '@tserf/core/internal';
 import type { CommandContext } from '../command-types.js';
-import { type FlagTable, list, splitPair, text } from '../flags.js';
+import { type FlagTable, pairs, text } from '../flags.js';
 import { formatTable } from '../format/columns.js';
 
 /** The flag of commands that work on instances or on a whole cluster. */
@@ -9,8 +8,10 @@ export const clusterFlag = {
   cluster: text('NAME', 'All instances of this cluster, instead of single ones.'),
 } satisfies FlagTable;
 
-export const tagFlag = {
-  tag: list('KEY=VALUE', 'Only instances with this tag.'),
+/** The flags of commands that list instances. */
+export const filterFlags = {
+  cluster: text('NAME', 'Only instances of this cluster.'),
+  tag: pairs('KEY=VALUE', 'Only instances with this tag.'),
 } satisfies FlagTable;
 
 type SelectionContext = Pick<CommandContext<typeof clusterFlag>, 'args' | 'flags'>;
@@ -26,19 +27,6 @@ export function checkSelection({ args, flags }: SelectionContext): string | unde
 /** Which instances such a command is about. */
 export function selectionOf({ args, flags: { cluster } }: SelectionContext): Selection {
   return cluster === undefined ? { instances: args } : { cluster };
-}
-
-/** Reads `KEY=VALUE` flags. Throws `OperationError`. */
-export function readTags(pairs: readonly string[]): ReadonlyMap<string, string> {
-  return new Map(
-    pairs.map((pair) => {
-      const tag = splitPair(pair);
-      if (tag !== undefined) return [tag.key, tag.value];
-      throw new OperationError('INVALID', `invalid tag "${pair}"`, {
-        remedy: 'write -tag name=value',
-      });
-    }),
-  );
 }
 
 export function instanceTable(instances: readonly Instance[]): string {

@@ -14,3 +14,10 @@ test.each([
   expect(stderr).toMatch(/^Error: -(region|cluster|vpc|sg) is empty$/m);
   expect(code).toBe(2);
 });
+
+test.each(['ls', 'ips', 'launch'])('tserf aws %s refuses a tag without a name', async (command) => {
+  const { code, stderr } = await run(['aws', command, '-tag==web']);
+
+  expect(stderr).toMatch(/^invalid value "=web" for flag -tag: write NAME=VALUE$/m);
+  expect(code).toBe(2);
+});

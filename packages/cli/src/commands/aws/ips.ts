@@ -1,7 +1,7 @@
 import type { Instance } from '@tserf/aws-tools';
 import { isOperationError } from '@tserf/core/internal';
 import { defineAwsCommand } from '../../aws/client.js';
-import { readTags, tagFlag } from '../../aws/instances.js';
+import { filterFlags } from '../../aws/instances.js';
 import { bool, text } from '../../flags.js';
 import { showText } from '../../output.js';
 
@@ -19,8 +19,7 @@ export const command = defineAwsCommand({
     public: bool('Public IPv4 addresses. This is the default.', false),
     private: bool('Private IPv4 addresses.', false),
     v6: bool('IPv6 addresses.', false),
-    cluster: text('NAME', 'Only instances of this cluster.'),
-    ...tagFlag,
+    ...filterFlags,
     state: text('STATE', 'Only instances in this state.', 'running'),
     'all-regions': bool('Ask all regions instead of one.', false),
   },
@@ -37,7 +36,7 @@ export const command = defineAwsCommand({
   async run({ flags }, { tools, aws, inRegion, signal }) {
     const kind = flags.private ? 'private' : flags.v6 ? 'v6' : 'public';
     const { cluster, state, 'all-regions': isEverywhere } = flags;
-    const filter = { cluster, tags: readTags(flags.tag), states: [state] };
+    const filter = { cluster, tags: new Map(flags.tag), states: [state] };
     const regions = isEverywhere ? await tools.listRegions(aws, signal) : [await aws.region()];
     const problems: string[] = [];
     const found = await Promise.all(

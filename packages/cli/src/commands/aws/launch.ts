@@ -1,8 +1,8 @@
 import { defineAwsCommand } from '../../aws/client.js';
 import { sshFlags } from '../../aws/flags.js';
-import { instanceTable, readTags } from '../../aws/instances.js';
+import { instanceTable } from '../../aws/instances.js';
 import { userDataFlags, userDataOf } from '../../aws/user-data.js';
-import { bool, choice, duration, integer, list, text } from '../../flags.js';
+import { bool, choice, duration, integer, list, pairs, text } from '../../flags.js';
 import { formatJson, toJson } from '../../format/json.js';
 import { progressFlag, stepPrinter } from '../../operations/operation.js';
 import { printLine, printResult } from '../../output.js';
@@ -31,7 +31,7 @@ export const command = defineAwsCommand({
       'The IAM instance profile: what programs there may do in AWS.',
     ),
     ...userDataFlags,
-    tag: list('KEY=VALUE', 'One more tag.'),
+    tag: pairs('KEY=VALUE', 'One more tag.'),
     wait: choice('STATE', 'How far to wait.', goals, 'reachable'),
     timeout: duration('DURATION', 'How long each of these may take. Default: 10m.', 600_000),
     ssh: bool('Then open a shell on the first instance.', false),
@@ -84,7 +84,7 @@ export const command = defineAwsCommand({
       key: flags['key-name'],
       instanceProfile: flags['instance-profile'],
       userData: userData?.script,
-      tags: readTags(flags.tag),
+      tags: new Map(flags.tag),
     };
     const token = flags['client-token'];
     if (flags['dry-run']) {

@@ -1,6 +1,6 @@
 import { defineAwsCommand } from '../../aws/client.js';
-import { instanceTable, readTags, tagFlag } from '../../aws/instances.js';
-import { list, text } from '../../flags.js';
+import { filterFlags, instanceTable } from '../../aws/instances.js';
+import { list } from '../../flags.js';
 import { toJson } from '../../format/json.js';
 
 export const command = defineAwsCommand({
@@ -8,14 +8,13 @@ export const command = defineAwsCommand({
   description:
     'Lists the instances of a region: those of tserf and all others. Terminated ones are left out unless you ask for their state.',
   flags: {
-    cluster: text('NAME', 'Only instances of this cluster.'),
-    ...tagFlag,
+    ...filterFlags,
     state: list('STATE', 'Only instances in this state, such as running.'),
   },
   examples: [['tserf aws ls -cluster=lab', 'List the instances of a cluster.']],
   async run({ flags }, { tools, aws, signal }) {
     const { cluster, state } = flags;
-    const tags = readTags(flags.tag);
+    const tags = new Map(flags.tag);
     const states = state.length === 0 ? undefined : state;
     const instances = await tools.listInstances(aws, { cluster, tags, states }, signal);
     return { text: instanceTable(instances), json: toJson(instances) };
