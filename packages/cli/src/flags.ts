@@ -144,29 +144,9 @@ export function parseFlags<const T extends FlagTable>(
   args: readonly string[],
   syntax: Syntax = {},
 ): ParsedFlags<T> {
-  const { given, rest } = scan(table, args, syntax);
+  const { hasPayload, startsProgram, isProgram } = syntax;
   const values: Record<string, unknown> = {};
   for (const [name, flag] of Object.entries(table)) values[name] = flag.fallback;
-  for (const { name, value } of given) {
-    const flag = table[name];
-    if (flag === undefined) continue;
-    const read = readValue(name, flag, value);
-    const isList = flag.kind === 'list' || flag.kind === 'pairs';
-    if (flag.kind === 'patterns')
-      values[name] = addPattern(name, values[name] as Patterns, read as Pair);
-    else values[name] = isList ? [...(values[name] as unknown[]), read] : read;
-  }
-  return { values: values as FlagValues<T>, given, rest };
-}
-
-function addPattern(flag: string, given: Patterns, [key, pattern]: Pair): Patterns {
-  if (!Object.hasOwn(given, key)) return { ...given, [key]: pattern };
-  const both = `${key}=${given[key]}|${pattern}`;
-  throw new FlagError(`-${flag} has two patterns for ${key} (write one for both: ${both})`);
-}
-
-function scan(table: FlagTable, args: readonly string[], syntax: Syntax) {
-  const { hasPayload, startsProgram, isProgram } = syntax;
   const given: GivenFlag[] = [];
   const words: string[] = [];
   let at = 0;
@@ -195,11 +175,10 @@ function scan(table: FlagTable, args: readonly string[], syntax: Syntax) {
     const isBool = flag.kind === 'bool';
     const value = inline ?? (isBool ? 'true' : args[at++]);
     if (value === undefined) throw new FlagError(`flag needs an argument: -${name}`);
-    // Go stops at the first mistake, so check the value before the next flag.
-    readValue(name, flag, value);
+    values[name] = readValue(name, flag, value, values[name]);
     given.push({ name, value });
   }
-  return { given, rest: [...words, ...args.slice(at)] };
+  return { values: values as FlagValues<T>, given, rest: [...words, ...args.slice(at)] };
 }
 
 /** Serf would send such a payload. Whoever writes it means the flag, so it is refused. */
@@ -226,18 +205,23 @@ const BOOLEANS: ReadonlyMap<string, boolean> = new Map([
   ...['0', 'f', 'F', 'FALSE', 'false', 'False'].map((word) => [word, false] as const),
 ]);
 
-function readValue(name: string, { kind, choices = [] }: FlagDeclaration, text: string) {
+/** The value of a flag after `text` was given for it. Flags that may be given many times add to their value `before`. */
+function readValue(name: string, flag: FlagDeclaration, text: string, before: unknown) {
+  const { kind, choices = [] } = flag;
   const invalid = (reason: string) =>
     new FlagError(`invalid value ${goQuote(text)} for flag -${name}: ${reason}`);
   switch (kind) {
     case 'text':
-    case 'list':
       return text;
+    case 'list':
+      return [...(before as Values['list']), text];
     case 'pairs':
     case 'patterns': {
       const equals = text.indexOf('=');
       if (equals < 1) throw invalid('write NAME=VALUE');
-      return [text.slice(0, equals), text.slice(equals + 1)] as const;
+      const pair: Pair = [text.slice(0, equals), text.slice(equals + 1)];
+      if (kind === 'patterns') return addPattern(name, before as Patterns, pair);
+      return [...(before as Values['pairs']), pair];
     }
     case 'choice':
       if (choices.includes(text)) return text;
@@ -261,4 +245,10 @@ function readValue(name: string, { kind, choices = [] }: FlagDeclaration, text: 
         throw error;
       }
   }
+}
+
+function addPattern(flag: string, given: Patterns, [key, pattern]: Pair): Patterns {
+  if (!Object.hasOwn(given, key)) return { ...given, [key]: pattern };
+  const both = `${key}=${given[key]}|${pattern}`;
+  throw new FlagError(`-${flag} has two patterns for ${key} (write one for both: ${both})`);
 }
