@@ -1,14 +1,15 @@
 import { onlyTserf } from '@tserf/core/internal';
-import { defineCommand, printUsageError } from '../command.js';
-import type { CommandContext } from '../command-types.js';
+import { defineCommand } from '../command.js';
+import type { CommandContext, Outcome } from '../command-types.js';
 import { bool, choice, duration, type FlagTable, integer, list, pairs } from '../flags.js';
-import { formatJson, goText } from '../format/json.js';
+import { goText } from '../format/json.js';
 import type { Io } from '../io.js';
-import { printLine, showText, showValue } from '../output.js';
+import { printLine, printText, showText, showValue } from '../output.js';
 import { payloadFlag, readPayload } from '../payload.js';
-import { eachUpdate, type UpdateTaker } from '../query-updates.js';
+import { eachUpdate } from '../query-updates.js';
 import { findReceivers, toFlag } from '../receivers.js';
 import { agentFlags, withAgent } from '../rpc.js';
+import type { RpcClient } from '../rpc-client.js';
 import { isSigned, signFlags } from '../signing/sign-flags.js';
 
 const LARGEST_RELAY_FACTOR = 255;
@@ -61,6 +62,11 @@ export const command = defineCommand({
     ],
     ['tserf query -format=json load | jq .Responses', 'Read the responses in a script.'],
   ],
+  check({ flags }) {
+    if (flags.node.length + flags.tag.length === 0) return undefined;
+    if (Object.keys(flags.to).length > 0) return 'Use either -to, or -node and -tag.';
+    return isSigned(flags) ? 'Select the members for a signed query with -to.' : undefined;
+  },
   async run(context) {
     const { flags, io } = context;
     const [name = '', argument] = context.args;
@@ -72,10 +78,6 @@ export const command = defineCommand({
     let payload = await readPayload(argument, flags['payload-file'], io);
     const serfFilters = { filterNodes: flags.node, filterTags: Object.fromEntries(flags.tag) };
     const isForSome = Object.keys(flags.to).length > 0;
-    if (isForSome && flags.node.length + flags.tag.length > 0)
-      return printUsageError(context, 'Use either -to, or -node and -tag.');
-    if (isSigned(flags) && flags.node.length + flags.tag.length > 0)
-      return printUsageError(context, 'Select the members for a signed query with -to.');
 
     return withAgent(context, 'Error sending query', async (client) => {
       const filters = isForSome ? (await findReceivers(client, flags.to)).filters : serfFilters;
@@ -93,80 +95,49 @@ export const command = defineCommand({
           relayFactor,
           early: flags.early,
         });
-      const printer = flags.format === 'json' ? jsonPrinter(context) : textPrinter(context, name);
-      const end = await eachUpdate(ask, client, io, printer);
-      if (end === 'interrupted') return 1;
-      printer.finish();
-      return 0;
+      return printUpdates(ask, client, context);
     });
   },
 });
 
-interface Printer extends UpdateTaker {
-  finish(): void;
-}
-
-/** Prints each update at once, and the totals at the end. */
-function textPrinter({ flags, io }: QueryContext, name: string): Printer {
-  let acks = 0;
-  let responses = 0;
-  return {
-    begin: () => printLine(io.stdout, `Query '${name}' dispatched`),
+/** Prints each update at once, unless the format is JSON. The result has the totals, or all updates. */
+async function printUpdates(
+  ask: () => ReturnType<RpcClient['query']>,
+  client: RpcClient,
+  context: QueryContext,
+): Promise<Outcome> {
+  const { args, flags, io } = context;
+  const acks: string[] = [];
+  const responses: [from: string, text: string][] = [];
+  const end = await eachUpdate(ask, client, io, {
+    begin: () => printText(context, `Query '${args[0]}' dispatched`),
     take(update) {
-      const from = showValue(update.from);
+      const { from } = update;
       if (update.type === 'ack') {
-        acks++;
-        printLine(io.stdout, `Ack from '${from}'`);
-      } else {
-        responses++;
-        printAnswer(io, `Response from '${from}': `, update.payload, flags.encoding);
+        acks.push(from);
+        return printText(context, `Ack from '${showValue(from)}'`);
       }
+      const payload = Buffer.from(update.payload ?? []);
+      const body = flags.encoding === 'base64' ? Buffer.from(payload.toString('base64')) : payload;
+      responses.push([from, goText(body)]);
+      if (flags.format === 'text') printResponse(io, from, body);
     },
-    finish() {
-      if (!flags['no-ack']) printLine(io.stdout, `Total Acks: ${acks}`);
-      printLine(io.stdout, `Total Responses: ${responses}`);
-    },
-  };
+  });
+  if (end === 'interrupted') return 1;
+  const totalAcks = flags['no-ack'] ? '' : `Total Acks: ${acks.length}\n`;
+  // Go's nil list.
+  const json = { Acks: acks.length === 0 ? null : acks, Responses: new Map(responses) };
+  return { text: `${totalAcks}Total Responses: ${responses.length}`, json };
 }
 
 /**
  * Prints a response without its last newline. A pipe gets the exact bytes. On a terminal, control characters are escaped,
  * because any member could have sent them.
  */
-function printAnswer(
-  io: Io,
-  prefix: string,
-  payload: Uint8Array = new Uint8Array(),
-  encoding: string,
-): void {
-  if (encoding === 'base64') {
-    printLine(io.stdout, prefix + Buffer.from(payload).toString('base64'));
-    return;
-  }
+function printResponse({ stdout }: Io, from: string, payload: Buffer): void {
+  const prefix = `Response from '${showValue(from)}': `;
   const body = payload.at(-1) === NEWLINE ? payload.subarray(0, -1) : payload;
-  if (io.stdout.isTTY === true) {
-    printLine(io.stdout, prefix + showText(Buffer.from(body).toString()));
-    return;
-  }
+  if (stdout.isTTY === true) printLine(stdout, prefix + showText(body.toString()));
   // One write, so that a reader gets the whole line.
-  io.stdout.write(Buffer.concat([Buffer.from(prefix), body, Buffer.of(NEWLINE)]));
-}
-
-/** Prints one document at the end. */
-function jsonPrinter({ flags, io }: QueryContext): Printer {
-  const acks: string[] = [];
-  const responses = new Map<string, string>();
-  const show = (payload: Uint8Array) =>
-    flags.encoding === 'base64' ? Buffer.from(payload).toString('base64') : goText(payload);
-  return {
-    take(update) {
-      if (update.type === 'ack') acks.push(update.from);
-      else responses.set(update.from, show(update.payload ?? new Uint8Array()));
-    },
-    finish() {
-      // Go's nil list.
-      const Acks = acks.length === 0 ? null : acks;
-      printLine(io.stdout, formatJson({ Acks, Responses: responses }));
-    },
-  };
+  else stdout.write(Buffer.concat([Buffer.from(prefix), body, Buffer.of(NEWLINE)]));
 }
