@@ -85,10 +85,7 @@ function argumentProblem<T extends FlagTable>(
  * Explains a wrong command line on stderr, and returns the exit code. Commands with an exit code of their own for this
  * answer with JSON if the script wants that.
  */
-export function printUsageError(
-  { io, flags, usage, usageCode }: UsageContext,
-  message: string,
-): number {
+function printUsageError({ io, flags, usage, usageCode }: UsageContext, message: string): number {
   if (usageCode !== undefined && flags['format'] === 'json') {
     const error = { code: 'INVALID', message, hint: `usage: tserf ${usage}` };
     printLine(io.stdout, formatJson({ ok: false, error }));

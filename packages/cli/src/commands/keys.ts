@@ -1,5 +1,5 @@
 import { KeyError, type KeyReport } from '@tserf/client';
-import { defineCommand, printUsageError } from '../command.js';
+import { defineCommand } from '../command.js';
 import type { Outcome } from '../command-types.js';
 import { bool, type FlagTable, text } from '../flags.js';
 import { formatColumns } from '../format/columns.js';
@@ -19,6 +19,34 @@ const flags = {
 
 type KeysContext = AgentContext<typeof flags>;
 
+/** What Serf prints for each operation, by its flag. */
+const texts = {
+  list: {
+    start: 'Asking all members for installed keys...',
+    success: 'Keys gathered, listing cluster keys...',
+    failure: 'Failed to gather member keys',
+  },
+  install: {
+    start: 'Installing key on all members...',
+    success: 'Successfully installed key!',
+    failure: 'Error installing key',
+  },
+  use: {
+    start: 'Changing primary key on all members...',
+    success: 'Successfully changed primary key!',
+    failure: 'Error changing primary key',
+  },
+  remove: {
+    start: 'Removing key on all members...',
+    success: 'Successfully removed key!',
+    failure: 'Error removing key',
+  },
+};
+
+type Operation = keyof typeof texts;
+
+const operations = Object.keys(texts) as Operation[];
+
 export const command = defineCommand({
   usage: 'keys [options]',
   description: [
@@ -30,84 +58,45 @@ export const command = defineCommand({
     ['tserf keys -install="$KEY" && tserf keys -list', 'Change the key, first half.'],
     ['tserf keys -use="$KEY" && tserf keys -remove="$OLD_KEY"', 'Change the key, second half.'],
   ],
+  check({ flags }) {
+    const { length } = operations.filter((name) => flags[name]);
+    if (length === 0) return 'Give -install, -use, -remove or -list.';
+    return length > 1 ? 'Give only one of -install, -use, -remove and -list.' : undefined;
+  },
   async run(context) {
-    const [operation, ...more] = operations.filter(({ flag }) => context.flags[flag]);
-    if (operation === undefined)
-      return printUsageError(context, 'Give -install, -use, -remove or -list.');
-    if (more.length > 0)
-      return printUsageError(context, 'Give only one of -install, -use, -remove and -list.');
-    return withAgent(context, operation.failure, (client) => carryOut(operation, client, context));
+    const name = operations.find((each) => context.flags[each]) ?? 'list';
+    return withAgent(context, texts[name].failure, (client) => carryOut(name, client, context));
   },
 });
 
-interface Operation {
-  readonly flag: keyof typeof flags;
-  run(client: RpcClient, flags: KeysContext['flags']): Promise<KeyReport>;
-  readonly start: string;
-  readonly success: string;
-  readonly failure: string;
-}
-
-const operations: readonly Operation[] = [
-  {
-    flag: 'list',
-    run: async (client) => {
-      const report = await client.listKeys();
-      // An empty list is also printed.
-      return { ...report, keys: report.keys ?? {} };
-    },
-    start: 'Asking all members for installed keys...',
-    success: 'Keys gathered, listing cluster keys...',
-    failure: 'Failed to gather member keys',
-  },
-  {
-    flag: 'install',
-    run: (client, { install }) => client.installKey(install),
-    start: 'Installing key on all members...',
-    success: 'Successfully installed key!',
-    failure: 'Error installing key',
-  },
-  {
-    flag: 'use',
-    run: (client, { use }) => client.useKey(use),
-    start: 'Changing primary key on all members...',
-    success: 'Successfully changed primary key!',
-    failure: 'Error changing primary key',
-  },
-  {
-    flag: 'remove',
-    run: (client, { remove }) => client.removeKey(remove),
-    start: 'Removing key on all members...',
-    success: 'Successfully removed key!',
-    failure: 'Error removing key',
-  },
-];
-
 async function carryOut(
-  operation: Operation,
+  name: Operation,
   client: RpcClient,
   context: KeysContext,
 ): Promise<Outcome> {
   const { flags, io } = context;
-  printText(context, `==> ${operation.start}`);
+  const { start, success, failure } = texts[name];
+  printText(context, `==> ${start}`);
 
   let report: KeyReport;
   try {
-    report = await operation.run(client, flags);
+    report = await (name === 'list' ? client.listKeys() : client[`${name}Key`](flags[name]));
   } catch (error) {
     const messages = sortedEntries(error instanceof KeyError ? error.report.messages : {});
     const rows = messages.map((row) => `failed: |${row.map(showValue).join('|')}`);
     if (rows.length > 0) printText(context, formatColumns(rows));
     printText(context, '');
-    return printFailure(io, operation.failure, failureText(error));
+    return printFailure(io, failure, failureText(error));
   }
   // Such as a truncated list of keys. On stderr, because Serf does not print these and scripts read stdout.
   for (const [node, message] of sortedEntries(report.messages))
     printLine(io.stderr, `Note: ${showValue(node)}: ${showValue(message)}`);
-  return { text: successText(operation, report), json: reportJson(report) };
+  // An empty list is also printed.
+  if (name === 'list') report = { ...report, keys: report.keys ?? {} };
+  return { text: successText(success, report), json: reportJson(report) };
 }
 
-function successText({ success }: Operation, { keys, numNodes }: KeyReport): string {
+function successText(success: string, { keys, numNodes }: KeyReport): string {
   if (keys === undefined) return `==> ${success}`;
   const rows = sortedEntries(keys).map(
     ([key, have]) => `${showValue(key)} | [${have}/${numNodes}]`,
