@@ -148,21 +148,19 @@ async function offersFor(words: readonly string[], world: CommandWorld): Promise
   const last = flagOf(before.at(-1));
   const takesNext = last !== undefined && last.kind !== 'bool' && !before.at(-1)?.includes('=');
   const flag = inline === undefined ? takesNext && last : flagOf(current);
-  if (flag) {
-    const { choices = [], value } = flag;
-    return offersOf(
-      choices.length > 0 ? choices : placeholders[value],
-      inline ?? current,
-      words,
-      world,
+  if (!flag && current.startsWith('-')) {
+    const dashes = current.startsWith('--') ? '--' : '-';
+    const offers = Object.entries(flags).map(
+      ([name, { kind, about }]): Offer => [`${dashes}${name}${kind === 'bool' ? '' : '='}`, about],
     );
+    return { kind: 'flag', offers: offers.filter(begins) };
   }
-  if (!current.startsWith('-')) return offersOf(argument, current, words, world);
-  const dashes = current.startsWith('--') ? '--' : '-';
-  const offers = Object.entries(flags).map(
-    ([name, { kind, about }]): Offer => [`${dashes}${name}${kind === 'bool' ? '' : '='}`, about],
-  );
-  return { kind: 'flag', offers: offers.filter(begins) };
+  let kind: ArgumentKind | 'directory' | undefined = argument;
+  if (flag) kind = flag.choices?.length ? flag.choices : placeholders[flag.value];
+  if (kind === 'file' || kind === 'directory') return { kind, offers: [] };
+  const all = kind === 'node' ? await memberNames(words, world) : (kind ?? []);
+  const matching = all.filter((word) => word.startsWith(inline ?? current));
+  return { kind: 'word', offers: matching.map((word) => [word]) };
 }
 
 /** What the placeholder in the help says about the value. */
@@ -171,18 +169,6 @@ const placeholders: Readonly<Record<string, ArgumentKind | 'directory'>> = {
   DIR: 'directory',
   NODE: 'node',
 };
-
-async function offersOf(
-  kind: ArgumentKind | 'directory' | undefined,
-  typed: string,
-  words: readonly string[],
-  world: CommandWorld,
-): Promise<Offers> {
-  if (kind === 'file' || kind === 'directory') return { kind, offers: [] };
-  const all = kind === 'node' ? await memberNames(words, world) : (kind ?? []);
-  const offers = all.filter((word) => word.startsWith(typed)).map((word): Offer => [word]);
-  return { kind: 'word', offers };
-}
 
 /** The members that the agent knows; none without an agent. */
 async function memberNames(
