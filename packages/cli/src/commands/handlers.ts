@@ -1,26 +1,21 @@
-import { type HandlerRecord, type MemberRecord, type Received, readHandlers } from '@tserf/client';
+import { type HandlerRecord, type Received, readHandlers } from '@tserf/client';
 import { handlersQuery } from '@tserf/client/protocol';
 import { byCodePoint } from '@tserf/core/internal';
 import type { Outcome, Result } from '../command-types.js';
-import { bool, type FlagTable } from '../flags.js';
+import { bool } from '../flags.js';
 import { alignColumns } from '../format/columns.js';
 import { handlerJson, handlerLine, handlerText } from '../format/handler-text.js';
+import type { Io } from '../io.js';
 import { printLine, showValue } from '../output.js';
 import { eachUpdate } from '../query-updates.js';
-import { type AgentContext, defineAgentCommand, failureText } from '../rpc.js';
+import { defineAgentCommand, failureText } from '../rpc.js';
 import type { RpcClient } from '../rpc-client.js';
-
-const flags = {
-  all: bool('Show the handlers of all members, one line each.', false),
-} satisfies FlagTable;
-
-type HandlersContext = AgentContext<typeof flags>;
 
 export const command = defineAgentCommand({
   usage: 'handlers [options]',
   description:
     "Shows the agent's event handlers: whether each is idle, running, hung or could not be set up, how many events wait, the last result and the last error.",
-  flags,
+  flags: { all: bool('Show the handlers of all members, one line each.', false) },
   examples: [
     ['tserf handlers -all', 'The handlers of the whole cluster.'],
     [
@@ -29,14 +24,14 @@ export const command = defineAgentCommand({
     ],
   ],
   failure: 'Error retrieving handlers',
-  async run(context, client) {
+  async run({ flags, io }, client) {
     try {
-      return await (context.flags.all ? showAll(client, context) : showOwn(client));
+      return await (flags.all ? showAll(client, io) : showOwn(client));
     } catch (error) {
       const isUnknown = /^(Unsupported command|Queries cannot contain)/.test(failureText(error));
       if (!isUnknown) throw error;
       const text = 'this is an agent of Serf, which cannot list its handlers';
-      printLine(context.io.stderr, `${text} (try "tserf info")`);
+      printLine(io.stderr, `${text} (try "tserf info")`);
       return 1;
     }
   },
@@ -54,9 +49,8 @@ async function showOwn(client: RpcClient): Promise<Result> {
 /** The handlers of a member, or why they are unknown. */
 type Answer = readonly HandlerRecord[] | string;
 
-async function showAll(client: RpcClient, context: HandlersContext): Promise<Outcome> {
-  const live = (await client.members()).filter(({ status }) => status === 'alive');
-  const answers = await askAll(client, live, context);
+async function showAll(client: RpcClient, io: Io): Promise<Outcome> {
+  const answers = await askAll(client, io);
   if (answers === undefined) return 1;
   const nodes = [...answers].sort(([a], [b]) => byCodePoint(a, b));
   const rows: string[][] = [];
@@ -76,14 +70,11 @@ async function showAll(client: RpcClient, context: HandlersContext): Promise<Out
 }
 
 /** Every member that runs acknowledges the question, but only agents of tserf answer it. */
-async function askAll(
-  client: RpcClient,
-  live: readonly MemberRecord[],
-  context: HandlersContext,
-): Promise<ReadonlyMap<string, Answer> | undefined> {
+async function askAll(client: RpcClient, io: Io): Promise<Map<string, Answer> | undefined> {
+  const live = (await client.members()).filter(({ status }) => status === 'alive');
   const answers = new Map<string, Answer>(live.map(({ name }) => [name, 'does not respond']));
   const ask = () => client.query(handlersQuery, undefined, { requestAck: true, early: true });
-  const end = await eachUpdate(ask, client, context.io, {
+  const end = await eachUpdate(ask, client, io, {
     take(update) {
       const { from } = update;
       if (update.type === 'response') answers.set(from, listIn(update));

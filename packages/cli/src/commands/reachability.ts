@@ -1,92 +1,86 @@
-import type { QueryUpdate } from '@tserf/client';
+import type { MemberRecord, QueryUpdate } from '@tserf/client';
 import { byCodePoint } from '@tserf/core/internal';
-import type { Outcome } from '../command-types.js';
-import { bool, type FlagTable } from '../flags.js';
+import { bool } from '../flags.js';
 import { printFailure, printLine, printText, showValue } from '../output.js';
 import { eachUpdate } from '../query-updates.js';
-import { type AgentContext, defineAgentCommand, failureText } from '../rpc.js';
-import type { RpcClient } from '../rpc-client.js';
-
-const flags = {
-  verbose: bool('Show each acknowledgement and the times.', false),
-  early: bool(
-    'End as soon as every live member has responded, instead of after the timeout.',
-    false,
-  ),
-} satisfies FlagTable;
-
-type ReachabilityContext = AgentContext<typeof flags>;
+import { defineAgentCommand, failureText } from '../rpc.js';
 
 export const command = defineAgentCommand({
   usage: 'reachability [options]',
   description:
     'Sends a query to the cluster and compares the acknowledgements with the list of live members. This finds members that are listed as alive but cannot be reached, and names that two nodes share. The exit code is 0 when exactly the live members respond.',
-  flags,
+  flags: {
+    verbose: bool('Show each acknowledgement and the times.', false),
+    early: bool(
+      'End as soon as every live member has responded, instead of after the timeout.',
+      false,
+    ),
+  },
   examples: [['tserf reachability -verbose', 'Show which members respond, and how fast.']],
   failure: 'Error sending query',
-  run: test,
-});
+  async run(context, client) {
+    const { flags, io } = context;
+    const say = (line: string) => printText(context, line);
 
-async function test(context: ReachabilityContext, client: RpcClient): Promise<Outcome> {
-  const { flags, io } = context;
-  const say = (line: string) => printText(context, line);
-
-  let members: Awaited<ReturnType<RpcClient['members']>>;
-  try {
-    members = await client.members();
-  } catch (error) {
-    return printFailure(io, 'Error getting members', failureText(error));
-  }
-  const live = new Set(members.filter(({ status }) => status === 'alive').map(({ name }) => name));
-  say(`Total members: ${members.length}, live members: ${live.size}`);
-
-  const startMs = performance.now();
-  const ask = () => client.query('_serf_ping', undefined, { requestAck: true });
-  /** In order of arrival, with duplicates. */
-  const acks: string[] = [];
-  const duplicates: string[] = [];
-  const seen = new Set<string>();
-  const missing = new Set(live);
-  let lastMs = startMs;
-  const begin = () => say('Starting reachability test...');
-  const take = ({ type, from }: QueryUpdate) => {
-    if (type !== 'ack') return;
-    if (flags.verbose) say(`\tAck from '${showValue(from)}'`);
-    if (seen.has(from)) {
-      say(`Duplicate response from '${showValue(from)}'`);
-      duplicates.push(from);
+    let members: readonly MemberRecord[];
+    try {
+      members = await client.members();
+    } catch (error) {
+      return printFailure(io, 'Error getting members', failureText(error));
     }
-    acks.push(from);
-    seen.add(from);
-    missing.delete(from);
-    lastMs = performance.now();
-  };
-  const isDone = () => flags.early && missing.size === 0;
-  const end = await eachUpdate(ask, client, io, { begin, take, isDone });
-  if (end === 'interrupted') {
-    printLine(io.stdout, 'Test interrupted');
-    return 1;
-  }
-  if (flags.verbose) {
-    const tookMs = performance.now() - startMs;
-    say(
-      `Query time: ${seconds(tookMs)} sec, time to last response: ${seconds(lastMs - startMs)} sec`,
+    const live = new Set(
+      members.filter(({ status }) => status === 'alive').map(({ name }) => name),
     );
-  }
+    say(`Total members: ${members.length}, live members: ${live.size}`);
 
-  const unexpected = acks.filter((name) => !live.has(name));
-  const reachable = acks.length === live.size && duplicates.length === 0;
-  const findings = {
-    members: members.length,
-    live: live.size,
-    acks,
-    missing: [...missing].sort(byCodePoint),
-    unexpected,
-    duplicates,
-    reachable,
-  };
-  return { text: verdictOf(findings), json: findings, exitCode: reachable ? 0 : 1 };
-}
+    const startMs = performance.now();
+    const ask = () => client.query('_serf_ping', undefined, { requestAck: true });
+    /** In order of arrival, with duplicates. */
+    const acks: string[] = [];
+    const duplicates: string[] = [];
+    const seen = new Set<string>();
+    const missing = new Set(live);
+    let lastMs = startMs;
+    const begin = () => say('Starting reachability test...');
+    const take = ({ type, from }: QueryUpdate) => {
+      if (type !== 'ack') return;
+      if (flags.verbose) say(`\tAck from '${showValue(from)}'`);
+      if (seen.has(from)) {
+        say(`Duplicate response from '${showValue(from)}'`);
+        duplicates.push(from);
+      }
+      acks.push(from);
+      seen.add(from);
+      missing.delete(from);
+      lastMs = performance.now();
+    };
+    const isDone = () => flags.early && missing.size === 0;
+    const end = await eachUpdate(ask, client, io, { begin, take, isDone });
+    if (end === 'interrupted') {
+      printLine(io.stdout, 'Test interrupted');
+      return 1;
+    }
+    if (flags.verbose) {
+      const tookMs = performance.now() - startMs;
+      say(
+        `Query time: ${seconds(tookMs)} sec, time to last response: ${seconds(lastMs - startMs)} sec`,
+      );
+    }
+
+    const unexpected = acks.filter((name) => !live.has(name));
+    const reachable = acks.length === live.size && duplicates.length === 0;
+    const findings = {
+      members: members.length,
+      live: live.size,
+      acks,
+      missing: [...missing].sort(byCodePoint),
+      unexpected,
+      duplicates,
+      reachable,
+    };
+    return { text: verdictOf(findings), json: findings, exitCode: reachable ? 0 : 1 };
+  },
+});
 
 function seconds(ms: number): string {
   return (ms / 1000).toFixed(2);
