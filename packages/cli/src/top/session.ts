@@ -16,13 +16,6 @@ export interface TopOptions {
 const ctrlC = '\x03';
 const escapeKey = '\x1b';
 const erase = new Set(['\x7f', '\b']);
-/** How far the keys scroll, in pages or, below 1, in single rows. */
-const scrollKeys: Readonly<Record<string, 'up' | 'down' | 'page up' | 'page down'>> = {
-  '\x1b[A': 'up',
-  '\x1b[B': 'down',
-  '\x1b[5~': 'page up',
-  '\x1b[6~': 'page down',
-};
 
 /** Shows the cluster on the whole terminal until a key or a signal ends it. Rejects when the agent is lost. */
 export async function runTop(options: TopOptions, client: RpcClient, io: Io): Promise<void> {
@@ -30,15 +23,11 @@ export async function runTop(options: TopOptions, client: RpcClient, io: Io): Pr
   const sampler = new Sampler(client, () => screen.redraw());
   let size: ScreenSize = { columns: 80, rows: 24 };
   let view = { sort: options.sort, filter: options.filter, isTyping: false, first: 0 };
-  const state = (): TopState => ({
-    ...view,
-    rows: sampler.rows,
-    isPluginMissing: sampler.isPluginMissing,
-  });
   const paint = choosePaint(io);
   const screen = openScreen(io, (current) => {
     size = current;
-    return renderTop(state(), size, paint);
+    const { rows, isPluginMissing } = sampler;
+    return renderTop({ ...view, rows, isPluginMissing }, size, paint);
   });
   const press = (key: string) => {
     if (key === ctrlC || (!view.isTyping && key === 'q')) end.abort();
@@ -68,11 +57,11 @@ export function pressed(view: View, key: string, count: number, size: ScreenSize
   if (key === escapeKey) return { ...view, filter: '', first: 0 };
   const sort = sortKeys.find((each) => each[0] === key.toLowerCase());
   if (sort !== undefined) return { ...view, sort, first: 0 };
-  const direction = scrollKeys[key];
-  if (direction === undefined) return view;
-  const step = direction.startsWith('page') ? pageSize(size) : 1;
-  const next = view.first + (direction.endsWith('up') ? -step : step);
-  return { ...view, first: Math.max(0, Math.min(next, count - pageSize(size))) };
+  const page = pageSize(size);
+  // Arrow up and down, page up and down.
+  const step = { '\x1b[A': -1, '\x1b[B': 1, '\x1b[5~': -page, '\x1b[6~': page }[key];
+  if (step === undefined) return view;
+  return { ...view, first: Math.max(0, Math.min(view.first + step, count - page)) };
 }
 
 function typed(filter: string, key: string): Pick<View, 'filter' | 'isTyping'> {
