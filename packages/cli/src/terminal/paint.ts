@@ -1,30 +1,20 @@
 import type { Io } from '../io.js';
 
+/** Makes the functions for all colours. `style` gets the ANSI codes that turn one on and off. */
+const paintWith = (style: (on: number, off: number) => (text: string) => string) => ({
+  bold: style(1, 22),
+  dim: style(2, 22),
+  green: style(32, 39),
+  yellow: style(33, 39),
+  red: style(31, 39),
+  cyan: style(36, 39),
+});
+
 /** Colours for text, or functions that change nothing. */
-export type Paint = Readonly<
-  Record<'bold' | 'dim' | 'green' | 'yellow' | 'red' | 'cyan', (text: string) => string>
->;
+export type Paint = Readonly<ReturnType<typeof paintWith>>;
 
-const ansi = (on: number, off: number) => (text: string) => `\x1b[${on}m${text}\x1b[${off}m`;
-const plain = (text: string) => text;
-
-export const colours: Paint = {
-  bold: ansi(1, 22),
-  dim: ansi(2, 22),
-  green: ansi(32, 39),
-  yellow: ansi(33, 39),
-  red: ansi(31, 39),
-  cyan: ansi(36, 39),
-};
-
-export const noColours: Paint = {
-  bold: plain,
-  dim: plain,
-  green: plain,
-  yellow: plain,
-  red: plain,
-  cyan: plain,
-};
+export const colours: Paint = paintWith((on, off) => (text) => `\x1b[${on}m${text}\x1b[${off}m`);
+export const noColours: Paint = paintWith(() => (text) => text);
 
 /** Colours on a terminal, unless the terminal is dumb or `NO_COLOR` is set (https://no-color.org). */
 export function choosePaint({ stdout, env }: Pick<Io, 'stdout' | 'env'>): Paint {
