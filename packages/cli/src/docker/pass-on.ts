@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { constants } from 'node:os';
 import { isatty } from 'node:tty';
 import type { Io } from '../io.js';
@@ -21,11 +22,8 @@ export async function passOnToDocker(args: readonly string[], io: Io): Promise<n
     }),
   );
   try {
-    return await new Promise((resolve, reject) => {
-      docker.once('error', reject).once('close', (code, signal) => {
-        resolve(code ?? 128 + constants.signals[signal as NodeJS.Signals]);
-      });
-    });
+    const [code, signal] = await once(docker, 'close');
+    return code ?? 128 + constants.signals[signal as NodeJS.Signals];
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
     const command = ['tserf', 'docker', ...args.slice(0, 1)].join(' ');

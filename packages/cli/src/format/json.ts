@@ -91,17 +91,9 @@ export function goText(bytes: Uint8Array): string {
   if (isUtf8(whole)) return whole.toString();
   let text = '';
   for (let at = 0; at < whole.length; ) {
-    const character = whole.subarray(at, at + lengthFrom(whole[at] ?? 0));
-    const isValid = isUtf8(character);
-    text += isValid ? character.toString() : '\ufffd';
-    at += isValid ? character.length : 1;
+    const length = [1, 2, 3, 4].find((each) => isUtf8(whole.subarray(at, at + each)));
+    text += length === undefined ? '\ufffd' : whole.toString('utf8', at, at + length);
+    at += length ?? 1;
   }
   return text;
-}
-
-/** The length of a UTF-8 character with this first byte. */
-function lengthFrom(first: number): number {
-  if (first < 0xc0) return 1;
-  if (first < 0xe0) return 2;
-  return first < 0xf0 ? 3 : 4;
 }
