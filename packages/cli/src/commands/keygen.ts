@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { defineCommand } from '../command.js';
 import { printLine } from '../output.js';
 
@@ -13,8 +14,6 @@ export const command = defineCommand({
     ['tserf agent -encrypt="$(tserf keygen)"', 'Start the first node of an encrypted cluster.'],
   ],
   async run({ io }) {
-    // A static import would slow down all commands, because the build puts them into one file.
-    const { randomBytes } = await import('node:crypto');
     printLine(io.stdout, randomBytes(KEY_BYTES).toString('base64'));
     return 0;
   },
