@@ -5,7 +5,7 @@ import { defineEngineCommand } from '../../docker/engine.js';
 import { readKeyFile } from '../../docker/making.js';
 import { bool, duration, integer, text } from '../../flags.js';
 import { formatTable } from '../../format/columns.js';
-import { formatJson, formatJsonLine } from '../../format/json.js';
+import { formatJson, formatJsonLine, toJson } from '../../format/json.js';
 import type { Io } from '../../io.js';
 import { printLine, showValue } from '../../output.js';
 
@@ -120,17 +120,7 @@ function packetText(
 }
 
 function packetJson({ time, protocol, from, to, payload, gossip }: HeardPacket): string {
-  return formatJsonLine({
-    time: time.toISOString(),
-    protocol,
-    from,
-    to,
-    bytes: payload.length,
-    gossip: gossip.map(({ lamportTime, ...note }) => ({
-      ...note,
-      ...(lamportTime === undefined ? {} : { lamport_time: lamportTime }),
-    })),
-  });
+  return formatJsonLine(toJson({ time, protocol, from, to, bytes: payload.length, gossip }));
 }
 
 /** The types of the messages in a packet, or the protocol if it is no gossip. */
