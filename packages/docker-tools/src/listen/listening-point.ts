@@ -9,7 +9,7 @@ export interface ListenTarget {
   /** Names or IDs. With none, all of `network` is heard. */
   readonly containers?: readonly string[];
   /** Name of a network. Only needed if the containers share several, or to hear all of it. */
-  readonly network?: string;
+  readonly network?: string | undefined;
   /** Only packets from one of the containers to another. */
   readonly isBetween?: boolean;
 }

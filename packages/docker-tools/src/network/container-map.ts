@@ -19,7 +19,7 @@ export interface MapRow {
 
 export interface MapOptions {
   /** Only the containers of this cluster. */
-  readonly cluster?: string;
+  readonly cluster?: string | undefined;
   /** Also the containers that tserf has not created. */
   readonly isAll?: boolean;
 }

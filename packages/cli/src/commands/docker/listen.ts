@@ -63,7 +63,7 @@ export const command = defineEngineCommand({
     const end = new AbortController();
     const capture = await tools.listen(
       engine,
-      { containers: args, isBetween: flags.between, ...(network === undefined ? {} : { network }) },
+      { containers: args, isBetween: flags.between, network },
       { filter, keys, signal: AbortSignal.any([signal, end.signal]) },
     );
     const timer = after(flags.timeout || Number.POSITIVE_INFINITY, () => end.abort());

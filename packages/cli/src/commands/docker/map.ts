@@ -25,10 +25,7 @@ export const command = defineEngineCommand({
   ],
   changesNothing: true,
   async run({ args: [cluster], flags }, { tools, engine }) {
-    const rows = await tools.mapContainers(engine, {
-      isAll: flags.all,
-      ...(cluster === undefined ? {} : { cluster }),
-    });
+    const rows = await tools.mapContainers(engine, { isAll: flags.all, cluster });
     if (flags.check !== undefined) {
       const file = await readGivenFile(flags.check, 'the file');
       const changes = tools.compareSetup(tools.parseSetupDb(file), rows);
