@@ -1,5 +1,5 @@
-import { createHash, randomUUID } from 'node:crypto';
-import { type FileHandle, open } from 'node:fs/promises';
+import { createHash, type Hash, randomUUID } from 'node:crypto';
+import { open } from 'node:fs/promises';
 import { errorText, shellWord } from '@tserf/core/internal';
 import type { DeployCommand } from '@tserf/handlers/deploy';
 import { commandTable, defineCommandGroup } from '../command.js';
@@ -42,7 +42,7 @@ const start = defineAgentCommand({
     return startRollout(context, client, deployKind, {
       item,
       async request(isSigned) {
-        const from = await source(client, artifact, hashIn(checksum));
+        const from = await source(client, artifact, { sha256: hashIn(checksum), isSigned });
         if (isSigned && artifact !== undefined && from.sha256 === undefined)
           throw new CommandError('to sign an artifact at an address, give its -checksum');
         const order = { ...orderOf(context.flags, item), version, ...from } satisfies DeployCommand;
@@ -61,17 +61,23 @@ function knownContent(file: unknown, sha256: string | undefined) {
 const hashIn = (checksum: string) =>
   /^(?:sha256:)?([0-9a-f]{64})$/i.exec(checksum)?.[1]?.toLowerCase();
 
-async function source(client: RpcClient, artifact: string | undefined, sha256: string | undefined) {
+async function source(
+  client: RpcClient,
+  artifact: string | undefined,
+  { sha256, isSigned }: { readonly sha256: string | undefined; readonly isSigned: boolean },
+) {
   if (artifact === undefined) return { sha256 };
-  return /^https?:/.test(artifact)
-    ? { artifact: { url: artifact }, sha256 }
-    : upload(client, artifact, sha256);
+  if (/^https?:/.test(artifact)) return { artifact: { url: artifact }, sha256 };
+  // The agent hashes the file, too, but a signer must not rely on that.
+  const hash = isSigned && sha256 === undefined ? createHash('sha256') : undefined;
+  const name = await upload(client, artifact, hash);
+  return { artifact: { upload: name }, sha256: sha256 ?? hash?.digest('hex') };
 }
 
 const partBytes = 1_000_000;
 
-/** Sends a file to the agent, which may run on another machine. */
-async function upload(client: RpcClient, path: string, sha256: string | undefined) {
+/** Sends a file to the agent, which may run on another machine. Resolves to the name under which the agent has it. */
+async function upload(client: RpcClient, path: string, hash: Hash | undefined): Promise<string> {
   const file = await open(path).catch((error) => {
     throw new CommandError(`cannot read the artifact: ${errorText(error)}`);
   });
@@ -80,36 +86,19 @@ async function upload(client: RpcClient, path: string, sha256: string | undefine
       throw new CommandError(
         `${path} is not a file (pack it: tar -czf release.tar.gz -C ${shellWord(path)} .)`,
       );
-    // The hash is made in small steps, while the agent stores the parts.
-    const [name, hash] = await Promise.all([sendParts(client, file), sha256 ?? sha256Of(file)]);
-    return { artifact: { upload: name }, sha256: hash };
+    const [name, part] = [randomUUID(), new Uint8Array(partBytes)];
+    // The last part is shorter, and may be empty.
+    for (let offset = 0, bytesRead = partBytes; bytesRead === partBytes; offset += partBytes) {
+      ({ bytesRead } = await file.read(part, 0, partBytes, offset));
+      const bytes = part.subarray(0, bytesRead);
+      const request: DeployCommand = { type: 'upload', name, offset };
+      const stored = askPlugin(client, deployKind.plugin, request, null, bytes);
+      hash?.update(bytes);
+      await stored;
+    }
+    return name;
   } finally {
     await file.close();
-  }
-}
-
-/** Resolves to the name under which the agent has the file. */
-async function sendParts(client: RpcClient, file: FileHandle): Promise<string> {
-  const name = randomUUID();
-  for await (const { offset, bytes } of partsOf(file, partBytes)) {
-    const request: DeployCommand = { type: 'upload', name, offset };
-    await askPlugin(client, deployKind.plugin, request, null, bytes);
-  }
-  return name;
-}
-
-async function sha256Of(file: FileHandle): Promise<string> {
-  const hash = createHash('sha256');
-  for await (const { bytes } of partsOf(file, partBytes / 8)) hash.update(bytes);
-  return hash.digest('hex');
-}
-
-/** Each part overwrites the one before. The last one is shorter, and may be empty. */
-async function* partsOf(file: FileHandle, size: number) {
-  const part = new Uint8Array(size);
-  for (let offset = 0, bytesRead = size; bytesRead === size; offset += size) {
-    ({ bytesRead } = await file.read(part, 0, size, offset));
-    yield { offset, bytes: part.subarray(0, bytesRead) };
   }
 }
 
