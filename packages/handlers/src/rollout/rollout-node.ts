@@ -43,8 +43,9 @@ export class RolloutNode {
   /** Its service is out of use, or may be at any moment, because it still carries out a change that this rollout has not asked for. */
   isOut = false;
   token = '';
+  /** When it last obeyed this rollout. */
+  heardMs = Number.NEGATIVE_INFINITY;
   readonly #rollout: string;
-  #heardMs = Number.NEGATIVE_INFINITY;
   #startedMs: number;
 
   constructor(name: string, rollout: string, nowMs: number) {
@@ -91,7 +92,7 @@ export class RolloutNode {
     this.wanted = readOrder(this.report?.wanted);
     this.hasAnswered = answer !== undefined;
     this.token = this.report?.token ?? this.token;
-    if (this.isMine) this.#heardMs = nowMs;
+    if (this.isMine) this.heardMs = nowMs;
     // A lost answer does not bring a node back into use.
     if (this.report !== undefined)
       this.isOut = this.report.isOut || this.#changesForOthers(this.report);
@@ -104,7 +105,7 @@ export class RolloutNode {
 
   /** Whether it obeyed this rollout a short while ago. */
   isNear(nowMs: number): boolean {
-    return nowMs - this.#heardMs < lockLimitMs / 2;
+    return nowMs - this.heardMs < lockLimitMs / 2;
   }
 
   /** Ends the step if the last report says so. */
@@ -118,9 +119,9 @@ export class RolloutNode {
 
   /** A silent node fails after a while, or as soon as the cluster knows that it has failed. One that has left may be restarting. */
   miss(hasFailed: boolean, nowMs: number): void {
-    const isLost = nowMs - Math.max(this.#heardMs, this.#startedMs) > lockLimitMs;
+    const isLost = nowMs - Math.max(this.heardMs, this.#startedMs) > lockLimitMs;
     // A coordinator that has just started takes all other members for failed ones.
-    const isGone = hasFailed && Number.isFinite(this.#heardMs);
+    const isGone = hasFailed && Number.isFinite(this.heardMs);
     if (!isGone && !isLost) return;
     // A dead node must not keep its place in the batch.
     this.isOut = false;
@@ -139,4 +140,15 @@ export class RolloutNode {
     this.phase = '';
     this.isConfirmed = step === 'check';
   }
+}
+
+/**
+ * The nodes to ask in a round. Questions slow down nodes that fetch and unpack, and the rollout has to wait for all of them anyway. So
+ * they are asked in turn, one in each round, unless a step has just begun or ended (`isNews`).
+ */
+export function toAsk(nodes: readonly RolloutNode[], isNews: boolean): readonly RolloutNode[] {
+  const busy = nodes.filter(({ step, isOut }) => isOut || step !== undefined);
+  const canWait = busy.filter(({ step, isOut, isMine }) => step === 'prepare' && isMine && !isOut);
+  const [, ...skipped] = isNews ? [] : canWait.sort((one, other) => one.heardMs - other.heardMs);
+  return busy.filter((node) => !skipped.includes(node));
 }

@@ -8,16 +8,13 @@ import type { HistoryEntry, LockMessage, Report } from './messages.js';
 import { compare, isSame, type Order, readOrder, versionBefore, writeOrder } from './order.js';
 import type { OrderBook } from './order-book.js';
 import { decide, nodeCount } from './plan.js';
-import { RolloutNode, savedNodeSchema } from './rollout-node.js';
+import { RolloutNode, savedNodeSchema, toAsk } from './rollout-node.js';
 
 /** Between two rounds of questions. */
 const roundMs = 500;
 
-/** The same when steps have just begun, because many are short, or have all ended. The pause doubles with each round. */
+/** The same when steps have just begun, because many are short, or when the next ones may begin. The pause doubles with each round. */
 const firstRoundMs = 50;
-
-/** Until the first node has fetched and unpacked, questions only slow the nodes down. The pause is a tenth of the time so far, up to this. */
-const preparingRoundMs = 1_500;
 
 /** How many members are asked at the same time: a thousand answers at once would get lost. */
 const askLimit = 100;
@@ -291,8 +288,7 @@ export class Rollout {
     const plan = isCatchUp ? { ...order.plan, canary: 1, maxFailures: 0 } : order.plan;
     const batch = nodeCount(plan.batch, this.#nodes.length);
     const limits = { ...plan, batch, undoes: !isCatchUp };
-    const beganMs = this.#host.nowMs();
-    let majorityMs = beganMs;
+    let majorityMs = this.#host.nowMs();
     const isBusy = () => this.#nodes.some(({ step }) => step !== undefined);
     let pauseMs = firstRoundMs;
     for (let renewedMs = Number.NEGATIVE_INFINITY; ; await this.#host.pause(pauseMs)) {
@@ -312,16 +308,14 @@ export class Rollout {
       if (isDue) renewedMs = nowMs;
       // Saved before the nodes are told, so that a restarted agent can continue.
       if (isDue || starting.length > 0) await this.#save(order);
-      await this.#work(
-        this.#nodes.filter(({ step, isOut }) => isDue || isOut || step !== undefined),
-      );
+      const preparing = this.#nodes.filter(({ step }) => step === 'prepare');
+      const asked = toAsk(this.#nodes, starting.length > 0 || pauseMs === firstRoundMs);
+      await this.#work(isDue ? this.#nodes : asked);
       const wasBusy = isBusy();
       for (const node of this.#nodes) this.#follow(node, order);
-      const isNews = starting.length > 0 || (wasBusy && !isBusy());
-      const states = this.#nodes.map(({ state }) => state);
-      const isPreparing = states.includes('preparing') && !states.includes('waiting');
-      const slowMs = isPreparing ? Math.min(preparingRoundMs, (nowMs - beganMs) / 10) : 0;
-      pauseMs = isNews ? firstRoundMs : Math.min(Math.max(roundMs, slowMs), 2 * pauseMs);
+      const hasPrepared = preparing.some(({ step }) => step === undefined);
+      const isNews = starting.length > 0 || hasPrepared || (wasBusy && !isBusy());
+      pauseMs = isNews ? firstRoundMs : Math.min(roundMs, 2 * pauseMs);
     }
   }
 

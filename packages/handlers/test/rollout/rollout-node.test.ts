@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Report } from '../../src/rollout/messages.js';
-import { RolloutNode } from '../../src/rollout/rollout-node.js';
+import { RolloutNode, toAsk } from '../../src/rollout/rollout-node.js';
 
 /** A node of the rollout `mine` that has just answered. */
 function nodeWith(report: Partial<Report>): RolloutNode {
@@ -29,4 +29,17 @@ test.each([
   ['mine apply', 'running', false],
 ] as const)('a node whose step "%s" is %s counts as out of use: %s', (key, result, isOut) => {
   expect(nodeWith({ step: { key, result, phase: '' } }).isOut).toBe(isOut);
+});
+
+test('nodes that prepare are asked in turn, unless there is news or their last answer is missing', () => {
+  const [older, newer, silent, changing, idle] = [1, 2, 3, 4, 5].map((heardMs) =>
+    Object.assign(nodeWith({}), { heardMs }),
+  ) as [RolloutNode, RolloutNode, RolloutNode, RolloutNode, RolloutNode];
+  for (const node of [older, newer, silent]) node.start('prepare', 0);
+  changing.start('apply', 0);
+  silent.hear(undefined, 'shop', 6);
+  const nodes = [newer, older, silent, changing, idle];
+
+  expect(toAsk(nodes, false)).toEqual([older, silent, changing]);
+  expect(toAsk(nodes, true)).toEqual([newer, older, silent, changing]);
 });

@@ -39,7 +39,7 @@ async function runningCluster(size: number) {
   await clock.runUntil(5 * minute);
   const until = async (holds: () => unknown) => {
     const endMs = clock.nowMs + 10 * minute;
-    while (!holds() && clock.nowMs < endMs) await clock.runUntil(clock.nowMs + 20);
+    while (!holds() && clock.nowMs < endMs) await clock.runUntil(clock.nowMs + 2);
     expect(holds()).toBeTruthy();
   };
   return { clock, nodes, ops, until };
