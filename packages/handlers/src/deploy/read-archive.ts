@@ -1,7 +1,8 @@
 import { closeSync, openSync, readSync } from 'node:fs';
 import { createGunzip } from 'node:zlib';
 import { freeBytes } from '@tserf/core/free-bytes';
-import { Parser, type ReadEntry } from 'tar';
+import type { ReadEntry } from 'tar';
+import { Parser } from 'tar/parse';
 
 /** A multiple of tar's 512 bytes, so that the parser keeps no rest of a block, and the buffer can be used again. */
 const blockBytes = 512 * 1_024;

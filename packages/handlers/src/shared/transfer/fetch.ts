@@ -27,8 +27,8 @@ export type FileRequest = z.output<typeof requestSchema>;
 /** The answer of a member that is fetching the file, and does not have this chunk yet. */
 export const later = Buffer.from('later');
 
-/** Chunks on their way at the same time. The network is never idle while one is written. */
-const parallelChunks = 3;
+/** Chunks on their way at the same time. With two, the network is not idle while one is written. Each costs the sender memory. */
+const parallelChunks = 2;
 
 /**
  * How long a member has to answer. The list is small, and some members do not have the plugin. By default, the engine closes a connection
@@ -40,7 +40,7 @@ const answerMs = { list: 5_000, chunk: 15_000 };
 const largeFanOut = 2;
 
 /** Between two questions for a chunk that a member does not have yet. The pause doubles until the chunk is there. */
-const pollMs = { first: 100, longest: 1_600 };
+const pollMs = { first: 250, longest: 2_000 };
 
 /** How long to wait for a member without the next chunk, before the others are asked. One without the file may be about to fetch it. */
 const waitMs = { withFile: 20_000, withoutFile: 1_000 };
