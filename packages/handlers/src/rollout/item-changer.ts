@@ -224,7 +224,9 @@ export class ItemChanger {
     if (signal.aborted) return failure;
     const enter = (phase: string) => job.enter(`going back: ${phase}`);
     let outcome =
-      order === undefined ? 'there is no version before' : `${order.version} runs again`;
+      order === undefined
+        ? 'it was the first version; what it replaced is back'
+        : `${order.version} runs again`;
     try {
       await this.#switchTo(
         { ...back, isGoingBack: true, failure: { message, output } },
