@@ -85,7 +85,7 @@ function processIo(outliveOutput: () => void): Io {
 function readKeys(listener: (key: string) => void): () => void {
   const { stdin } = process;
   const onData = (chunk: string) => {
-    for (const key of chunk) listener(key);
+    for (const key of keysIn(chunk)) listener(key);
   };
   stdin.setRawMode(true);
   stdin.setEncoding('utf8').on('data', onData).resume();
@@ -93,6 +93,12 @@ function readKeys(listener: (key: string) => void): () => void {
     stdin.off('data', onData).pause();
     stdin.setRawMode(false);
   };
+}
+
+/** A terminal sends an arrow, for example, as Escape and several characters. */
+export function keysIn(input: string): readonly string[] {
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: Escape begins such a key.
+  return input.match(/\x1b\[[0-9;]*[A-Za-z~]|./gsu) ?? [];
 }
 
 /** Node decodes the arguments. Linux provides their bytes in a file, each with a zero at the end. */
