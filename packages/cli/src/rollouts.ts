@@ -1,10 +1,11 @@
 import { hostname, userInfo } from 'node:os';
 import { pause } from '@tserf/core/internal';
 import type { Progress, RolloutCommand, StatusReport } from '@tserf/handlers/deploy';
+import type { Outcome } from './command-types.js';
 import { type FlagTable, type FlagValues, integer, text } from './flags.js';
 import { alignColumns } from './format/columns.js';
 import type { JsonValue } from './format/json.js';
-import { CommandError, printLine, printResult, showValue } from './output.js';
+import { CommandError, printLine, showValue } from './output.js';
 import { askPlugin } from './plugin-answer.js';
 import { toFlag } from './receivers.js';
 import { countNodes, openRolloutView, resultText } from './rollout-view.js';
@@ -65,15 +66,15 @@ const pollMs = 250;
 const restartLimitMs = 30_000;
 
 /**
- * Gives an order that begins a rollout, and shows its progress until it ends. Returns the exit code: 0 when it succeeded. The agent goes
- * on when this ends early.
+ * Gives an order that begins a rollout, and shows its progress until it ends. The exit code is 0 when it succeeded. The agent goes on
+ * when this ends early.
  */
 export async function startRollout(
   context: AgentContext<typeof signerFlags>,
   client: RpcClient,
   kind: RolloutKind,
   wish: Wish,
-): Promise<number> {
+): Promise<Outcome> {
   const { flags, io, connect } = context;
   const first = await giveOrder<Progress>(context, client, kind, wish, progressSample);
   const item = showValue(first.item);
@@ -111,11 +112,12 @@ export async function startRollout(
     ignoreSignal();
     await agent.close();
   }
-  printResult(context, resultText(progress), progress as unknown as JsonValue);
   // A rollback counts as succeeded even if nodes fail, so the exit code must report them.
   const isPartial =
     progress.action === 'rollback' && progress.nodes.some(({ state }) => state === 'failed');
-  return progress.end?.result === 'succeeded' && !progress.isRefused && !isPartial ? 0 : 1;
+  const exitCode =
+    progress.end?.result === 'succeeded' && !progress.isRefused && !isPartial ? 0 : 1;
+  return { text: resultText(progress), json: progress as unknown as JsonValue, exitCode };
 }
 
 const statusSample = [
@@ -159,8 +161,8 @@ export function rolloutCommands(kind: RolloutKind) {
         .filter(({ nodes }) => nodes.length > 0);
       const none = `No node has ${item === undefined ? 'anything' : showValue(item)}`;
       const text = report.map(itemText).join('\n\n') || none;
-      printResult(context, text, report as unknown as JsonValue);
-      return report.every(({ nodes }) => nodes.every(isGood)) ? 0 : 1;
+      const exitCode = report.every(({ nodes }) => nodes.every(isGood)) ? 0 : 1;
+      return { text, json: report as unknown as JsonValue, exitCode };
     },
   });
 
@@ -177,14 +179,11 @@ export function rolloutCommands(kind: RolloutKind) {
         .flatMap((each) => each.nodes)
         .filter((node) => node.coordinator !== undefined);
       const holder = nodes[0]?.coordinator;
-      const message =
+      const text =
         holder === undefined
           ? `No rollout of ${showValue(item)} has changed any node at the moment`
           : `Stopped the rollout that ${showValue(holder)} coordinates on ${countNodes(nodes.length)}`;
-      return printResult(context, message, {
-        [argument]: item,
-        nodes: nodes.map(({ name }) => name),
-      });
+      return { text, json: { [argument]: item, nodes: nodes.map(({ name }) => name) } };
     },
   });
 
@@ -199,7 +198,7 @@ export function rolloutCommands(kind: RolloutKind) {
       const [item = ''] = context.args;
       const command = { type: 'forget', item, by: whoami() } as const;
       await giveOrder(context, client, kind, { item, request: () => ({ command }) }, null);
-      return printResult(context, `${showValue(item)} is no longer managed`, { [argument]: item });
+      return { text: `${showValue(item)} is no longer managed`, json: { [argument]: item } };
     },
   });
 

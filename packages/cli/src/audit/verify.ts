@@ -10,10 +10,11 @@ import {
 import { auditQuery } from '@tserf/client/protocol';
 import { errorText } from '@tserf/core/internal';
 import { type AskNode, nodeAsker } from '../ask-node.js';
+import type { Outcome, Result } from '../command-types.js';
 import { formatTable } from '../format/columns.js';
 import { toJson } from '../format/json.js';
 import { configFolder } from '../init/config-folder.js';
-import { CommandError, printResult, showValue } from '../output.js';
+import { CommandError, showValue } from '../output.js';
 import { readAnswer } from '../plugin-answer.js';
 import { type AgentContext, withAgent } from '../rpc.js';
 import { askAllOperators, type NodeReport } from '../signing/operator-reports.js';
@@ -24,7 +25,7 @@ import type { verifyFlags } from './verify-flags.js';
 type Context = AgentContext<typeof verifyFlags>;
 
 /** `tserf history -verify`. Returns the exit code. */
-export async function verifyHistory(context: Context, sinceMs: number): Promise<number> {
+export async function verifyHistory(context: Context, sinceMs: number): Promise<Outcome> {
   const { args, flags, io } = context;
   const operators = flags.operators ?? join(configFolder(io.env), 'operators');
   const files = { operators, revokedKeys: flags['revoked-keys'] };
@@ -38,7 +39,7 @@ export async function verifyHistory(context: Context, sinceMs: number): Promise<
   const logs: LogReport[] = [];
   for (const path of args)
     logs.push(await checkLog(path, path === '-' ? io.input : createReadStream(path), rules));
-  if (args.length > 0) return print(context, logs, []);
+  if (args.length > 0) return resultOf(logs, []);
 
   return withAgent(context, 'Error asking for the audit logs', async (client) => {
     const members = await askAllOperators(client);
@@ -52,7 +53,7 @@ export async function verifyHistory(context: Context, sinceMs: number): Promise<
       .filter(hasLog)
       .map((each) => checkLog(each.node, pagesOf(each, ask), rules));
     const without = members.filter((each) => !hasLog(each)).map(({ node }) => node);
-    return print(context, await Promise.all(checks), without);
+    return resultOf(await Promise.all(checks), without);
   });
 }
 
@@ -77,7 +78,7 @@ async function* pagesOf({ node, problem }: NodeReport, ask: AskNode): AsyncGener
   throw new Error('the log is too long (copy the file, and give it as an argument)');
 }
 
-function print(context: Context, logs: readonly LogReport[], without: readonly string[]): number {
+function resultOf(logs: readonly LogReport[], without: readonly string[]): Result {
   const rows = logs.map(({ source, valid, refused, invalid }) => [source, valid, refused, invalid]);
   const problems = logs.flatMap(({ source, problems }) =>
     problems.map(({ line, problem }) => `${source}${line ? `:${line}` : ''}: ${problem}`),
@@ -88,10 +89,6 @@ function print(context: Context, logs: readonly LogReport[], without: readonly s
     ...(ok ? ['No invalid record'] : problems),
   ];
   const table = formatTable(['LOG', 'VALID', 'REFUSED', 'INVALID'], rows);
-  printResult(
-    context,
-    [table, '', ...lines.map(showValue)].join('\n'),
-    toJson({ ok, logs, without }),
-  );
-  return ok ? 0 : 1;
+  const text = [table, '', ...lines.map(showValue)].join('\n');
+  return { text, json: toJson({ ok, logs, without }), exitCode: ok ? 0 : 1 };
 }

@@ -6,7 +6,7 @@ import type { AgentConfig } from '@tserf/agent';
 import { fingerprintOf, parseTrust, readTrustFiles } from '@tserf/agent/orders';
 import { errorText, joinHostPort, shellWord } from '@tserf/core/internal';
 import { defineCommand } from '../command.js';
-import type { CommandContext } from '../command-types.js';
+import type { CommandContext, Result } from '../command-types.js';
 import { bool, type FlagTable, list, text } from '../flags.js';
 import { configFolder } from '../init/config-folder.js';
 import { firstOperators } from '../init/first-operators.js';
@@ -15,7 +15,7 @@ import { ownAddress } from '../init/own-address.js';
 import { asUser, serviceUser } from '../init/service-user.js';
 import { signNodeKey } from '../init/sign-node-key.js';
 import { textOf, writeSetup } from '../init/write-setup.js';
-import { CommandError, formatFlag, printResult, showText } from '../output.js';
+import { CommandError, formatFlag, showText } from '../output.js';
 
 const initFlags = {
   'orders-for': text(
@@ -60,7 +60,7 @@ export const command = defineCommand({
     }),
 });
 
-async function init(context: Context): Promise<number> {
+async function init(context: Context): Promise<Result> {
   const { flags, io } = context;
   const folder = resolve(flags['config-dir'] || configFolder(io.env));
   const { readSettings, resolveConfig } = await import('@tserf/agent');
@@ -129,7 +129,7 @@ function print(
   written: readonly string[],
   about: Invitation,
   secrets: string | undefined,
-): number {
+): Result {
   const isService = serviceUser(folder) !== undefined;
   const start = isService
     ? 'systemctl restart tserf'
@@ -155,6 +155,6 @@ function print(
     lines.push(
       `\nRun this${isService ? ' as root' : ''} on each further machine. It contains the key of the cluster, so keep it secret:\n  ${next}`,
     );
-  const result = { folder, written, operators, invitation, start, next };
-  return printResult(context, showText(lines.join('\n')), result);
+  const json = { folder, written, operators, invitation, start, next };
+  return { text: showText(lines.join('\n')), json };
 }

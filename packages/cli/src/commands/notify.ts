@@ -1,6 +1,6 @@
 import { commandTable, defineCommandGroup } from '../command.js';
 import type { JsonValue } from '../format/json.js';
-import { printResult, showValue } from '../output.js';
+import { showValue } from '../output.js';
 import { askPlugin } from '../plugin-answer.js';
 import { defineAgentCommand } from '../rpc.js';
 
@@ -21,8 +21,12 @@ const test = defineAgentCommand({
     const sample = [{ receiver: '', 'problem?': '' }];
     const results = await askPlugin<readonly Result[]>(client, handler, { type: 'test' }, sample);
     const lines = results.map(({ receiver, problem = 'ok' }) => `${receiver}: ${problem}`);
-    printResult(context, lines.map(showValue).join('\n'), results as unknown as JsonValue);
-    return results.every(({ problem }) => problem === undefined) ? 0 : 1;
+    const exitCode = results.every(({ problem }) => problem === undefined) ? 0 : 1;
+    return {
+      text: lines.map(showValue).join('\n'),
+      json: results as unknown as JsonValue,
+      exitCode,
+    };
   },
 });
 

@@ -4,7 +4,7 @@ import { formatTable } from '../format/columns.js';
 import { toJson } from '../format/json.js';
 import { groupNodes } from '../format/node-groups.js';
 import { isoTime } from '../format/time.js';
-import { printResult, showValue } from '../output.js';
+import { showValue } from '../output.js';
 import { defineAgentCommand } from '../rpc.js';
 import { askAllOperators, type NodeReport } from '../signing/operator-reports.js';
 
@@ -16,10 +16,10 @@ export const command = defineAgentCommand({
   ],
   examples: [['tserf operators', 'See whether a key is gone from all nodes.']],
   failure: 'Error asking for the operators',
-  async run(context, client) {
+  async run(_context, client) {
     const summary = summarize((await askAllOperators(client)).map(read));
-    printResult(context, textOf(summary), toJson(summary));
-    return summary.problems.length > 0 ? 1 : 0;
+    const exitCode = summary.problems.length > 0 ? 1 : 0;
+    return { text: textOf(summary), json: toJson(summary), exitCode };
   },
 });
 

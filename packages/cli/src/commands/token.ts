@@ -1,6 +1,6 @@
 import { commandTable, defineCommand, defineCommandGroup } from '../command.js';
 import { duration, list } from '../flags.js';
-import { CommandError, formatFlag, printResult } from '../output.js';
+import { CommandError, formatFlag } from '../output.js';
 import { defineAgentCommand } from '../rpc.js';
 
 const mayFlag = list(
@@ -34,7 +34,7 @@ tokens:
   - name: ${JSON.stringify(name)}
     sha256: ${sha256}
     may: [${may.map((right) => JSON.stringify(right)).join(', ')}]`;
-    return printResult(context, text, { token, entry: { name, sha256, may } });
+    return { text, json: { token, entry: { name, sha256, may } } };
   },
 });
 
@@ -59,7 +59,7 @@ const temporary = defineAgentCommand({
       may: rightsOf(may),
       ...(ttl !== undefined && { ttlMs: ttl }),
     });
-    return printResult(context, made.token, made);
+    return { text: made.token, json: made };
   },
 });
 
