@@ -3,7 +3,7 @@ import { DecodeError, Decoder, type DecoderOptions } from '@msgpack/msgpack';
 /** Messages of the protocol nest at most five levels. */
 const maxDepth = 32;
 
-/** An object of this size does not share its buffer with others, so that its receiver can free it. */
+/** With `onCopied`, nothing shares a buffer of this size, so that the reader and the receiver of an object can each free their own. */
 const largeBytes = 16 * 1_024;
 
 const zeros = (count: number) => new Array<number>(count).fill(0);
@@ -69,7 +69,10 @@ export class ObjectReader {
   readonly #maxValues: number;
   #values = 0;
 
-  /** `onCopied` gets chunks whose whole buffer is no longer needed. `maxValues` is for all lists and maps of an object together. */
+  /**
+   * `onCopied` gets chunks that are no longer needed, and may free a buffer of 16 KiB or more that a chunk mostly fills. `maxValues` is for
+   * all lists and maps of an object together.
+   */
   constructor(
     maxBytes: number,
     onCopied?: (chunk: Buffer) => void,
@@ -97,7 +100,8 @@ export class ObjectReader {
     const size = this.#at;
     if (size > received.length) return undefined;
     const bytes = received.subarray(0, size);
-    const mustCopy = size >= largeBytes && size < bytes.buffer.byteLength;
+    const { byteLength } = bytes.buffer;
+    const mustCopy = this.#onCopied !== undefined && byteLength >= largeBytes && size < byteLength;
     const object = this.#decoder.decode(mustCopy ? Buffer.from(bytes) : bytes);
     this.#chunks = size === received.length ? [] : [received.subarray(size)];
     this.#receivedBytes -= size;
@@ -109,8 +113,7 @@ export class ObjectReader {
   #join(): void {
     const chunks = this.#chunks;
     this.#chunks = [Buffer.concat(chunks)];
-    for (const chunk of chunks)
-      if (chunk.length === chunk.buffer.byteLength) this.#onCopied?.(chunk);
+    for (const chunk of chunks) this.#onCopied?.(chunk);
   }
 
   /** Moves behind the next value, or into a list or map. Returns false when its length has not arrived. */

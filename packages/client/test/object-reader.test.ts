@@ -85,11 +85,28 @@ test('arbitrary bytes are objects or cause a DecodeError', () => {
   );
 });
 
+/** Frees as the agent does. */
+function free({ buffer, length }: Uint8Array): void {
+  if (length >= 16 * 1_024 && 2 * length > buffer.byteLength)
+    structuredClone(0, { transfer: [buffer as ArrayBuffer] });
+}
+
+test('a chunk is freed although a small object began it', () => {
+  const bytes = Buffer.concat([encode(Buffer.from('header')), encode(Buffer.alloc(100_000))]);
+  const [first, second] = [Buffer.alloc(65_536, bytes), Buffer.from(bytes.subarray(65_536))];
+  const reader = new ObjectReader(1_000_000, free);
+
+  reader.push(first);
+  const header = reader.next()?.object as Uint8Array;
+  reader.push(second);
+  reader.next();
+
+  expect([first.length, Buffer.from(header).toString()]).toEqual([0, 'header']);
+});
+
 test.each([1_000, 65_536, 1_000_000])(
   'large objects and copied chunks can be freed without harm to others (chunks of %i bytes)',
   (size) => {
-    const free = ({ buffer }: Uint8Array) =>
-      structuredClone(0, { transfer: [buffer as ArrayBuffer] });
     const sent = [10, 200_000, 40_000, 10, 100_000].map((length) =>
       Buffer.alloc(length, `${length}`),
     );
