@@ -10,7 +10,7 @@ import type { Benchmark } from './figures.ts';
 import { peakMiB } from './usage.ts';
 
 const nodes = 8;
-const runs = 3;
+const runs = 5;
 /** The questions share two cores with the deploy. Asking every 20 ms would prolong it by seconds. */
 const askEveryMs = 200;
 
@@ -22,7 +22,10 @@ export const deploy: Benchmark = async ({ tserf }) => {
     const copies: number[] = [];
     const results: Awaited<ReturnType<typeof measure>>[] = [];
     for (let index = 0; index < runs; index += 1) {
+      // Otherwise the kernel writes the files of one measurement to the disk during the next one.
+      await succeed('sync', []);
       copies.push(await copyEightTimes(archive, join(folder, 'copies')));
+      await succeed('sync', []);
       results.push(await measure(tserf, archive, join(folder, 'nodes')));
     }
     const figure = (
