@@ -225,7 +225,7 @@ export class ItemChanger {
     const enter = (phase: string) => job.enter(`going back: ${phase}`);
     let outcome =
       order === undefined
-        ? 'it was the first version; what it replaced is back'
+        ? 'it was the first version; if it replaced something, that is back'
         : `${order.version} runs again`;
     try {
       await this.#switchTo(
