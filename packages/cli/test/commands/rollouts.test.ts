@@ -55,7 +55,7 @@ test('a deploy sends the archive, the receivers and the plan', async () => {
     end: succeeded,
     nodes: [node('web-1', 'done')],
   });
-  const line = `deploy shop 1.2 --to role=web --artifact ${file} --batch 2 --canary 0 --max-failures 3`;
+  const line = `deploy shop 1.2 --to role=web --artifact ${file} --batch 2 --canary 0 --max-failures 3 --checksum sha256:${sha256}`;
 
   const { code, stdout } = await run(line.split(' '), { connect });
 
