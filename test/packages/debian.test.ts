@@ -87,7 +87,8 @@ test('members notice nothing of an upgrade, which keeps the configuration', asyn
 
   inside(other, install);
 
-  expect(process()).not.toBe(processBefore);
+  // The new process takes its name a moment after its start.
+  await eventually(() => expect(process()).not.toBe(processBefore), { withinMs: 30_000 });
   await eventually(() => expect(membersOf(other)).toEqual(both), { withinMs: 30_000 });
   expect(events()).toBe(eventsBefore);
 });
