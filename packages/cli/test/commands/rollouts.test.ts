@@ -68,6 +68,15 @@ test('a deploy sends the archive, the receivers and the plan', async () => {
   expect(code).toBe(0);
 });
 
+test('an unsigned deploy without a checksum leaves the hash to the agent', async () => {
+  const { connect, requests } = agentWith({ ...running, end: succeeded });
+
+  await run(['deploy', 'shop', '1.2', `-artifact=${file}`], { connect });
+
+  expect(requests.at(-1)).toMatchObject({ artifact: { upload: requests[0]?.['name'] } });
+  expect(requests.at(-1)).not.toHaveProperty('sha256');
+});
+
 test('a push sends the file with its settings', async () => {
   const { connect, requests } = agentWith({ ...running, item: '/a', end: succeeded });
 
