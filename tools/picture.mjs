@@ -14,8 +14,22 @@ const margin = 16;
 const background = '#1b1f27';
 const foreground = '#d7dae0';
 const palette = [
-  ...['#3b4048', '#e06c75', '#98c379', '#e5c07b', '#61afef', '#c678dd', '#56b6c2', '#d7dae0'],
-  ...['#7f8696', '#ff7b86', '#b5e890', '#ffd68a', '#7fc1ff', '#dd92f0', '#6fd3e0', '#ffffff'],
+  '#3b4048',
+  '#e06c75',
+  '#98c379',
+  '#e5c07b',
+  '#61afef',
+  '#c678dd',
+  '#56b6c2',
+  '#d7dae0',
+  '#7f8696',
+  '#ff7b86',
+  '#b5e890',
+  '#ffd68a',
+  '#7fc1ff',
+  '#dd92f0',
+  '#6fd3e0',
+  '#ffffff',
 ];
 
 const terminal = new headless.Terminal({ cols: columns, rows, allowProposedApi: true });

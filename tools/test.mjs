@@ -90,7 +90,10 @@ async function run(suite, report) {
     node,
     [
       join(root, 'node_modules', 'vitest', 'vitest.mjs'),
-      ...['run', ...suite.files, '--reporter=default', '--reporter=json'],
+      'run',
+      ...suite.files,
+      '--reporter=default',
+      '--reporter=json',
       `--reporter=${join(root, 'tools', 'count-files.mjs')}`,
       `--outputFile.json=${report}`,
       ...(suite.exclude ? [`--exclude=${suite.exclude}`] : []),

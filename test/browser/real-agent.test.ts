@@ -120,7 +120,8 @@ test.skipIf(process.platform === 'darwin')(
   async () => {
     const { agent } = await startAgent('one', { rpc_anonymous: 'read' });
 
-    const [first, second] = [new URL(await linkOf(agent)), new URL(await linkOf(agent))];
+    const first = new URL(await linkOf(agent));
+    const second = new URL(await linkOf(agent));
 
     expect(first.origin).not.toBe(second.origin);
     const token = first.hash.replace('#token=', '-rpc-auth=');

@@ -28,7 +28,12 @@ export function sampleCluster(size = 24): Sample {
   const living = nodes.filter(({ status }) => status === 'alive').map(({ name }) => name);
   const named = (role: string) => living.filter((name) => name.startsWith(role));
   const run: Run = {
-    ...{ id: 'run-1', kind: 'event', name: 'cache-clear', from: 'lb-1', at: minutesAgo(2), to: {} },
+    id: 'run-1',
+    kind: 'event',
+    name: 'cache-clear',
+    from: 'lb-1',
+    at: minutesAgo(2),
+    to: {},
     receivers: living,
     confirmed: living
       .map((node, index) => ({ node, ms: 1 + 30 * scatter(index) ** 2 }))

@@ -175,7 +175,8 @@ async function tasksDuring(page: Page, work: () => Promise<void>): Promise<Task[
   const stamp = all.sort((a, b) => a.ts - b.ts).find(({ name }) => name === 'TimeStamp');
   const named = (wanted: string) =>
     all.filter(({ name, pid, tid }) => name === wanted && pid === stamp?.pid && tid === stamp.tid);
-  const [drawings, stamps] = [named('Commit'), named('TimeStamp')];
+  const drawings = named('Commit');
+  const stamps = named('TimeStamp');
   const tasks = named('RunTask').map(({ ts, dur = 0, tdur = 0 }) => ({
     ms: tdur / 1_000,
     stamps: stamps.filter((each) => each.ts < ts).length,
@@ -190,7 +191,8 @@ async function tasksDuring(page: Page, work: () => Promise<void>): Promise<Task[
 
 /** The browser can draw between any two tasks. So a frame takes its drawing, and the longest task before that. */
 function longestFrameMs(tasks: readonly Task[]): number {
-  let [longestMs, delayMs] = [0, 0];
+  let longestMs = 0;
+  let delayMs = 0;
   for (const { ms, draws } of tasks) {
     longestMs = Math.max(longestMs, draws ? delayMs + ms : ms);
     delayMs = draws ? 0 : Math.max(delayMs, ms);

@@ -10,7 +10,8 @@ export async function runInProcess(
   args: readonly string[],
   env: Io['env'] = {},
 ): Promise<Finished> {
-  const [stdout, stderr] = [new Written(), new Written()];
+  const stdout = new Written();
+  const stderr = new Written();
   const code = await main(args, {
     stdout,
     stderr,

@@ -83,10 +83,7 @@ export class Lab {
     const enter = ['--user', '--mount', '--preserve-credentials', `--target=${this.#holder.pid}`];
     const running = new Running(
       'nsenter',
-      [
-        ...[...enter, `--net=/proc/${target}/ns/net`, `--wd=${this.#folder}`],
-        ...['setsid', ...command],
-      ],
+      [...enter, `--net=/proc/${target}/ns/net`, `--wd=${this.#folder}`, 'setsid', ...command],
       environment,
       'pipe',
     );

@@ -6,7 +6,8 @@ import { Running, run } from './processes.ts';
 /** A real SSH server on a port of this machine, for the user of this process. */
 export async function startSshd(folder: string): Promise<{ port: number; key: string }> {
   const port = await freePort();
-  const [host, key] = [join(folder, 'host'), join(folder, 'key')];
+  const host = join(folder, 'host');
+  const key = join(folder, 'key');
   for (const file of [host, key])
     await run('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', file]);
   // Started by root, OpenSSH's server needs this folder to give up its rights.

@@ -10,7 +10,8 @@ import { run } from '../harness/processes.ts';
 /** Installs the package on servers with Debian: containers with systemd as their first process. */
 
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
-const [one, other] = [`debian-one-${process.pid}`, `debian-other-${process.pid}`];
+const one = `debian-one-${process.pid}`;
+const other = `debian-other-${process.pid}`;
 const install = 'export TSERF_URL=file:///dist; curl -fsS $TSERF_URL/install.sh | sh';
 
 beforeAll(async () => {
@@ -35,10 +36,21 @@ function startServer(name: string, ...options: readonly string[]): void {
   const init = `cd /sys/fs; umount -R cgroup; mount -t cgroup2 none cgroup
     mkdir cgroup/$HOSTNAME; echo $$ >cgroup/$HOSTNAME/cgroup.procs; exec /sbin/init`;
   docker(
-    ...['run', '--detach', `--name=${name}`, ...options, '--env=container=docker'],
-    ...['--cgroupns=private', '--cap-add=SYS_ADMIN', '--security-opt=apparmor=unconfined'],
-    ...['--security-opt=seccomp=unconfined', '--tmpfs=/run'],
-    ...[`--volume=${join(root, 'dist')}:/dist:ro`, debianImage, 'sh', '-c', init],
+    'run',
+    '--detach',
+    `--name=${name}`,
+    ...options,
+    '--env=container=docker',
+    '--cgroupns=private',
+    '--cap-add=SYS_ADMIN',
+    '--security-opt=apparmor=unconfined',
+    '--security-opt=seccomp=unconfined',
+    '--tmpfs=/run',
+    `--volume=${join(root, 'dist')}:/dist:ro`,
+    debianImage,
+    'sh',
+    '-c',
+    init,
   );
 }
 
@@ -83,7 +95,8 @@ test('members notice nothing of an upgrade, which keeps the configuration', asyn
   await eventually(() => expect(membersOf(one)).toEqual(both), { withinMs: 30_000 });
   const events = () => inside(one, 'journalctl --unit=tserf | grep EventMember');
   const process = () => inside(other, 'pidof tserf');
-  const [eventsBefore, processBefore] = [events(), process()];
+  const eventsBefore = events();
+  const processBefore = process();
 
   inside(other, install);
 
@@ -128,7 +141,9 @@ test('the page leads from empty servers to a deploy, a broken release and a dead
   for (const [name, address] of Object.entries(addresses))
     startServer(
       machine(name as keyof typeof addresses),
-      ...[`--hostname=${name}`, `--network=${network}`, `--ip=10.0.0.${address}`],
+      `--hostname=${name}`,
+      `--network=${network}`,
+      `--ip=10.0.0.${address}`,
     );
   for (const name of [balancer, ...webServers])
     await eventually(() => inside(name, 'systemctl is-system-running'), { withinMs: 60_000 });

@@ -34,7 +34,8 @@ const read = (name: string): string => {
 
 test('the example handlers update a list of web servers, deploy, and answer queries', async () => {
   cpSync(join(root, 'examples/handlers'), folder, { recursive: true });
-  const [gossip, rpc] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
+  const gossip = `127.0.0.1:${await freePort()}`;
+  const rpc = `127.0.0.1:${await freePort()}`;
   const flags = [`-bind=${gossip}`, `-rpc-addr=${rpc}`];
   const agent = [tserf.command, ...tserf.before, 'agent', '-config-file=agent.yaml', ...flags];
   const balancer = new Running(

@@ -141,7 +141,8 @@ test('the request for new instances asks for session tokens and tags everything'
 
 test('a second launch with the same token launches nothing', async () => {
   const flags = ['-cluster=lab', '-n=2', '-client-token=release-7', '-format=json'];
-  const [first, second] = [await cli('launch', ...flags), await cli('launch', ...flags)];
+  const first = await cli('launch', ...flags);
+  const second = await cli('launch', ...flags);
 
   const ids = ({ stdout }: Finished) =>
     JSON.parse(stdout).instances.map(({ id }: { id: string }) => id);

@@ -241,7 +241,8 @@ test('limits shows what is known, whatever fails', async () => {
 });
 
 test('a private key is only in its file, and nothing is left of a failure', async () => {
-  const [key, other] = [join(folder, 'lab.pem'), join(folder, 'other.pem')];
+  const key = join(folder, 'lab.pem');
+  const other = join(folder, 'other.pem');
   const made = await cli('key', 'create', 'lab', '-cluster=lab', `-out=${key}`);
   expect(made.code, made.stderr).toBe(0);
   expect(statSync(key).mode & 0o777).toBe(0o600);

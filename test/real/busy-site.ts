@@ -217,7 +217,8 @@ export class BusySite extends Site {
 
   /** The node fetches into a file that has lost its name, and unpacks from a pipe, which lacks the last byte. */
   async #holdUnpacking(name: string, version: string): Promise<Release> {
-    const [copy, content] = [this.#copyOn(name), readFileSync(this.#archive)];
+    const copy = this.#copyOn(name);
+    const content = readFileSync(this.#archive);
     const fetch = await this.hold(name, 'fetching', version);
     const others = webs.filter((each) => each !== name).map((each) => this.agent(each));
     for (const agent of others) agent.freeze();

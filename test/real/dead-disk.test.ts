@@ -22,7 +22,8 @@ import { generous, Site } from './site.ts';
 
 const site = new Site();
 const folder = mkdtempSync(join(tmpdir(), 'tserf-disk-'));
-const [server, mounted] = [join(folder, 'server'), join(site.folder, 'web-1', 'shop')];
+const server = join(folder, 'server');
+const mounted = join(site.folder, 'web-1', 'shop');
 let disk: Running;
 
 afterAll(async () => {

@@ -160,7 +160,8 @@ test('300 members are written in batches, and records of others are never delete
   const handler = await TestHandler.start(dns, { options: optionsFor(), members });
   await eventually(() => expect(handler.log).toHaveLength(2), { withinMs: longMs });
 
-  const [first, last] = ['web-0.node.cluster.test', 'web-299.node.cluster.test'];
+  const first = 'web-0.node.cluster.test';
+  const last = 'web-299.node.cluster.test';
   expect([await bind.dig(first), await bind.dig(last)]).toEqual([['127.0.0.2'], ['127.0.1.101']]);
   expect(await bind.dig('web-1.cluster.test')).toHaveLength(75);
   expect(await bind.dig('127.0.1.101', 'PTR')).toEqual([`${last}.`]);
@@ -185,7 +186,9 @@ test('300 members are written in batches, and records of others are never delete
 test('after a restart, records of members that are gone are deleted, but not before the others had time to join', async () => {
   const web = (name: string, address: string) =>
     testMember({ name, address, tags: { role: 'web' } });
-  const [a, b, c] = [web('a', '127.0.0.2'), web('b', '127.0.0.3'), web('c', '127.0.0.4')] as const;
+  const a = web('a', '127.0.0.2');
+  const b = web('b', '127.0.0.3');
+  const c = web('c', '127.0.0.4');
   const before = await TestHandler.start(dns, { options: optionsFor(), members: [a, b, c] });
   await eventually(async () => expect(await bind.dig('web.cluster.test')).toHaveLength(3), {
     withinMs: longMs,

@@ -111,7 +111,8 @@ test('docker gets the keys, signals and terminal of a command that is passed on'
 });
 
 test('containers reach each other only in the same network, and only if it lets them', async () => {
-  const [open, closed] = [`${prefix}-open`, `${prefix}-closed`];
+  const open = `${prefix}-open`;
+  const closed = `${prefix}-closed`;
   docker('network', 'create', open);
   docker('network', 'create', '-o', 'com.docker.network.bridge.enable_icc=false', closed);
   for (const [name, network] of Object.entries({ a: open, b: open, c: closed, d: closed })) {

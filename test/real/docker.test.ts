@@ -200,7 +200,8 @@ test('the map and setup.db say what the kernel says, and show a container that h
 test('the map has a row for each network of a container, and says whose network it shares', async () => {
   await cli('cluster', 'up', name, serfImage, '-n=1');
   const [one = ''] = nodes;
-  const [second, guest] = [`${name}-second`, `${name}-guest`];
+  const second = `${name}-second`;
+  const guest = `${name}-guest`;
   docker('network', 'create', second);
   docker('network', 'connect', second, one);
   docker('run', '-d', `--name=${guest}`, `--network=container:${one}`, serfImage, 'keygen');
@@ -327,15 +328,21 @@ const readings: readonly Reading[] = [
     mayFail: { 'docker kill lab-002': 'the status of an incomplete cluster is an exit code' },
     left: Object.fromEntries(
       [
-        ...['map lab', 'NETWORK    ADDRESS', 'netem', 'listen lab-001 -count', 'ack #'],
-        ...['listen -network', 'MESSAGE', 'chaos lab cut'],
-        ...['export TSERF_RPC_AUTH', 'PUBLISHED', 'tserf members -rpc-addr'],
-        ...[
-          'firewall audit',
-          'INPUT rules',
-          'npm install @acme',
-          'npm install -g @tserf/docker-tools',
-        ],
+        'map lab',
+        'NETWORK    ADDRESS',
+        'netem',
+        'listen lab-001 -count',
+        'ack #',
+        'listen -network',
+        'MESSAGE',
+        'chaos lab cut',
+        'export TSERF_RPC_AUTH',
+        'PUBLISHED',
+        'tserf members -rpc-addr',
+        'firewall audit',
+        'INPUT rules',
+        'npm install @acme',
+        'npm install -g @tserf/docker-tools',
       ].map((words) => [words, 'the page is played in a network of its own; tested elsewhere']),
     ),
   },

@@ -30,7 +30,7 @@ afterAll(async () => {
 const read = async (path: string) =>
   (await fetch(`${url.origin.replace('.1:', '.4:')}/api/${path}`)).json();
 
-const shop = async () => stateSchema().parse(await read('state')).apps[0] as App;
+const shop = async () => stateSchema.parse(await read('state')).apps[0] as App;
 
 const shopBecomes = (part: object) =>
   eventually(async () => expect(await shop()).toMatchObject(part), generous);
@@ -44,7 +44,7 @@ async function post(path: string, fields: object, token = url.hash.replace('#tok
 
 test('any agent shows the failed node, the failing check and the broken release', async () => {
   await eventually(async () => {
-    const { nodes } = stateSchema().parse(await read('state'));
+    const { nodes } = stateSchema.parse(await read('state'));
     const bad = nodes.filter(({ status, problems }) => status !== 'alive' || problems.length > 0);
     expect(bad.sort((a, b) => a.name.localeCompare(b.name))).toMatchObject([
       {
@@ -54,8 +54,8 @@ test('any agent shows the failed node, the failing check and the broken release'
       },
       { name: 'worker-1', status: 'failed', since: expect.any(Number) },
     ]);
-    expect(detailSchema().parse(await read('nodes/db-1')).checks[0]?.minutes).toContain(0);
-    const { entries } = historySchema().parse(await read('history?kind=release'));
+    expect(detailSchema.parse(await read('nodes/db-1')).checks[0]?.minutes).toContain(0);
+    const { entries } = historySchema.parse(await read('history?kind=release'));
     expect(entries[0]).toMatchObject({ type: 'failed', version: '1.2', nodes: ['web-1'] });
   }, generous);
   await shopBecomes({
@@ -65,10 +65,10 @@ test('any agent shows the failed node, the failing check and the broken release'
   const headers = { authorization: url.hash.replace('#token=', 'Bearer ') };
   await eventually(async () => {
     const answer = await fetch(`${url.origin}/api/state`, { headers });
-    const [app] = stateSchema().parse(await answer.json()).apps;
+    const [app] = stateSchema.parse(await answer.json()).apps;
     expect(app?.rollout?.nodes[0]?.output).toContain('discounts');
   }, generous);
-  expect(stateSchema().parse(await read('state')).refusals.rollouts).toContain('lacks the right');
+  expect(stateSchema.parse(await read('state')).refusals.rollouts).toContain('lacks the right');
   expect(await (await fetch(url)).text()).toContain('page.js');
 }, 240_000);
 

@@ -55,7 +55,8 @@ test('only confirmed nodes get a secret, also when they were away', async () => 
   await knows({ 'db-1': 'alive', 'db-2': 'alive' });
   expect(filesWith('AGE-SECRET-KEY', 'web')).toHaveLength(1);
 
-  const [hostKeys, knownHosts] = [join(site.folder, 'db-1/etc/ssh'), join(site.folder, 'hosts')];
+  const hostKeys = join(site.folder, 'db-1/etc/ssh');
+  const knownHosts = join(site.folder, 'hosts');
   mkdirSync(hostKeys, { recursive: true });
   // With this one, the answer of the node is too large for a packet.
   TestKey.make(hostKeys, 'ssh_host_rsa_key', '-t rsa');

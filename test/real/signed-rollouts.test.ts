@@ -39,7 +39,8 @@ async function ask(message: object) {
 /** Acts as a coordinator: has web-2 do a step, and claims that the order has succeeded. Resolves to the reason why the step failed. */
 async function force(order: string, step: string, isCatchUp: boolean) {
   const lock = { item: 'shop', rollout: randomUUID(), coordinator: 'evil', isCatchUp };
-  let [seq, token] = [0, ''];
+  let seq = 0;
+  let token = '';
   const send = async (fields: object) => {
     seq += 1;
     const report = (await ask({ ...lock, seq, token, ...fields })).reports.shop;

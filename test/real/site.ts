@@ -99,7 +99,8 @@ export class Site {
 
   /** The command that starts the app of a node, after it has ended the one that runs. */
   async restartCommand(name: string): Promise<string> {
-    const [root, ports] = [join(this.folder, name), await this.ports(name)];
+    const root = join(this.folder, name);
+    const ports = await this.ports(name);
     return `cd ${root}; kill $(cat pid); ${process.execPath} shop/current/shop.mjs ${ports.shop} greeting > log 2>&1 & echo $! > ${root}/pid`;
   }
 
@@ -223,7 +224,9 @@ export class Site {
     const config = {
       profile: 'local',
       data_dir: join(root, 'data'),
-      ...{ operators, orders_for: 'test', signatures },
+      operators,
+      orders_for: 'test',
+      signatures,
       retry_join: seeds,
       handlers: [
         { use: '@tserf/handlers/deploy', with: { apps: { shop: app } } },

@@ -11,7 +11,8 @@ import { startSshd } from '../harness/sshd.ts';
 /* Signed deploys through the two tunnels of docs/access.md. */
 
 const home = mkdtempSync(join(tmpdir(), 'tserf-tunnel-'));
-const [socket, authorized] = [join(home, 'rpc.sock'), join(home, 'key.pub')];
+const socket = join(home, 'rpc.sock');
+const authorized = join(home, 'key.pub');
 const [laptop = '', ci = ''] = blocksOf('docs/access.md')
   .filter(({ heading }) => heading === 'From another machine')
   .map(({ text }) => text);

@@ -31,7 +31,8 @@ afterAll(async () => {
 });
 
 test('a new instance installs tserf, and its agent joins the cluster', async () => {
-  const [gossipPort, rpcPort] = [await freePort(), await freePort()];
+  const gossipPort = await freePort();
+  const rpcPort = await freePort();
   await instances.launch('127.77.0.11');
   const member = await Agent.start(tserf, { node: 'first', host: '127.77.0.11', gossipPort });
   const config = join(folder, 'agent.yaml');
@@ -115,8 +116,16 @@ function boot(userData: string, environment: NodeJS.ProcessEnv): Running {
     'unshare',
     [
       // With the first process, all others end.
-      ...['--mount', '--pid', '--fork', '--kill-child', '--mount-proc'],
-      ...['bash', '-euc', script, 'bash', machine],
+      '--mount',
+      '--pid',
+      '--fork',
+      '--kill-child',
+      '--mount-proc',
+      'bash',
+      '-euc',
+      script,
+      'bash',
+      machine,
     ],
     {
       ...Object.fromEntries(ofNpm.map((name) => [name, undefined])),

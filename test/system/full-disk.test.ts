@@ -27,7 +27,8 @@ async function fill(agent: Agent, isFull: boolean): Promise<void> {
 }
 
 test('an agent on a full disk keeps running, logs the error, and updates its files once there is space', async () => {
-  const [snapshot, keyring] = [join(folder, 'snapshot'), join(folder, 'keyring')];
+  const snapshot = join(folder, 'snapshot');
+  const keyring = join(folder, 'keyring');
   const start = () =>
     Agent.start(tserf, {
       node: 'full',

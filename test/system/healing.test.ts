@@ -58,7 +58,8 @@ async function all(those: readonly Agent[], expected: Record<string, string>): P
 }
 
 test('two members that reaped each other during a partition form one cluster again', async () => {
-  const [a, b] = [await behindRelay('a'), await behindRelay('b')];
+  const a = await behindRelay('a');
+  const b = await behindRelay('b');
   expect(await a.agent.join(b.agent)).toMatchObject({ code: 0 });
   const alive = { a: 'alive', b: 'alive' };
   await all([a.agent, b.agent], alive);
@@ -74,13 +75,15 @@ test('two members that reaped each other during a partition form one cluster aga
 
 /** An agent that others can reach only through a relay. `relay.isCut` disconnects it. */
 async function behindRelay(node: string): Promise<{ agent: Agent; relay: Nat }> {
-  const [outer, inner] = [await freePort(), await freePort()];
+  const outer = await freePort();
+  const inner = await freePort();
   const relay = await Nat.start(outer, inner);
   return { agent: await start(node, inner, {}, `127.0.0.1:${outer}`), relay };
 }
 
 test('members find a new agent at the address of a seed that left', async () => {
-  const [portA, portSeed] = [await freePort(), await freePort()];
+  const portA = await freePort();
+  const portSeed = await freePort();
   const seed = await start('seed', portSeed);
   const a = await start('a', portA, { start_join: [`localhost:${portSeed}`] });
   await all([a, seed], { a: 'alive', seed: 'alive' });

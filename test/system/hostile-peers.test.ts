@@ -29,7 +29,8 @@ test('65,000 events with the same Lamport time in a push/pull delay neither prob
   const target = await Agent.start(tserf, { node: 'target', flags: ['-disable-compression'] });
   const gossipPort = Number(target.gossip.split(':')[1]);
   const client = await Client.connect({ address: target.rpc });
-  const [count, pushes] = [65_000, 5];
+  const count = 65_000;
+  const pushes = 5;
   const events = Array.from({ length: count }, (_, index) =>
     map({ Name: text(`e${index}`), Payload: nil }),
   );

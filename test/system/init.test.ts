@@ -38,8 +38,13 @@ test('after init, an admin pushes the operators, and is shown the nodes that kee
   writeFileSync(file, `ada ${ada.line}\n`);
   const push = ({ node, rpc }: Agent, ...more: string[]) =>
     call(
-      ...[tserf, 'push', file, `-path=${operatorsOf(node)}`],
-      ...[`-rpc-addr=${rpc}`, `-identity=${ada.path}`, ...more],
+      tserf,
+      'push',
+      file,
+      `-path=${operatorsOf(node)}`,
+      `-rpc-addr=${rpc}`,
+      `-identity=${ada.path}`,
+      ...more,
     );
 
   const first = await push(a);

@@ -35,7 +35,9 @@ const untilAllRespond = <T>(command: () => Promise<T>) => eventually(command, { 
 
 test('a node that missed a key rotation logs the cause and the remedy, which lets it rejoin', async () => {
   for (const node of ['a', 'b', 'c']) writeFileSync(keyringOf(node), JSON.stringify([oldKey]));
-  const [a, b, c] = [await start('a'), await start('b'), await start('c')];
+  const a = await start('a');
+  const b = await start('b');
+  const c = await start('c');
   for (const agent of [b, c]) expect(await agent.join(a)).toMatchObject({ code: 0 });
   await c.kill();
   await eventually(

@@ -13,7 +13,8 @@ afterEach(async () => {
 
 /** An agent behind a relay. Other members see the port of the relay, not that of the agent. */
 async function behindNat(node: string): Promise<{ agent: Agent; nat: Nat }> {
-  const [outer, inner] = [await freePort(), await freePort()];
+  const outer = await freePort();
+  const inner = await freePort();
   const nat = await Nat.start(outer, inner);
   const advertise = `127.0.0.1:${outer}`;
   return {
@@ -23,7 +24,9 @@ async function behindNat(node: string): Promise<{ agent: Agent; nat: Nat }> {
 }
 
 test('members behind NAT exchange probes, events and queries, and see each other leave and fail', async () => {
-  const [a, b, c] = [await behindNat('a'), await behindNat('b'), await behindNat('c')];
+  const a = await behindNat('a');
+  const b = await behindNat('b');
+  const c = await behindNat('c');
   const agents = [a.agent, b.agent, c.agent];
   for (const agent of [b.agent, c.agent]) {
     expect(await agent.join(a.agent)).toMatchObject({ code: 0 });

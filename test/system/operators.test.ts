@@ -11,7 +11,8 @@ import { endAll, Running } from '../harness/processes.ts';
 /* `tserf operators`, `tserf exec` and `tserf history -verify`, through an agent that has neither operators nor plugins. */
 
 const folder = mkdtempSync(join(tmpdir(), 'tserf-operators-'));
-const [ada, bob] = [TestKey.make(folder, 'ada'), TestKey.make(folder, 'bob')];
+const ada = TestKey.make(folder, 'ada');
+const bob = TestKey.make(folder, 'bob');
 const authority = TestKey.make(folder, 'authority');
 const operators = join(folder, 'operators');
 const auditOf = (node: string) => join(folder, node, 'audit.jsonl');

@@ -96,7 +96,8 @@ test('every TypeScript block, and every JavaScript block that is not run, compil
 
   const compiled = await run(process.execPath, [
     join(root, 'node_modules/typescript/bin/tsc'),
-    ...['-p', folder],
+    '-p',
+    folder,
   ]);
 
   expect(compiled.stdout).toBe('');

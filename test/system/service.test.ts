@@ -37,8 +37,13 @@ test.runIf(process.platform === 'linux')(
     const rpc = `127.0.0.1:${await freePort()}`;
     const flags = ['-node=a', `-bind=127.0.0.1:${await freePort()}`, `-rpc-addr=${rpc}`];
     const agent = new Running('/bin/sh', [
-      ...['-c', 'exec "$@" >/dev/full 2>/dev/full', 'sh'],
-      ...[tserf.command, ...tserf.before, 'agent', ...flags],
+      '-c',
+      'exec "$@" >/dev/full 2>/dev/full',
+      'sh',
+      tserf.command,
+      ...tserf.before,
+      'agent',
+      ...flags,
     ]);
 
     await expect
@@ -54,8 +59,12 @@ test.runIf(process.platform === 'linux')(
     expect(await agent.exited).toBe(0);
     // A command fails if it cannot write its output.
     const answer = await run('/bin/sh', [
-      ...['-c', 'exec "$@" >/dev/full', 'sh'],
-      ...[tserf.command, ...tserf.before, 'version'],
+      '-c',
+      'exec "$@" >/dev/full',
+      'sh',
+      tserf.command,
+      ...tserf.before,
+      'version',
     ]);
     expect(answer.code).toBe(1);
   },

@@ -50,7 +50,8 @@ test('`npm start` and `npm test` install only what is missing or has another ver
     await writeFile(join(folder, 'node_modules/.package-lock.json'), JSON.stringify({ packages }));
     return isInstalled(folder);
   };
-  const [yaml, esbuild] = ['node_modules/yaml', 'node_modules/@esbuild/aix-ppc64'];
+  const yaml = 'node_modules/yaml';
+  const esbuild = 'node_modules/@esbuild/aix-ppc64';
   const packages = {
     [yaml]: { version: '2.9.1' },
     [esbuild]: { version: '1.0.0', optional: true },

@@ -35,7 +35,11 @@ export const deploy: Benchmark = async ({ tserf }) => {
       base: number[],
       own: number[],
     ) => ({
-      ...{ what, unit, against, base, tserf: own },
+      what,
+      unit,
+      against,
+      base,
+      tserf: own,
     });
     return [
       figure(

@@ -81,7 +81,9 @@ describe.concurrent('signals', () => {
 
   test('an agent that is stopped during a join leaves the members that it knows', async () => {
     await using silent = await silentListener();
-    const [port, rpc, rpcOfSecond] = [await freePort(), await freePort(), await freePort()];
+    const port = await freePort();
+    const rpc = await freePort();
+    const rpcOfSecond = await freePort();
     const first = new RunningAgent({
       ...local('a'),
       bind: `127.0.0.1:${port}`,

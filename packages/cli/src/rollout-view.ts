@@ -80,7 +80,8 @@ function summaryOf(progress: Progress): string {
   const count = (...states: readonly Node['state'][]) =>
     nodes.filter(({ state }) => states.includes(state)).length;
   const current = currentNodes(nodes);
-  const [failed, undone] = [count('failed', 'undo failed'), count('undone')];
+  const failed = count('failed', 'undo failed');
+  const undone = count('undone');
   const reason = showText(end?.reason ?? '');
   if (end?.result === 'interrupted')
     return `${title} was interrupted: ${reason}\nThe nodes finish what they have begun, and then return to what is wanted. To change that, repeat the command.`;

@@ -53,7 +53,10 @@ export function orderOf(flags: FlagValues<typeof orderFlags>, item: string) {
 }
 
 const progressSample = {
-  ...{ id: '', item: '', action: '', version: '' },
+  id: '',
+  item: '',
+  action: '',
+  version: '',
   nodes: [{ name: '', state: '', phase: '', 'reason?': '', 'output?': '' }],
   away: [''],
   'end?': { result: '', 'reason?': '' },
@@ -82,7 +85,9 @@ export async function startRollout(
   const show = flags.format === 'text' ? openRolloutView(io) : () => {};
   const stopping = new AbortController();
   const ignoreSignal = io.onSignal('SIGINT', () => stopping.abort());
-  let [agent, progress, heardMs] = [client, first, Date.now()];
+  let agent = client;
+  let progress = first;
+  let heardMs = Date.now();
   try {
     while (progress.end === undefined) {
       show(progress);

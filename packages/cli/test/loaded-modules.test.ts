@@ -55,8 +55,13 @@ test('tserf members loads its bundle and nothing that only other commands need',
   const { host, port } = agent.rpcAddress;
 
   const { stdout, stderr } = await promisify(execFile)(process.execPath, [
-    ...['--no-warnings', '--input-type=module', '-e', program, 'tserf'],
-    ...['members', `-rpc-addr=${host}:${port}`],
+    '--no-warnings',
+    '--input-type=module',
+    '-e',
+    program,
+    'tserf',
+    'members',
+    `-rpc-addr=${host}:${port}`,
   ]);
   await agent.shutdown();
 

@@ -12,8 +12,18 @@ export const protocolVersion = 1;
 
 /** The commands whose reply has a body (protocol/rpc §7). */
 export const commandsWithReply: ReadonlySet<string> = new Set([
-  ...['join', 'members', 'members-filtered', 'get-coordinate', 'stats', 'token'],
-  ...['install-key', 'use-key', 'remove-key', 'list-keys', 'handler-request', 'handlers'],
+  'join',
+  'members',
+  'members-filtered',
+  'get-coordinate',
+  'stats',
+  'token',
+  'install-key',
+  'use-key',
+  'remove-key',
+  'list-keys',
+  'handler-request',
+  'handlers',
 ]);
 
 /** The error messages of an agent, in Serf's words (protocol/rpc §15). */

@@ -93,7 +93,8 @@ function free({ buffer, length }: Uint8Array): void {
 
 test('a chunk is freed although a small object began it', () => {
   const bytes = Buffer.concat([encode(Buffer.from('header')), encode(Buffer.alloc(100_000))]);
-  const [first, second] = [Buffer.alloc(65_536, bytes), Buffer.from(bytes.subarray(65_536))];
+  const first = Buffer.alloc(65_536, bytes);
+  const second = Buffer.from(bytes.subarray(65_536));
   const reader = new ObjectReader(1_000_000, free);
 
   reader.push(first);

@@ -56,7 +56,8 @@ test('a cut that reports send errors starts the indirect probes at once', () => 
   const cut = (sendErrors: boolean): Scenario =>
     five([{ atMs: 8_000, do: 'cut', from: ['n1'], to: ['n2'], sendErrors }], { settleMs: 0 });
 
-  const [told, untold] = [play(cut(true), 1), play(cut(false), 1)];
+  const told = play(cut(true), 1);
+  const untold = play(cut(false), 1);
 
   expect(told.hash).not.toBe(untold.hash);
   expect(eventsOf(told, 'member-failed')).toEqual([]);

@@ -20,7 +20,8 @@ const eventful: Scenario = {
 
 test('the same seed gives the same history', () => {
   for (const seed of seedsFrom(1, 3)) {
-    const [first, second] = [simulate(eventful, seed), simulate(eventful, seed)];
+    const first = simulate(eventful, seed);
+    const second = simulate(eventful, seed);
 
     expect(second.hash).toBe(first.hash);
     expect(second).toEqual(first);

@@ -34,18 +34,22 @@ export const guardedCases: readonly Case[] = [
  * commands pass the patterns to the agent.
  */
 const patterns: readonly string[] = [
-  ...[
-    'beta',
-    'b',
-    'bet[ab]',
-    'beta|gamma',
-    'alpha-serf|amma',
-    '(?i)BETA',
-    '\\Qbeta\\E',
-    '\\pL+',
-    '*',
-  ],
-  ...['b**', '(?=b)', 'beta\\Z', '(beta', 'b[', '\\', 'ü'],
+  'beta',
+  'b',
+  'bet[ab]',
+  'beta|gamma',
+  'alpha-serf|amma',
+  '(?i)BETA',
+  '\\Qbeta\\E',
+  '\\pL+',
+  '*',
+  'b**',
+  '(?=b)',
+  'beta\\Z',
+  '(beta',
+  'b[',
+  '\\',
+  'ü',
 ];
 
 /** Commands for a member of a cluster that do not change its state. */

@@ -55,7 +55,8 @@ export class HistoryFile {
 
   async #write(): Promise<void> {
     this.#timer = undefined;
-    const [path, text] = [this.#path, this.#waiting];
+    const path = this.#path;
+    const text = this.#waiting;
     if (text === '') return;
     this.#waiting = '';
     try {

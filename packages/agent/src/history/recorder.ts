@@ -130,10 +130,12 @@ function* changesOf(
   if (type !== 'member-join' && type !== 'member-update') return yield { type: memberTypes[type] };
   if (old === undefined) yield { type: 'joined' };
   else if (old.status !== 'alive') yield { type: 'returned' };
-  const [wasDown, isDown] = [downServices(old?.tags ?? {}), downServices(now.tags)];
+  const wasDown = downServices(old?.tags ?? {});
+  const isDown = downServices(now.tags);
   for (const name of isDown) if (!wasDown.includes(name)) yield { type: 'down', name };
   for (const name of wasDown) if (!isDown.includes(name)) yield { type: 'up', name };
-  const [Before, After] = [tagsText((old ?? now).tags), tagsText(now.tags)];
+  const Before = tagsText((old ?? now).tags);
+  const After = tagsText(now.tags);
   if (Before !== After) yield { type: 'tags', facts: { Before, After } };
 }
 

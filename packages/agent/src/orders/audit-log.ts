@@ -63,8 +63,14 @@ export class AuditLog {
     const { json, signature } = splitOrder(text);
     const cut = (part: string) => (signer ? part : part.slice(0, refusals.characters));
     const facts = {
-      ...{ action, item: recordedItem(item), signer, key, result, reason },
-      ...{ order: cut(json), signature: cut(signature.toString('base64')) },
+      action,
+      item: recordedItem(item),
+      signer,
+      key,
+      result,
+      reason,
+      order: cut(json),
+      signature: cut(signature.toString('base64')),
     };
     if (result === 'refused' && !this.#admitsRefusal(JSON.stringify(facts))) return;
     const now = new Date();

@@ -98,7 +98,8 @@ export class Operators {
 
   #trust(): Promise<Trust> {
     const { files } = this.policy;
-    const [atMs, last] = [performance.now(), this.#last];
+    const atMs = performance.now();
+    const last = this.#last;
     if (last && atMs - last.atMs < rereadMs && isDeepStrictEqual(last.files, files))
       return last.trust;
     const trust = readTrustFiles(files).then((texts) => parseTrust(texts, files));

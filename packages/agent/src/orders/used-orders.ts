@@ -40,7 +40,8 @@ export class UsedOrders {
 
   /** Resolves to the reason to refuse the order; otherwise to undefined, when a power cut could no longer make the node forget it. */
   async add(atMs: number, json: string, signer: string): Promise<string | undefined> {
-    const [start, end] = [startOf(atMs, json), endOf(signer)];
+    const start = startOf(atMs, json);
+    const end = endOf(signer);
     const line = start + end;
     const [oldest = ''] = this.#lines.toSorted();
     if (line < oldest || this.#lines.some((each) => each.startsWith(start)))

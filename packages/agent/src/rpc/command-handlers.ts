@@ -64,7 +64,11 @@ type CommandHandler = (
 
 /** Requests of these commands have no body. */
 export const bodilessCommands: ReadonlySet<string> = new Set([
-  ...['members', 'leave', 'list-keys', 'stats', 'handlers'],
+  'members',
+  'leave',
+  'list-keys',
+  'stats',
+  'handlers',
 ]);
 
 /** All commands (protocol/rpc §8). The connection has already checked the client's rights: see `needed-rights.ts`. */
@@ -254,8 +258,12 @@ async function attempt<T, Reply>(
 const noReply = () => undefined;
 
 const noKeys: KeyReport = {
-  ...{ numNodes: 0, numErrors: 0, numResponses: 0 },
-  ...{ messages: new Map(), keys: new Map(), primaryKeys: new Map() },
+  numNodes: 0,
+  numErrors: 0,
+  numResponses: 0,
+  messages: new Map(),
+  keys: new Map(),
+  primaryKeys: new Map(),
 };
 
 /** Answers with the report of all nodes (protocol/rpc §8.13). A node that failed or did not answer is an error. */

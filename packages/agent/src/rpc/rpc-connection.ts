@@ -49,8 +49,18 @@ const greetings: ReadonlySet<string> = new Set(['handshake', 'auth']);
 
 /** These wait for other members, which must not delay the next request with the same token. */
 const clusterCommands: ReadonlySet<string> = new Set([
-  ...['query', 'handler-request', 'event', 'respond', 'tags', 'join', 'leave', 'force-leave'],
-  ...['install-key', 'use-key', 'remove-key', 'list-keys'],
+  'query',
+  'handler-request',
+  'event',
+  'respond',
+  'tags',
+  'join',
+  'leave',
+  'force-leave',
+  'install-key',
+  'use-key',
+  'remove-key',
+  'list-keys',
 ]);
 
 export interface RpcConnectionOptions {

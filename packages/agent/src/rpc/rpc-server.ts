@@ -138,7 +138,12 @@ export class RpcServer {
     this.#makeRoom();
     const log = rights.may('all') ? this.#host.log : this.#guestLog;
     const connection = new RpcConnection(socket, {
-      ...{ host: this.#host, rights, log, client, authTimeoutMs, stallTimeoutMs },
+      host: this.#host,
+      rights,
+      log,
+      client,
+      authTimeoutMs,
+      stallTimeoutMs,
       budget: this.#budget,
       connections: () => this.#connections.values(),
       onCommand: () => count('command'),

@@ -153,7 +153,8 @@ export class LocalTags {
 
   /** A full disk must not keep the tag from the cluster. */
   async #keepDown(): Promise<void> {
-    const [file, value] = [this.#downFile, visibleTags({}, this.#pluginTags)[downTag]];
+    const file = this.#downFile;
+    const value = visibleTags({}, this.#pluginTags)[downTag];
     if (file !== undefined) await (value ? writeFile(file, value) : rm(file)).catch(() => {});
   }
 

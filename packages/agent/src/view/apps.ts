@@ -142,7 +142,13 @@ function fromHistory(ended: EndedRollout): Rollout {
   const node =
     result === 'succeeded' ? { state: 'done' as const } : { state: 'failed' as const, reason };
   return {
-    ...{ id, action, version, by, coordinator, at: ended.beganMs, away: [] },
+    id,
+    action,
+    version,
+    by,
+    coordinator,
+    at: ended.beganMs,
+    away: [],
     nodes: ended.nodes.map((name) => ({ name, phase: '', ...node })),
     end: { at: ended.endedMs, result, reason },
   };

@@ -7,8 +7,16 @@ type Begun = Omit<EndedRollout, 'endedMs' | 'result' | 'nodes'>;
 export function startEntry(rollout: Begun): Entry {
   const { id, item: name, version, action, by, beganMs: at, coordinator } = rollout;
   return {
-    ...{ id: entryId(at, id), at, kind: 'release', type: 'started' },
-    ...{ name, version, action, by, nodes: [], facts: { Coordinator: coordinator } },
+    id: entryId(at, id),
+    at,
+    kind: 'release',
+    type: 'started',
+    name,
+    version,
+    action,
+    by,
+    nodes: [],
+    facts: { Coordinator: coordinator },
   };
 }
 

@@ -36,8 +36,16 @@ export class Runs {
     const carrier = carrierOf(kind, name);
     const filterTags = { ...filters.filterTags, ...carrier.filterTags };
     const run: Run = {
-      ...{ id: randomUUID(), kind, name, from: this.#agent.local.name, at: Date.now(), to },
-      ...{ receivers, confirmed: [], answers: [], isOver: false },
+      id: randomUUID(),
+      kind,
+      name,
+      from: this.#agent.local.name,
+      at: Date.now(),
+      to,
+      receivers,
+      confirmed: [],
+      answers: [],
+      isOver: false,
     };
     const bytes = payload ? Buffer.from(payload) : undefined;
     const options = { ...filters, filterTags, timeoutMs, requestAck: true };

@@ -19,7 +19,6 @@ export class Survey<Answer> {
   readonly #agent: Agent;
   readonly #question: Question<Answer>;
   readonly #answers = new Map<string, Heard<Answer>>();
-  #schema: ReturnType<Question<Answer>['schema']> | undefined;
   #characters = 0;
 
   constructor(agent: Agent, question: Question<Answer>) {
@@ -58,8 +57,7 @@ export class Survey<Answer> {
 
   #hear(node: string, text: string): void {
     const total = this.#characters - (this.#answers.get(node)?.characters ?? 0) + text.length;
-    this.#schema ??= this.#question.schema();
-    const answer = total <= charactersLimit ? readJson(this.#schema, text) : undefined;
+    const answer = total <= charactersLimit ? readJson(this.#question.schema, text) : undefined;
     if (answer === undefined) return;
     this.#answers.set(node, { answer, heardMs: performance.now(), characters: text.length });
     this.#characters = total;

@@ -16,7 +16,8 @@ const entriesLimit = 200;
 
 /** What the listeners know, as JSON, and the entries that they lack. */
 function nothingSent() {
-  const [nodes, releases] = [new Map<string, string>(), new Set<string>()];
+  const nodes = new Map<string, string>();
+  const releases = new Set<string>();
   return {
     nodes,
     releases,
@@ -53,7 +54,8 @@ export class Viewers {
 
   state(): Omit<State, 'refusals'> {
     const { isComplete, nodes, apps } = this.#view();
-    const [self, runs] = [this.#agent.local.name, this.#runs.latest];
+    const self = this.#agent.local.name;
+    const runs = this.#runs.latest;
     return { self, at: Date.now(), isComplete, nodes, apps, runs };
   }
 
@@ -95,8 +97,11 @@ export class Viewers {
     const now = {
       nodes: new Map(nodes.map((node) => [node.name, JSON.stringify(node)])),
       releases: new Set(releases.map(({ id }) => id)),
-      ...{ apps: JSON.stringify(apps), runs: JSON.stringify(runs) },
-      ...{ entries: [], atMs: performance.now(), isComplete },
+      apps: JSON.stringify(apps),
+      runs: JSON.stringify(runs),
+      entries: [],
+      atMs: performance.now(),
+      isComplete,
     };
     const entries = [...old.entries, ...releases.filter(({ id }) => !old.releases.has(id))];
     const parts = {

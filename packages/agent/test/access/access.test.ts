@@ -244,7 +244,8 @@ describe('a token', () => {
     await guarded.agent.query('_serf_tserf_deploy', Buffer.from('secret'), {});
     await guarded.agent.query('load', undefined, { timeoutMs: 50_000 });
 
-    const [one, other] = [await next(seen), await next(asked)];
+    const one = await next(seen);
+    const other = await next(asked);
     if (one.type !== 'query' || other.type !== 'query') throw new Error('expected queries');
     await expect(one.respond('forged')).rejects.toThrow(lacks('respond:load'));
     await other.respond('1');

@@ -27,7 +27,10 @@ export async function startGuarded() {
   const connect = (authKey = '') =>
     Client.connect({ address: `127.0.0.1:${agent.rpcAddress.port}`, authKey });
   return {
-    ...{ agent, folder, socket, connect },
+    agent,
+    folder,
+    socket,
+    connect,
     reset: () => agent.reload(first),
     async connectWith(...may: Action[]) {
       const { token, sha256 } = newToken();

@@ -181,7 +181,8 @@ function literal(text: string): string {
 
 test('plugins that share a name are a warning', async () => {
   await write('pager.mjs', `export default { name: 'pager', onMembers() {} };`);
-  const [use, other] = ['- use: ./pager.mjs\n', '- use: ./pager.mjs\n  name: other\n'];
+  const use = '- use: ./pager.mjs\n';
+  const other = '- use: ./pager.mjs\n  name: other\n';
   const same = await write('a.yaml', `handlers:\n${use}${use}`);
   const named = await write('b.yaml', `handlers:\n${use}${other}`);
 

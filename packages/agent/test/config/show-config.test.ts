@@ -125,16 +125,22 @@ describe('secrets', () => {
 
 test('the output is a file with the same meaning', async () => {
   const flags: AgentFlags = {
-    ...{ node: '007', tag: ['version=1.10', 'on=yes', 'empty='], iface: 'lo', protocol: 4 },
-    ...{ advertise: '[::1]:5', join: ['10.0.0.5'], 'retry-join': ['a', 'b'], 'retry-max': 3 },
-    ...{
-      'retry-interval': '90s',
-      replay: true,
-      profile: 'wan',
-      'log-level': 'err',
-      'rpc-auth': '1_000',
-    },
-    ...{ 'keyring-file': 'k.json', 'broadcast-timeout': '1.5s', 'mdns-disable-ipv6': true },
+    node: '007',
+    tag: ['version=1.10', 'on=yes', 'empty='],
+    iface: 'lo',
+    protocol: 4,
+    advertise: '[::1]:5',
+    join: ['10.0.0.5'],
+    'retry-join': ['a', 'b'],
+    'retry-max': 3,
+    'retry-interval': '90s',
+    replay: true,
+    profile: 'wan',
+    'log-level': 'err',
+    'rpc-auth': '1_000',
+    'keyring-file': 'k.json',
+    'broadcast-timeout': '1.5s',
+    'mdns-disable-ipv6': true,
   };
   const config = await resolveConfig(flags, () => {});
 

@@ -60,11 +60,9 @@ const newCluster = (): string => `test-${randomUUID()}`;
 describe('discovery on the loopback interface', () => {
   test('finds nodes that started earlier, and joins neither itself nor a node twice', async () => {
     const cluster = newCluster();
-    const [first, second, stranger] = [
-      new Participant(cluster, 1_001),
-      new Participant(cluster, 1_002),
-      new Participant(newCluster(), 1_003),
-    ];
+    const first = new Participant(cluster, 1_001);
+    const second = new Participant(cluster, 1_002);
+    const stranger = new Participant(newCluster(), 1_003);
     await first.start();
     await stranger.start();
 
@@ -80,7 +78,8 @@ describe('discovery on the loopback interface', () => {
 
   test('logs that a host cannot be joined', async () => {
     const cluster = newCluster();
-    const [first, second] = [new Participant(cluster, 1_001), new Participant(cluster, 1_002)];
+    const first = new Participant(cluster, 1_001);
+    const second = new Participant(cluster, 1_002);
     await first.start();
     second.refuses = true;
 
@@ -93,7 +92,8 @@ describe('discovery on the loopback interface', () => {
 
   test('answers queries even if both IP families are disabled for its own, and logs that once', async () => {
     const cluster = newCluster();
-    const [mute, asking] = [new Participant(cluster, 1_001), new Participant(cluster, 1_002)];
+    const mute = new Participant(cluster, 1_001);
+    const asking = new Participant(cluster, 1_002);
     await mute.start({ mdnsInterface: undefined, mdnsDisableIPv4: true, mdnsDisableIPv6: true });
 
     await asking.start();

@@ -39,7 +39,8 @@ describe('a query', () => {
     const unicast = Buffer.from(bytes);
     unicast.writeUInt16BE(0x8001, unicast.length - 2);
 
-    const [plain, asked] = [readQuery(bytes), readQuery(unicast)];
+    const plain = readQuery(bytes);
+    const asked = readQuery(unicast);
     if (plain === undefined || asked === undefined) throw new Error('not read');
 
     expect([plain.wantsUnicast, asked.wantsUnicast]).toEqual([false, true]);

@@ -308,7 +308,8 @@ describe('an entry of `handlers:`', () => {
 });
 
 test('when the agent ends, scripts in Serf’s form go on, and all others are ended', async () => {
-  const [serfForm, entry] = [join(folder, 'serfForm'), join(folder, 'entry')];
+  const serfForm = join(folder, 'serfForm');
+  const entry = join(folder, 'entry');
   const one = await start((self) => ({
     eventHandlers: [`user=sleep 60 & echo $! >${serfForm}; wait`, `user=${self.say('later')}`],
     handlers: [{ script: `sleep 60 & echo $! >${entry}; wait`, on: 'user', retry: {} }],

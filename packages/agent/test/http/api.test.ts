@@ -40,7 +40,7 @@ test('a stream has the state, and then what changes', async () => {
     patient,
   );
 
-  expect(stateSchema().parse(events[0]).nodes).toHaveLength(2);
+  expect(stateSchema.parse(events[0]).nodes).toHaveLength(2);
   expect(all('nodes')).toContainEqual(like({ problems: [{ kind: 'service', name: 'postgres' }] }));
 });
 
@@ -81,25 +81,35 @@ test('shows the details of another node, and ignores what it cannot read', async
   for (const name of ['machine', 'deploy'])
     db.onQuery(`_serf_tserf_${name}`, () => ({ load: '<b>', items: 7 }));
 
-  const { log, checks } = detailSchema().parse(await json('/api/nodes/db%2F1'));
+  const { log, checks } = detailSchema.parse(await json('/api/nodes/db%2F1'));
 
   expect(log.join()).toContain('[WARN] agent: disk is slow');
   expect(log.join()).not.toContain('secret');
   expect(checks).toEqual([]);
-  expect(stateSchema().parse(await json('/api/state')).apps).toEqual([]);
+  expect(stateSchema.parse(await json('/api/state')).apps).toEqual([]);
 });
 
 test('an agent without the plugin shows a rollout whose coordinator is gone', async () => {
   const { json, request, db } = await pair();
-  const [name, by] = ['/etc/motd', 'ada@laptop'];
+  const name = '/etc/motd';
+  const by = 'ada@laptop';
   const order = { id: 'o', number: 1, version: '1', to: { name: '.*' }, by, at: 1 };
   const report = {
     items: [{ name, order, here: { version: '1', state: 'current' } }],
     lastEnded: 'r',
   };
   const ended = {
-    ...{ id: 'r', item: name, action: 'order', version: '2', by, coordinator: 'laptop' },
-    ...{ beganMs: 2, endedMs: 3, result: 'failed', reason: 'disk is full', nodes: ['db/1'] },
+    id: 'r',
+    item: name,
+    action: 'order',
+    version: '2',
+    by,
+    coordinator: 'laptop',
+    beganMs: 2,
+    endedMs: 3,
+    result: 'failed',
+    reason: 'disk is full',
+    nodes: ['db/1'],
   };
   db.onQuery('_serf_tserf_config-push', ({ text }) =>
     text === 'view' ? report : { history: [ended] },
@@ -123,8 +133,15 @@ test('a reader does not see the output of a failed step', async () => {
   const { agent, json, request } = await serve({ tokens });
   const node = { name: 'web-1', state: 'failed', phase: '', output: 'password=secret' };
   const rollout = {
-    ...{ id: 'r', action: 'order', version: '2', by: 'ada', coordinator: 'web-1', at: 1 },
-    ...{ away: [], nodes: [node], end: { at: 2, result: 'failed' } },
+    id: 'r',
+    action: 'order',
+    version: '2',
+    by: 'ada',
+    coordinator: 'web-1',
+    at: 1,
+    away: [],
+    nodes: [node],
+    end: { at: 2, result: 'failed' },
   };
   agent.onQuery('_serf_tserf_config-push', () => ({ items: [{ name: '/etc/a', rollout }] }));
   const { events } = follow(await request('/api/changes'));

@@ -16,9 +16,7 @@ const open = (folder = temporaryFolder(), log = () => {}) =>
 
 async function entriesOf(recorder: Recorder) {
   await recorder.stop();
-  return newestFirst(
-    (await recorder.lines()).flatMap((line) => readJson(entrySchema(), line) ?? []),
-  );
+  return newestFirst((await recorder.lines()).flatMap((line) => readJson(entrySchema, line) ?? []));
 }
 
 test('says what happened to which members, page by page', async () => {
@@ -63,7 +61,8 @@ test('a line that a crash has cut off damages no other', async () => {
 });
 
 test('while the disk fails, entries stay in memory, with one warning', async () => {
-  const [folder, log] = [join(temporaryFolder(), 'file'), vi.fn()];
+  const folder = join(temporaryFolder(), 'file');
+  const log = vi.fn();
   writeFileSync(folder, '');
   const recorder = open(folder, log);
   await recorder.stop();

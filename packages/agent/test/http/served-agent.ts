@@ -23,8 +23,12 @@ export function temporaryFolder(): string {
 /** Starts an agent with HTTP, until the end of the test. */
 export async function serve(options: Partial<AgentOptions> = {}) {
   const agent = await startAgent({
-    ...{ node: 'web-1', profile: 'local', dataDir: temporaryFolder() },
-    ...{ bind: { host: '127.0.0.1', port: 0 }, rpcAddr: '127.0.0.1:0', httpAddr: '127.0.0.1:0' },
+    node: 'web-1',
+    profile: 'local',
+    dataDir: temporaryFolder(),
+    bind: { host: '127.0.0.1', port: 0 },
+    rpcAddr: '127.0.0.1:0',
+    httpAddr: '127.0.0.1:0',
     ...options,
   });
   onTestFinished(() => agent.shutdown());

@@ -4,7 +4,8 @@ import { MetricLines, metricText } from '../../src/metrics/metric-lines.js';
 
 test('each reader gets what was added since its own last reading', () => {
   const metrics = new Metrics({ time: 'sample', runs: 'counter', size: 'gauge' });
-  const [often, seldom] = [new MetricLines(({ name }) => name), new MetricLines(() => 'x')];
+  const often = new MetricLines(({ name }) => name);
+  const seldom = new MetricLines(() => 'x');
   metrics.add('time', 4);
   metrics.add('runs');
 

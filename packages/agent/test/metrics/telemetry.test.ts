@@ -69,7 +69,8 @@ function start(config: Partial<TelemetryParts['config']>, said: string[] = []): 
 
 describe('telemetry', () => {
   test('is sent to both servers, with the host name in gauges', async () => {
-    const [udp, tcp] = [await statsd(), await statsite()];
+    const udp = await statsd();
+    const tcp = await statsite();
     const telemetry = start({ statsdAddr: udp.address, statsiteAddr: tcp.address });
 
     await eventually(() => {

@@ -10,7 +10,8 @@ import { TestKey } from './keys.js';
 test('the audit log is sent only for a fresh order, with the ticket for this node', async () => {
   const folder = temporaryFolder();
   const ada = TestKey.make(folder, 'ada');
-  const [path, files] = [join(folder, 'audit'), { operators: join(folder, 'operators') }];
+  const path = join(folder, 'audit');
+  const files = { operators: join(folder, 'operators') };
   writeFileSync(path, 'log');
   writeFileSync(files.operators, `ada namespaces="audit@tserf" ${ada.line}`);
   const policy = () => ({ cluster: 'test', signatures: 'log', files });

@@ -33,8 +33,14 @@ export class TestKey {
   order(fields: Readonly<Record<string, unknown>> = {}, role?: string): string {
     const atMs = Number(fields['atMs'] ?? Date.now());
     const order = {
-      ...{ cluster: 'test', id: randomUUID(), atMs, expiresMs: atMs + 300_000 },
-      ...{ action: 'deploy', item: 'shop', to: {}, ...fields },
+      cluster: 'test',
+      id: randomUUID(),
+      atMs,
+      expiresMs: atMs + 300_000,
+      action: 'deploy',
+      item: 'shop',
+      to: {},
+      ...fields,
     };
     const input = JSON.stringify(order);
     const namespace = role ?? `${order.action}.${order.item}@tserf`;

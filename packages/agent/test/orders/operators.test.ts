@@ -20,7 +20,8 @@ async function startNode(
   const files = { operators: join(folder, 'operators'), revokedKeys: join(folder, 'revoked') };
   writeFileSync(files.operators, `ada ${ada.line}`);
   writeFileSync(files.revokedKeys, '');
-  const [path, syslog] = [join(folder, 'audit'), { write: vi.fn() }];
+  const path = join(folder, 'audit');
+  const syslog = { write: vi.fn() };
   const operators = new Operators({
     policy: () => ({ cluster: 'test', signatures, files }),
     self: () => ({ name: 'web-1', tags: { role: 'web' } }),
@@ -28,7 +29,9 @@ async function startNode(
     audit: new AuditLog({ path, node: 'web-1', log: () => {}, syslog }),
   });
   return {
-    ...{ folder, files, syslog },
+    folder,
+    files,
+    syslog,
     refusal: async (text: string, isStrict = false) =>
       (await operators.accept(text, { action: 'deploy', item: 'shop', isStrict })).refusal,
     records: (): AuditRecord[] =>

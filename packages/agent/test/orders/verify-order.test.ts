@@ -46,7 +46,8 @@ test.for(['ed25519', 'rsa -b 2048', 'ecdsa -b 256', 'ecdsa -b 384', 'ecdsa -b 52
 
 test('a key on a FIDO device signs', () => {
   const { publicKey, privateKey } = generateKeyPairSync('ed25519');
-  const [type, role] = ['sk-ssh-ed25519@openssh.com', 'deploy.shop@tserf'];
+  const type = 'sk-ssh-ed25519@openssh.com';
+  const role = 'deploy.shop@tserf';
   const key = sshStrings(
     type,
     publicKey.export({ format: 'der', type: 'spki' }).subarray(-32),

@@ -139,7 +139,8 @@ test('`concurrency` gives a plugin as many threads, and one that loops is ended 
 });
 
 test('a thread that keeps too many buffers ends, and the next event starts another one', async () => {
-  const [name, buffers] = ['hoard', 'globalThis.kept = Buffer.alloc(300 * 2 ** 20)'];
+  const name = 'hoard';
+  const buffers = 'globalThis.kept = Buffer.alloc(300 * 2 ** 20)';
   await configure({ [name]: `onUser({ text }) { if (text === 'much') ${buffers}; }` });
 
   send('deploy', 'much');

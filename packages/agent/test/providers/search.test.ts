@@ -14,7 +14,8 @@ afterAll(() => rmSync(folder, { recursive: true }));
 
 test('an agent joins machines that appear later, each once, and goes on after a failure', async () => {
   // Reads the addresses from a file, which is missing at first.
-  const [file, list] = [join(folder, 'provider.mjs'), join(folder, 'machines.json')];
+  const file = join(folder, 'provider.mjs');
+  const list = join(folder, 'machines.json');
   writeFileSync(
     file,
     `import { readFile } from 'node:fs/promises';

@@ -80,16 +80,21 @@ test('handlers are passed on unchanged', async () => {
   const none = { runningSince: undefined, problem: undefined, lastError: undefined };
   host.handlerList = [
     {
-      ...{ name: './a.sh | ü', kind: 'script', state: 'idle', running: 0, waiting: 2, ...none },
-      ...{
-        succeeded: 2 ** 40,
-        failed: 0,
-        timedOut: 1,
-        retried: 0,
-        dropped: 0,
-        counters: { x: -0.5 },
-      },
-      ...{ lastResult: 'succeeded', lastResultAt: Date.now(), lastErrorAt: undefined },
+      name: './a.sh | ü',
+      kind: 'script',
+      state: 'idle',
+      running: 0,
+      waiting: 2,
+      ...none,
+      succeeded: 2 ** 40,
+      failed: 0,
+      timedOut: 1,
+      retried: 0,
+      dropped: 0,
+      counters: { x: -0.5 },
+      lastResult: 'succeeded',
+      lastResultAt: Date.now(),
+      lastErrorAt: undefined,
     },
   ];
   await using rpc = await startServer({}, host);

@@ -137,7 +137,8 @@ test('a tag that was removed from the configuration is deleted, with any name', 
 
 test('a tag has the values of all plugins, and is sent only when it changes', async () => {
   const tags = await open({ tagsFile: file });
-  const [uptime, deploy] = [{}, {}];
+  const uptime = {};
+  const deploy = {};
 
   await tags.setForPlugin(uptime, 'busy', 'web', announce);
   await tags.setForPlugin(deploy, 'busy', 'redis,web', announce);
@@ -178,7 +179,8 @@ test('all plugins together change the tag down at most once in ten seconds', asy
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const tags = await open({});
-  const [uptime, deploy] = [{}, {}];
+  const uptime = {};
+  const deploy = {};
   const sent = () => announced.map(({ set }) => set?.['down']);
 
   await tags.setForPlugin(uptime, 'down', 'web', announce);
@@ -198,7 +200,8 @@ test('all plugins together change the tag down at most once in ten seconds', asy
 test('after a restart, services stay down until the plugins have had time to check them', async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
-  const [before, tags] = [await open({}), await open({})];
+  const before = await open({});
+  const tags = await open({});
   await before.restoreDown(file, announce);
   await before.setForPlugin({}, 'down', 'redis,web', async () => {});
 

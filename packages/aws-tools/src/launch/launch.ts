@@ -69,8 +69,11 @@ export async function launchInstances(
   } catch (error) {
     const reason = toOperationError(error);
     const { advice, ...outcome } = await rollBack(aws, cluster, {
-      ...{ token, launched, reason },
-      ...{ keepsOnFailure: isContinued || options.keepsOnFailure, onStep: options.onStep },
+      token,
+      launched,
+      reason,
+      keepsOnFailure: isContinued || options.keepsOnFailure,
+      onStep: options.onStep,
     });
     const hints = [reason.remedy, advice].filter((remedy) => remedy !== undefined);
     throw new OperationError(reason.code, reason.message, {

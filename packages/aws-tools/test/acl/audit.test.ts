@@ -19,8 +19,11 @@ const aws = fakeAws({
         VpcId: 'vpc-1',
         Associations: [{ SubnetId: 'subnet-b' }, { SubnetId: 'subnet-c' }],
         Entries: [false, true].map((Egress) => ({
-          ...{ RuleNumber: 100, Egress, RuleAction: 'allow' },
-          ...{ Protocol: '-1', CidrBlock: '0.0.0.0/0' },
+          RuleNumber: 100,
+          Egress,
+          RuleAction: 'allow',
+          Protocol: '-1',
+          CidrBlock: '0.0.0.0/0',
         })),
       },
     ],

@@ -4,11 +4,19 @@ import { fakeAws, refusal } from '../fake-aws.js';
 
 /** A group of the cluster `lab` with one rule, which lets another group in. */
 const group = (id: string, peer: string): SecurityGroup => ({
-  ...{ id, name: id, vpc: 'vpc-1', account: '1', tags: new Map([['tserf:cluster', 'lab']]) },
+  id,
+  name: id,
+  vpc: 'vpc-1',
+  account: '1',
+  tags: new Map([['tserf:cluster', 'lab']]),
   rules: [
     {
-      ...{ id: `sgr-${id}`, groupId: id, direction: 'in', protocol: 'tcp' },
-      ...{ ports: { first: 7946, last: 7946 }, peer: { type: 'group', id: peer } },
+      id: `sgr-${id}`,
+      groupId: id,
+      direction: 'in',
+      protocol: 'tcp',
+      ports: { first: 7946, last: 7946 },
+      peer: { type: 'group', id: peer },
     },
   ],
 });

@@ -22,7 +22,9 @@ test('a quota that has been raised comes before the default', async () => {
   const { limits, problems } = await readLimits(aws, ['vpc']);
 
   expect(limits.find(({ code }) => code === vpcs)).toMatchObject({
-    ...{ value: 12, used: 3, source: 'applied' },
+    value: 12,
+    used: 3,
+    source: 'applied',
   });
   expect(problems).toEqual(['The reason (AccessDeniedException)']);
 });
@@ -30,8 +32,10 @@ test('a quota that has been raised comes before the default', async () => {
 test('Auto Scaling tells its quotas and what is in use', async () => {
   const aws = fakeAws({
     DescribeAccountLimits: () => ({
-      ...{ MaxNumberOfAutoScalingGroups: 500, NumberOfAutoScalingGroups: 2 },
-      ...{ MaxNumberOfLaunchConfigurations: 200, NumberOfLaunchConfigurations: 7 },
+      MaxNumberOfAutoScalingGroups: 500,
+      NumberOfAutoScalingGroups: 2,
+      MaxNumberOfLaunchConfigurations: 200,
+      NumberOfLaunchConfigurations: 7,
     }),
   });
 

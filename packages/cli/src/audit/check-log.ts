@@ -64,8 +64,15 @@ async function* linesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<strin
 }
 
 const sample = {
-  ...{ time: '', action: '', item: '', result: '', order: '', signature: '' },
-  ...{ 'signer?': '', 'key?': '', 'reason?': '' },
+  time: '',
+  action: '',
+  item: '',
+  result: '',
+  order: '',
+  signature: '',
+  'signer?': '',
+  'key?': '',
+  'reason?': '',
 };
 
 function problemOf(record: AuditRecord, { trust, cluster }: Rules): string | undefined {

@@ -86,7 +86,8 @@ async function upload(client: RpcClient, path: string, hash: Hash | undefined): 
       throw new CommandError(
         `${path} is not a file (pack it: tar -czf release.tar.gz -C ${shellWord(path)} .)`,
       );
-    const [name, part] = [randomUUID(), new Uint8Array(partBytes)];
+    const name = randomUUID();
+    const part = new Uint8Array(partBytes);
     // The last part is shorter, and may be empty.
     for (let offset = 0, bytesRead = partBytes; bytesRead === partBytes; offset += partBytes) {
       ({ bytesRead } = await file.read(part, 0, partBytes, offset));

@@ -3,9 +3,34 @@ import type { Command } from '../command-types.js';
 
 /** Commands of the program `docker` that people use most, for completion. All others are passed on, too. */
 const passedOn = [
-  ...['attach', 'build', 'compose', 'cp', 'events', 'exec', 'images', 'info', 'inspect', 'kill'],
-  ...['login', 'logs', 'ps', 'pull', 'push', 'rename', 'restart', 'rm', 'rmi', 'run', 'search'],
-  ...['start', 'stats', 'stop', 'tag', 'top', 'version', 'volume'],
+  'attach',
+  'build',
+  'compose',
+  'cp',
+  'events',
+  'exec',
+  'images',
+  'info',
+  'inspect',
+  'kill',
+  'login',
+  'logs',
+  'ps',
+  'pull',
+  'push',
+  'rename',
+  'restart',
+  'rm',
+  'rmi',
+  'run',
+  'search',
+  'start',
+  'stats',
+  'stop',
+  'tag',
+  'top',
+  'version',
+  'volume',
 ];
 
 const ownCommands = commandTable({

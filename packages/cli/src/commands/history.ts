@@ -14,8 +14,16 @@ import type { RpcClient } from '../rpc-client.js';
 
 const sample = [
   {
-    ...{ id: '', item: '', action: '', version: '', by: '', coordinator: '' },
-    ...{ endedMs: 0, result: '', 'reason?': '', nodes: [''] },
+    id: '',
+    item: '',
+    action: '',
+    version: '',
+    by: '',
+    coordinator: '',
+    endedMs: 0,
+    result: '',
+    'reason?': '',
+    nodes: [''],
   },
 ];
 
@@ -91,7 +99,8 @@ function lineOf(entry: Entry): readonly string[] {
 
 /** In local time, such as `Dec 24 02:10`. */
 function timeText(ms: number): string {
-  const [month, day] = [{ month: 'short' }, { day: '2-digit' }] as const;
+  const month = { month: 'short' } as const;
+  const day = { day: '2-digit' } as const;
   const time = { hour: '2-digit', minute: '2-digit', hourCycle: 'h23' } as const;
   return new Date(ms).toLocaleString('en-US', { ...month, ...day, ...time }).replace(',', '');
 }

@@ -62,7 +62,9 @@ function summarize(all: readonly Node[]) {
     rules[part].some((row) => row.nodes.length < nodes.length),
   );
   return {
-    ...{ nodes, ...rules, differences },
+    nodes,
+    ...rules,
+    differences,
     without: all.filter(({ rules, problem }) => !rules && !problem).map(({ node }) => node),
     warnings: collect(({ rules }) => rules?.warnings.map((warning) => ({ warning }))),
     problems: collect(({ problem }) => (problem ? [{ problem }] : [])),

@@ -90,8 +90,14 @@ export const command = defineAgentCommand({
 const sample = {
   services: [
     {
-      ...{ name: '', state: '', 'isFlapping?': false, 'forMs?': 0, 'reason?': '' },
-      ...{ 'day?': 0, 'week?': 0, 'month?': 0 },
+      name: '',
+      state: '',
+      'isFlapping?': false,
+      'forMs?': 0,
+      'reason?': '',
+      'day?': 0,
+      'week?': 0,
+      'month?': 0,
     },
   ],
 };
@@ -107,7 +113,8 @@ async function readRows(client: RpcClient, names: readonly string[]): Promise<re
     if (status === 'failed') return [{ node, state: 'down', reason: 'the node has failed' }];
     if (status !== 'alive') return [];
     const known = (answers.get(node) ?? []).map(({ name, ...service }) => ({
-      ...{ node, service: name },
+      node,
+      service: name,
       ...service,
     }));
     // The node has not answered, or a script has set the tag.
@@ -145,7 +152,9 @@ function tableOf(rows: readonly Row[], paint: Paint): readonly string[] {
   if (rows.length === 0)
     return ['No services: add "checks" to the handler "@tserf/handlers/uptime" of the agents.'];
   const cells = rows.map(({ node, service, state, isFlapping, forMs, reason, ...shares }) => [
-    ...[node, service, isFlapping ? `${state}, flapping` : state],
+    node,
+    service,
+    isFlapping ? `${state}, flapping` : state,
     forMs === undefined ? undefined : showDuration(forMs),
     ...[shares.day, shares.week, shares.month].map(percent),
     reason,

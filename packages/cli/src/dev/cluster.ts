@@ -74,8 +74,10 @@ export class DevCluster {
     this.#listener = listener;
     this.nodes = Array.from({ length: count }, (_, index) => ({
       spec: {
-        ...{ name: `dev-${index + 1}`, profile },
-        ...{ gossipPort: gossipPort + index, rpcPort: rpcPort + index },
+        name: `dev-${index + 1}`,
+        profile,
+        gossipPort: gossipPort + index,
+        rpcPort: rpcPort + index,
         ...(index === 0 && { httpPort }),
         // Two roles, to try filters on.
         tags: { role: index % 3 === 2 ? 'db' : 'web' },
@@ -158,7 +160,10 @@ export function startInProcess(use: string | undefined): StartDevAgent {
     let loaded = withVersion(use) ?? use;
     const agent = await startAgent(
       {
-        ...{ node, tags, profile, handlers: handlers(loaded) },
+        node,
+        tags,
+        profile,
+        handlers: handlers(loaded),
         bind: { host: HOST, port: gossipPort },
         rpcAddr: `${HOST}:${rpcPort}`,
         httpAddr: httpPort === undefined ? '' : `${HOST}:${httpPort}`,

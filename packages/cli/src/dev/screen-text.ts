@@ -97,7 +97,9 @@ function title({ nodes, upSeconds }: DevState): string {
 /** All members, and the agents that are not members, sorted by name. */
 function memberRows({ nodes, members }: Cluster, paint: Paint): Cell[][] {
   const known = members.map(({ name, status, address, port, tags }) => ({
-    ...{ name: showValue(name), status, tags: showValue(formatTags(tags)) },
+    name: showValue(name),
+    status,
+    tags: showValue(formatTags(tags)),
     gossip: joinHostPort(address, port),
   }));
   const gossipOf = ({ spec }: DevNode) => `${HOST}:${spec.gossipPort}`;
@@ -131,7 +133,8 @@ function colourOf(what: string, paint: Paint): (text: string) => string {
 
 /** What to try on the cluster, as lines to copy into another terminal. */
 function commandRows(nodes: readonly DevNode[], env: Io['env'], paint: Paint): Cell[][] {
-  const [first, last] = [nodes[0]?.spec, nodes.at(-1)?.spec];
+  const first = nodes[0]?.spec;
+  const last = nodes.at(-1)?.spec;
   if (first === undefined || last === undefined) return [];
   // With `npm start`, the program is not on the PATH: npx finds it in this folder.
   const isInstalled = env['npm_lifecycle_event'] === undefined;

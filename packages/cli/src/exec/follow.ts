@@ -26,7 +26,10 @@ const sample = { output: '', 'end?': { result: '', 'reason?': '' } };
 export async function follow(node: string, ticket: string, run: Run): Promise<ExecEnd> {
   const { ask, output, signal } = run;
   const decoder = new TextDecoder();
-  let [offset, delayMs, heardMs, hasBegun] = [0, delays.firstMs, performance.now(), false];
+  let offset = 0;
+  let delayMs = delays.firstMs;
+  let heardMs = performance.now();
+  let hasBegun = false;
   try {
     while (performance.now() - heardMs < silenceLimitMs) {
       const action = signal.aborted ? 'stop' : output.isBlocked ? 'wait' : 'read';
@@ -40,7 +43,9 @@ export async function follow(node: string, ticket: string, run: Run): Promise<Ex
         output.add(node, decoder.decode(bytes, { stream: answer.end === undefined }));
         if (answer.end !== undefined)
           return { result: answer.end.result, reason: answer.end.reason };
-        [offset, heardMs, hasBegun] = [offset + bytes.length, performance.now(), true];
+        offset += bytes.length;
+        heardMs = performance.now();
+        hasBegun = true;
         if (bytes.length > 0) delayMs = delays.firstMs;
       } else if (action === 'stop') break;
       await pause(delayMs);

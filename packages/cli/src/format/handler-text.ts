@@ -45,11 +45,23 @@ export function handlerJson(handler: HandlerRecord): JsonValue {
   const { name, kind, state, mismatch, problem, running, waiting, timedOut } = handler;
   const { succeeded, failed, retried, dropped, counters } = handler;
   const fields = {
-    ...{ name, kind, state, mismatch, problem, running, waiting },
+    name,
+    kind,
+    state,
+    mismatch,
+    problem,
+    running,
+    waiting,
     running_since: isoTime(runningSince),
-    ...{ succeeded, failed, timed_out: timedOut, retried, dropped },
-    ...{ last_result: lastResult, last_result_at: isoTime(lastResultAt) },
-    ...{ last_error: lastError, last_error_at: isoTime(lastErrorAt) },
+    succeeded,
+    failed,
+    timed_out: timedOut,
+    retried,
+    dropped,
+    last_result: lastResult,
+    last_result_at: isoTime(lastResultAt),
+    last_error: lastError,
+    last_error_at: isoTime(lastErrorAt),
     counters: new Map(Object.entries(counters)),
   };
   const present = Object.entries(fields).filter(([, value]) => value !== undefined);

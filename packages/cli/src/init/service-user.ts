@@ -19,7 +19,8 @@ export async function asUser<T>(user: User | undefined, work: () => Promise<T>):
   if (user === undefined) return work();
   const { uid, gid } = user;
   const self = process as Required<NodeJS.Process>;
-  const [groups, ownGid] = [self.getgroups(), self.getegid()];
+  const groups = self.getgroups();
+  const ownGid = self.getegid();
   self.setgroups([]);
   try {
     self.setegid(gid);

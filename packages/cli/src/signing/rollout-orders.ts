@@ -100,7 +100,14 @@ function fieldsOf({ command, content: known }: Request, draft: Draft) {
   const offered = draft.content ?? {};
   const content = type === 'forget' ? undefined : (known?.(offered) ?? offered);
   return {
-    ...{ atMs, number: atMs, version, content, to, by, plan, before: draft.before },
+    atMs,
+    number: atMs,
+    version,
+    content,
+    to,
+    by,
+    plan,
+    before: draft.before,
     isKept: content === offered || undefined,
     isRollback: type === 'rollback' || undefined,
   };

@@ -51,9 +51,19 @@ export function forecastJson(plan: Plan, forecast: Forecast): JsonValue {
       [phase, { ...sent, stateExchangeBytesPerSecond }] as const,
   );
   return toJson({
-    ...{ nodes, profile, loss, latencyMs, joined, killed, seed },
-    ...{ joins: spreadOf(joins), events: spreadOf(events), failures: spreadOf(failures) },
-    ...{ falseFailures, traffic: new Map(traffic), simulatedMs },
+    nodes,
+    profile,
+    loss,
+    latencyMs,
+    joined,
+    killed,
+    seed,
+    joins: spreadOf(joins),
+    events: spreadOf(events),
+    failures: spreadOf(failures),
+    falseFailures,
+    traffic: new Map(traffic),
+    simulatedMs,
   });
 }
 

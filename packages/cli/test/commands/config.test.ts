@@ -86,7 +86,11 @@ describe('config show', () => {
 
   test('prints JSON, with secrets if -show-secrets is set', async () => {
     const { stdout } = await run([
-      ...['config', 'show', '-format=json', '-show-secrets', '-rpc-auth=hush'],
+      'config',
+      'show',
+      '-format=json',
+      '-show-secrets',
+      '-rpc-auth=hush',
     ]);
 
     expect(JSON.parse(stdout)).toMatchObject({

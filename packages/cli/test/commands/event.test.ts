@@ -116,7 +116,8 @@ describe('-payload-file', () => {
 describe('-to', () => {
   const web = { role: 'web' };
   const members = [
-    ...[member({ name: 'web-1', tags: web }), member({ name: 'web-2', tags: web })],
+    member({ name: 'web-1', tags: web }),
+    member({ name: 'web-2', tags: web }),
     member({ name: 'db-1' }),
     member({ name: 'web-3', tags: web, status: 'failed' }),
   ];

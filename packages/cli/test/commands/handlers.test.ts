@@ -31,13 +31,14 @@ const ago = (seconds: number) => Date.now() - seconds * 1_000;
 test('it shows state, problem, queue, last result and last error of each handler', async () => {
   const handlers = [
     handler({
-      ...{
-        state: 'setup failed',
-        problem: 'the port is taken',
-        waiting: 4,
-        counters: { reloads: 3 },
-      },
-      ...{ failed: 2, lastResult: 'failed', lastResultAt: ago(10), lastErrorAt: ago(10) },
+      state: 'setup failed',
+      problem: 'the port is taken',
+      waiting: 4,
+      counters: { reloads: 3 },
+      failed: 2,
+      lastResult: 'failed',
+      lastResultAt: ago(10),
+      lastErrorAt: ago(10),
       lastError: 'the port\x1b is taken',
     }),
     handler({
@@ -76,9 +77,19 @@ test('as JSON, absent values are left out and times are ISO times', async () => 
   expect(JSON.parse(stdout)).toEqual({
     handlers: [
       {
-        ...{ name: 'deploy', kind: 'plugin', state: 'idle', running: 0, waiting: 0 },
-        ...{ succeeded: 0, failed: 0, timed_out: 0, retried: 0, dropped: 0, counters: {} },
-        ...{ last_result: 'succeeded', last_result_at: '2030-01-02T00:00:00.000Z' },
+        name: 'deploy',
+        kind: 'plugin',
+        state: 'idle',
+        running: 0,
+        waiting: 0,
+        succeeded: 0,
+        failed: 0,
+        timed_out: 0,
+        retried: 0,
+        dropped: 0,
+        counters: {},
+        last_result: 'succeeded',
+        last_result_at: '2030-01-02T00:00:00.000Z',
       },
     ],
   });

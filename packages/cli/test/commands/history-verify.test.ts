@@ -8,7 +8,8 @@ import { run } from '../support/terminal.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'tserf-verify-'));
 afterAll(() => rmSync(folder, { recursive: true }));
-const [ada, eve] = [TestKey.make(folder, 'ada'), TestKey.make(folder, 'eve')];
+const ada = TestKey.make(folder, 'ada');
+const eve = TestKey.make(folder, 'eve');
 const operators = join(folder, 'operators');
 writeFileSync(operators, `ada namespaces="deploy.shop@tserf" ${ada.line}`);
 
@@ -18,8 +19,12 @@ function signed(text: string) {
 }
 
 const good = {
-  ...{ time: '2020-01-01T00:00:00Z', action: 'deploy', item: 'shop', result: 'accepted' },
-  ...{ signer: 'ada', key: fingerprintOf(readKeyLine(ada.line)) },
+  time: '2020-01-01T00:00:00Z',
+  action: 'deploy',
+  item: 'shop',
+  result: 'accepted',
+  signer: 'ada',
+  key: fingerprintOf(readKeyLine(ada.line)),
   ...signed(ada.order({ atMs: Date.UTC(2020), version: '1.0' })),
 };
 

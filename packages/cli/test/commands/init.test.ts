@@ -31,8 +31,12 @@ test('the next machine gets the key, the address, and the present operators of t
 
   expect(code).toBe(0);
   expect(await configOf('next')).toMatchObject({
-    ...{ encryptionKey, ordersFor: '2030', rpcAnonymous: 'read', retryJoin: ['127.0.0.1:7001'] },
-    ...{ disableLogSharing: true, disableNameResolution: true },
+    encryptionKey,
+    ordersFor: '2030',
+    rpcAnonymous: 'read',
+    retryJoin: ['127.0.0.1:7001'],
+    disableLogSharing: true,
+    disableNameResolution: true,
   });
   expect(read('next/operators')).toContain(`ada namespaces="*@tserf" ${ada.line.slice(0, -4)}\n`);
   expect(read('next/revoked_keys')).toBe(bob.line);
@@ -40,7 +44,8 @@ test('the next machine gets the key, the address, and the present operators of t
 });
 
 test('an invitation may be used again, but not on a member of another cluster', async () => {
-  const [own, other] = [await invitationOf('own'), await invitationOf('other')];
+  const own = await invitationOf('own');
+  const other = await invitationOf('other');
   const before = read('own/agent.yaml');
 
   expect((await init('own', ['-join'], own)).code).toBe(0);

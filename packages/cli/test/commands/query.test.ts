@@ -39,8 +39,18 @@ test('acks and responses are printed at once, without their last newline, and th
 
 test('the agent gets all flags', async () => {
   const { calls } = await ask([
-    ...['-node=a', '-node', 'b', '-tag', 'role=w=b', '-tag=dc=', '-timeout=1.5s'],
-    ...['-no-ack', '-relay-factor=3', '-early', 'load', 'p'],
+    '-node=a',
+    '-node',
+    'b',
+    '-tag',
+    'role=w=b',
+    '-tag=dc=',
+    '-timeout=1.5s',
+    '-no-ack',
+    '-relay-factor=3',
+    '-early',
+    'load',
+    'p',
   ]);
 
   expect(calls).toEqual([

@@ -19,15 +19,28 @@ const sha256 = '0eb3e36bfb24dcd9bb1d1bece1531216b59539a8fde17ee80224af0653c92aa3
 type Node = Progress['nodes'][number];
 
 const node = (name: string, state: Node['state'], more: Partial<Node> = {}): Node => ({
-  ...{ name, state, phase: '', reason: undefined, output: undefined },
+  name,
+  state,
+  phase: '',
+  reason: undefined,
+  output: undefined,
   ...more,
 });
 
 const order = { to: {} } as Progress['order'];
 
 const running: Progress = {
-  ...{ id: 'id', item: 'shop', action: 'order', version: '1.2', by: 'ada@laptop', beganMs: 0 },
-  ...{ coordinator: 'ops', order, nodes: [], away: [], end: undefined },
+  id: 'id',
+  item: 'shop',
+  action: 'order',
+  version: '1.2',
+  by: 'ada@laptop',
+  beganMs: 0,
+  coordinator: 'ops',
+  order,
+  nodes: [],
+  away: [],
+  end: undefined,
 };
 
 const succeeded = { result: 'succeeded', reason: undefined } as const;
@@ -60,8 +73,13 @@ test('a deploy sends the archive, the receivers and the plan', async () => {
   const { code, stdout } = await run(line.split(' '), { connect });
 
   expect(requests.at(-1)).toMatchObject({
-    ...{ type: 'order', item: 'shop', version: '1.2', to: { role: 'web' }, sha256 },
-    ...{ plan: { canary: 0, batch: '2', maxFailures: 3 }, by: expect.stringContaining('@') },
+    type: 'order',
+    item: 'shop',
+    version: '1.2',
+    to: { role: 'web' },
+    sha256,
+    plan: { canary: 0, batch: '2', maxFailures: 3 },
+    by: expect.stringContaining('@'),
     artifact: { upload: requests[0]?.['name'] },
   });
   expect(stdout).toBe('shop 1.2: 1 node\n  web-1: done\nshop 1.2 succeeded on 1 node\n');
@@ -84,7 +102,9 @@ test('a push sends the file with its settings', async () => {
 
   expect(requests).toEqual([
     expect.objectContaining({
-      ...{ type: 'order', item: '/a', to: {} },
+      type: 'order',
+      item: '/a',
+      to: {},
       file: { mode: '640', isTemplate: false, overwrites: false },
     }),
   ]);
@@ -193,8 +213,15 @@ test('status exits with 1 when a node lacks what is wanted', async () => {
 
 test('the history is sorted by time, in columns', async () => {
   const entry = (day: number, more: Partial<HistoryEntry>): HistoryEntry => ({
-    ...{ id: '1', item: 'shop', action: 'order', version: '1.7', by: 'ada@laptop' },
-    ...{ coordinator: 'ops', beganMs: 0, result: 'succeeded', nodes: ['web-1', 'web-2'] },
+    id: '1',
+    item: 'shop',
+    action: 'order',
+    version: '1.7',
+    by: 'ada@laptop',
+    coordinator: 'ops',
+    beganMs: 0,
+    result: 'succeeded',
+    nodes: ['web-1', 'web-2'],
     endedMs: new Date(2026, 11, day, 2, 10).getTime(),
     ...more,
   });

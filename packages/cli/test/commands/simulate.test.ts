@@ -19,7 +19,8 @@ test('shows times, curves and traffic of a cluster', async () => {
 test('the same seed gives the same JSON', async () => {
   const args = ['simulate', '-nodes=5', '-events=1', '-kill=0', '-seed=7', '-format=json'];
 
-  const [one, other] = [await run(args), await run(args)];
+  const one = await run(args);
+  const other = await run(args);
 
   expect(one).toEqual(other);
   expect(JSON.parse(one.stdout)).toMatchObject({

@@ -4,7 +4,8 @@ import { fakeAgent, member, payload } from '../support/fake-agent.js';
 import { recordIo, run } from '../support/terminal.js';
 
 const answer = (from: string, ...services: object[]) => ({
-  ...{ type: 'response' as const, from },
+  type: 'response' as const,
+  from,
   ...payload(JSON.stringify({ services })),
 });
 
@@ -41,7 +42,7 @@ test('services that are down come first, and make the exit code 1', async () => 
   expect(stdout.split('\n').map((line) => line.split(/ {2,}/))).toEqual([
     ['NODE', 'SERVICE', 'STATE', 'FOR', 'DAY', 'WEEK', 'MONTH', 'LAST FAILURE'],
     ['b', 'redis', 'down', '40 s', '50 %', '-', '-', 'status 503\\x1b[2J'],
-    [...['b', 'shop', 'down', '-', '-', '-', '-'], 'the node names it in its tag "down"'],
+    ['b', 'shop', 'down', '-', '-', '-', '-', 'the node names it in its tag "down"'],
     ['a', 'web', 'up', '2.3 d', '100 %', '99.99 %', '-', '-'],
     ['b', 'web', 'up', '2.3 d', '100 %', '99.99 %', '-', '-'],
     [''],

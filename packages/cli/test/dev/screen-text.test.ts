@@ -7,8 +7,12 @@ import { member } from '../support/fake-agent.js';
 const state: DevState = {
   nodes: [1, 2, 3].map((number) => ({
     spec: {
-      ...{ name: `dev-${number}`, profile: 'local', tags: {} },
-      ...{ gossipPort: 7945 + number, rpcPort: 7372 + number, httpPort: 7380 },
+      name: `dev-${number}`,
+      profile: 'local',
+      tags: {},
+      gossipPort: 7945 + number,
+      rpcPort: 7372 + number,
+      httpPort: 7380,
     },
   })),
   members: [

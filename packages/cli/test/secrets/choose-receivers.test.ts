@@ -70,7 +70,8 @@ test.each(['y', 'n'])('shows a new receiver, and obeys the answer %s', async (an
 });
 
 test('a second key cannot hide behind the name of a new node', async () => {
-  const [own, other] = [{ node: 'db-2' }, { ...db, node: 'db-2', key: 'age1mallory' }];
+  const own = { node: 'db-2' };
+  const other = { ...db, node: 'db-2', key: 'age1mallory' };
   const chosen = choose(own, { 'new-receivers': 'accept' }, recordIo(), [other]);
   await expect(chosen).rejects.toThrow('two keys for one node');
 });

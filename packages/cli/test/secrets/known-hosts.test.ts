@@ -18,15 +18,19 @@ function hostKey(machine: string, type = 'ed25519'): TestKey {
   return TestKey.make(keys, `ssh_host_${type}_key`, `-t ${type}`);
 }
 
-const [db, dbEcdsa, web] = [hostKey('db'), hostKey('db', 'ecdsa'), hostKey('web')];
-const [authority, stranger] = [TestKey.make(folder, 'ca'), TestKey.make(folder, 'stranger')];
+const db = hostKey('db');
+const dbEcdsa = hostKey('db', 'ecdsa');
+const web = hostKey('web');
+const authority = TestKey.make(folder, 'ca');
+const stranger = TestKey.make(folder, 'stranger');
 const claim = { cluster: 'prod', node: 'db-1', key: 'age1db' };
 const signed = (machine: string, changes = {}) =>
   signAsHost(keyStatement({ ...claim, ...changes }), join(folder, machine));
 const proof = await signed('db');
 
 // ssh does not look for its files in $HOME.
-const [config, file] = [join(folder, 'config'), join(folder, 'known_hosts')];
+const config = join(folder, 'config');
+const file = join(folder, 'known_hosts');
 const ssh = `#!/bin/sh\nPATH=\${PATH#*:} exec ssh -F ${config} "$@"`;
 writeFileSync(join(folder, 'ssh'), ssh, { mode: 0o755 });
 const env = { PATH: `${folder}:${process.env['PATH']}` };

@@ -32,15 +32,29 @@ type Code = SerfReport['code'];
 
 /** Reports that are rare by nature. Each of them is logged. */
 const unlimited: ReadonlySet<Code> = new Set<Code>([
-  ...(['memberEvent', 'reconnecting', 'suspecting', 'markedDead', 'leaveIncomplete'] as const),
-  ...(['keyChange', 'manyKeys', 'conflictVote', 'rivalSilent'] as const),
-  ...(['queueDepth', 'tooLongToSpread', 'publicWithoutEncryption'] as const),
+  'memberEvent',
+  'reconnecting',
+  'suspecting',
+  'markedDead',
+  'leaveIncomplete',
+  'keyChange',
+  'manyKeys',
+  'conflictVote',
+  'rivalSilent',
+  'queueDepth',
+  'tooLongToSpread',
+  'publicWithoutEncryption',
 ]);
 
 /** Reports of conditions that last. */
 const lasting: ReadonlySet<Code> = new Set<Code>([
-  ...(['nameConflict', 'conflict', 'sharedAddress', 'refuting'] as const),
-  ...(['streamProbeOnly', 'wrongPing', 'mergeRefused'] as const),
+  'nameConflict',
+  'conflict',
+  'sharedAddress',
+  'refuting',
+  'streamProbeOnly',
+  'wrongPing',
+  'mergeRefused',
 ]);
 
 /** The log line for a report. */

@@ -31,9 +31,13 @@ export function serfVersions(protocol: number): NodeVersions {
 
 /** In the order on the wire. */
 const fields = [
-  ...(['protocolMin', 'protocolMax', 'protocolCurrent'] as const),
-  ...(['delegateMin', 'delegateMax', 'delegateCurrent'] as const),
-];
+  'protocolMin',
+  'protocolMax',
+  'protocolCurrent',
+  'delegateMin',
+  'delegateMax',
+  'delegateCurrent',
+] as const;
 
 export function encodeVersions(versions: NodeVersions): Uint8Array {
   // Ten times as fast as a loop over the fields.

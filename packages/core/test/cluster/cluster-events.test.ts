@@ -48,7 +48,8 @@ test('a new member receives earlier events only with replay, and each event once
     const isQuiet = async () => expect(await member.stats()).toMatchObject({ event_queue: '0' });
     await vi.waitFor(isQuiet, soon);
   }
-  const [late, curious] = [await start('late'), await start('curious', { thread: false })];
+  const late = await start('late');
+  const curious = await start('curious', { thread: false });
   const received = [late, curious].map((member) => {
     const names: string[] = [];
     member.on('user', ({ name }) => names.push(name));

@@ -14,8 +14,14 @@ const user = {
   coalesce: false,
 } as const;
 const query: SerfEvent = {
-  ...{ type: 'query', query: 1, ltime: 1, id: 1, from: 'alpha', deadlineMs: 0 },
-  ...{ name: '<name>', payload: undefined },
+  type: 'query',
+  query: 1,
+  ltime: 1,
+  id: 1,
+  from: 'alpha',
+  deadlineMs: 0,
+  name: '<name>',
+  payload: undefined,
 };
 
 test.each(['gauge', 'counter', 'sample'] as const)(

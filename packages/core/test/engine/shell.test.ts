@@ -237,7 +237,8 @@ test('the result of a key change ends its request; a lost name is reported', () 
 
 test('changed keys are used from the next message on, and written to the file', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'tserf-shell-'));
-  const [first, second] = [new Uint8Array(16).fill(1), new Uint8Array(16).fill(2)];
+  const first = new Uint8Array(16).fill(1);
+  const second = new Uint8Array(16).fill(2);
   const keyringFile = join(folder, 'keyring');
   const sealOf = (key: Uint8Array) => ({ ...plain, keyring: new Keyring([], key) });
   const { shell, core, world, perform } = setUp({ seal: sealOf(first), keyringFile });

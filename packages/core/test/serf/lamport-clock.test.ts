@@ -47,7 +47,8 @@ test('a clock at the limit still counts exactly', () => {
 });
 
 test('clocks at the limit continue together, and cannot be moved far beyond it (weakness 1)', () => {
-  const [one, other] = [new LamportClock(), new LamportClock()];
+  const one = new LamportClock();
+  const other = new LamportClock();
   for (const clock of [one, other]) clock.witness(highestLamportTime);
 
   expect(one.witness(other.time)).toBe(true);

@@ -225,9 +225,18 @@ describe('a full list', () => {
     under.members.joined(participant('newest'), 6);
 
     expect(under.takeTold()).toEqual([
-      ...['first is forgotten', 'member-reap first', 'new is alive', 'member-join new'],
-      ...['second is forgotten', 'member-reap second', 'newer is alive', 'member-join newer'],
-      ...['failed is forgotten', 'member-reap failed', 'newest is alive', 'member-join newest'],
+      'first is forgotten',
+      'member-reap first',
+      'new is alive',
+      'member-join new',
+      'second is forgotten',
+      'member-reap second',
+      'newer is alive',
+      'member-join newer',
+      'failed is forgotten',
+      'member-reap failed',
+      'newest is alive',
+      'member-join newest',
     ]);
     expect(under.members.size).toBe(4);
   });

@@ -245,7 +245,8 @@ test('encryption that reduces the free space of packets drops messages that no l
 test('an event or query that fits into no packet of gossip is reported', () => {
   const network = new Network();
   const changes = { userEventSizeLimit: 9_216, querySizeLimit: 9_216 };
-  const [alpha, beta] = [network.start('alpha', changes), network.start('beta', changes)];
+  const alpha = network.start('alpha', changes);
+  const beta = network.start('beta', changes);
   network.join(beta, alpha);
   const payload = new Uint8Array(2_000);
 

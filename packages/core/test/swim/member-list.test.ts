@@ -74,8 +74,10 @@ describe('the list', () => {
 });
 
 test('lists that share members change independently', () => {
-  const [first, second] = [new MemberList(seeded(1)), new MemberList(seeded(2))];
-  const [a, b] = [memberOf('a', 2), memberOf('b', 3, 'dead')];
+  const first = new MemberList(seeded(1));
+  const second = new MemberList(seeded(2));
+  const a = memberOf('a', 2);
+  const b = memberOf('b', 3, 'dead');
   first.add(a);
   first.add(b);
   second.adopt(first);

@@ -6,7 +6,12 @@ describe('a list of networks', () => {
   const networks = new Networks(['10.1.0.0/16', '192.168.7.128/25', 'fd00::/8', '172.16.0.5']);
 
   test.each([
-    ...['10.1.0.0', '10.1.255.255', '192.168.7.128', '192.168.7.255', 'fd12::1', '172.16.0.5'],
+    '10.1.0.0',
+    '10.1.255.255',
+    '192.168.7.128',
+    '192.168.7.255',
+    'fd12::1',
+    '172.16.0.5',
     '::ffff:10.1.2.3',
   ])('includes %s', (host) => {
     expect(networks.includes(host)).toBe(true);
@@ -35,7 +40,13 @@ test('a network of all IPv4 addresses includes no IPv6 address', () => {
 });
 
 test.each([
-  ...['10.0.0.0/33', '10.0.0/8', 'nonsense/8', '::1/129', '10.0.0.0/-1', '10.0.0.0/', '10.0.0.0/a'],
+  '10.0.0.0/33',
+  '10.0.0/8',
+  'nonsense/8',
+  '::1/129',
+  '10.0.0.0/-1',
+  '10.0.0.0/',
+  '10.0.0.0/a',
   '',
 ])('"%s" is refused with a message that names it', (text) => {
   expect(() => new Networks([text])).toThrow(`invalid network "${text}"`);

@@ -69,7 +69,8 @@ export const releasesText = ({ releases }: Member) =>
 
 /** The estimate that `tserf rtt` prints (protocol/coordinates §5). Unknown until both nodes have been measured. */
 export function roundTripMs(from: Node | undefined, to: Node): number | undefined {
-  const [a, b] = [from?.coordinate, to.coordinate];
+  const a = from?.coordinate;
+  const b = to.coordinate;
   if (!a || !b) return undefined;
   const squares = a.vec.reduce((sum, part, index) => sum + (part - (b.vec[index] ?? 0)) ** 2, 0);
   const raw = Math.sqrt(squares) + a.height + b.height;

@@ -4,7 +4,8 @@ export const dayMs = 24 * hourMs;
 
 /** Sorts `web-2` before `web-10`. `Intl` would do this, too, but takes longer to start than the whole page. */
 export function naturalOrder(a: string, b: string): number {
-  const [one, other] = [sortable(a), sortable(b)];
+  const one = sortable(a);
+  const other = sortable(b);
   return one < other ? -1 : Number(one > other);
 }
 

@@ -9,7 +9,8 @@ import { Ago } from '../parts/text.js';
 
 /** The columns of the overview, without those that would be empty in this cluster. */
 export function nodeColumns(): readonly Column[] {
-  const [role, site] = [roleKey.value, siteKey.value];
+  const role = roleKey.value;
+  const site = siteKey.value;
   return [
     role !== undefined && textColumn('role', 'Role', (member) => tagOf(member, role) ?? ''),
     site !== undefined && textColumn('site', 'Site', (member) => tagOf(member, site) ?? ''),

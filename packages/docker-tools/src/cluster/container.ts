@@ -63,7 +63,10 @@ export function containerOptions(
     Hostname: name,
     Image: image,
     Cmd: [
-      ...['agent', `-node=${name}`, ...join, '-retry-interval=1s'],
+      'agent',
+      `-node=${name}`,
+      ...join,
+      '-retry-interval=1s',
       ...(isSecret ? [secretsOption] : []),
       // By default, RPC listens inside the container only.
       ...(hasRpc ? [`-rpc-addr=0.0.0.0:${rpcPort}`] : []),

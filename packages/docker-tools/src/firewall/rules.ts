@@ -90,7 +90,8 @@ function actionOf(text: string, passage: Passage): Action | undefined {
   for (let at = 0; at < words.length; at++) {
     const isNegated = words[at] === '!';
     if (isNegated) at++;
-    const [option, value = ''] = [words[at], words[at + 1]];
+    const option = words[at];
+    const value = words[at + 1] ?? '';
     if (option === '-j' || option === '-g') return { target: value, isGoto: option === '-g' };
     const isMatch = matches(option, value, passage);
     if (isMatch === undefined || isMatch === isNegated) return undefined;

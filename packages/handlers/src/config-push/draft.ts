@@ -73,7 +73,8 @@ export class Draft {
    * place.
    */
   async replaceTarget(): Promise<void> {
-    const [draft, existing] = [await stat(this.path), await statOf(this.#target)];
+    const draft = await stat(this.path);
+    const existing = await statOf(this.#target);
     const { owner } = this.#new;
     const hasSameOwner = draft.uid === existing?.uid && draft.gid === existing.gid;
     const isOwned = existing === undefined || owner !== undefined || hasSameOwner;

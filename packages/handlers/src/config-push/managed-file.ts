@@ -97,7 +97,8 @@ export class ManagedFile {
     const draft = await this.#draft(change);
     try {
       const { order, reload, isSecret } = change;
-      const [before, next] = [await stateOf(this.path), await stateOf(draft.path)];
+      const before = await stateOf(this.path);
+      const next = await stateOf(draft.path);
       // After a crash, and when the backup is put back, there is one already.
       if (this.memory.before === undefined && !isDeepStrictEqual(before, next)) {
         if (before !== undefined)

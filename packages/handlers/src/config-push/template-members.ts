@@ -74,7 +74,8 @@ export class TemplateMembers {
     const failed = new Set(
       members.filter(({ status }) => status === 'failed').map(({ name }) => name),
     );
-    const [all, before] = [byTag(members), byTag(this.#last)];
+    const all = byTag(members);
+    const before = byTag(this.#last);
     const losses = new Map<string, Losses<SerfMember>>();
     const current = new Map<string, SerfMember>();
     for (const [tag, group] of all) {

@@ -44,7 +44,8 @@ export async function readArchive(path: string, listener: ArchiveListener): Prom
 /** Passes on the content of a gzip file in blocks. Only the last one is shorter. */
 async function expand(path: string, take: (block: Buffer) => void): Promise<void> {
   const file = openSync(path, 'r');
-  const [input, block] = [Buffer.alloc(blockBytes), Buffer.alloc(blockBytes)];
+  const input = Buffer.alloc(blockBytes);
+  const block = Buffer.alloc(blockBytes);
   const gunzip = createGunzip({ chunkSize: blockBytes });
   let filled = 0;
   let output: ArrayBufferLike | undefined;

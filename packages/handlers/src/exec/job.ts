@@ -54,7 +54,8 @@ export class Job {
   async #run(command: string, options: Omit<CommandOptions, 'signal'>): Promise<ExecEnd> {
     const { signal } = this.#stopping;
     const failure = await runCommand(command, {
-      ...{ ...options, signal },
+      ...options,
+      signal,
       onOutput: (chunk) => this.#add(chunk),
     }).then(
       () => undefined,

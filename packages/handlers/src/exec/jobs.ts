@@ -58,7 +58,8 @@ export class Jobs {
       signer = '',
       key,
     } = await operators.accept(text, {
-      ...{ ...subject, isStrict: true },
+      ...subject,
+      isStrict: true,
       check: (signed) => this.#refusal(signed, ticket),
     });
     if (refusal !== undefined) return refusal;

@@ -76,7 +76,10 @@ export class Intake {
     const newest = this.#book.newest(item);
     const basis = [original, isRollback ? newest : undefined];
     return {
-      ...{ to, version, content, before },
+      to,
+      version,
+      content,
+      before,
       number: (newest?.number ?? 0) + 1,
       basis: basis.flatMap((order) => (order === undefined ? [] : withoutBasis(order))),
     };

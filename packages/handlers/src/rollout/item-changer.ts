@@ -36,7 +36,10 @@ interface Trying extends Readonly<z.output<typeof tryingSchema>> {
 }
 
 const firstTry = (order: Order | undefined, isGoingBack = false): Trying => ({
-  ...{ order, phase: 'place', times: 0, isGoingBack },
+  order,
+  phase: 'place',
+  times: 0,
+  isGoingBack,
 });
 
 /** Orders are texts, as everywhere outside of the memory. */

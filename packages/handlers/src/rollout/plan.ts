@@ -73,7 +73,8 @@ export function decide(limits: Limits, nodes: readonly PlannedNode[]): Decision 
     return { type: 'undo', nodes: changed.slice(0, free) };
   }
 
-  const [fresh, preparing] = [named('new'), named('preparing')];
+  const fresh = named('new');
+  const preparing = named('preparing');
   // A node that is still busy with an earlier change may take minutes. The others begin without it.
   if (fresh.length > 0 || nodes.some(({ state, isOut }) => state === 'preparing' && !isOut))
     return { type: 'prepare', nodes: fresh.slice(0, preparingLimit - preparing.length) };

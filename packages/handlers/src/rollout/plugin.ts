@@ -107,7 +107,12 @@ export class RolloutPlugin {
     };
     currentOperators();
     const rollouts = await Rollouts.open({
-      ...{ log, signal, item, items, action, saved: store.saved },
+      log,
+      signal,
+      item,
+      items,
+      action,
+      saved: store.saved,
       get operators() {
         return currentOperators();
       },

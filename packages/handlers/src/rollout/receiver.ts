@@ -111,7 +111,8 @@ export class Receiver {
    */
   take(message: LockMessage, refusal?: string): boolean {
     if (message.rollout === this.#refused) return false;
-    const [nowMs, newToken] = [this.#host.nowMs(), this.#host.newId()];
+    const nowMs = this.#host.nowMs();
+    const newToken = this.#host.newId();
     const { isMine, lock } = lockAfter(this.#lock, message, { nowMs, newToken });
     this.#lock = isMine && message.type === 'end' ? { token: newToken } : lock;
     if (isMine && message.type === 'work') this.#work(message, refusal);
@@ -221,7 +222,8 @@ export class Receiver {
 
   /** No member can take back what has succeeded, or have it done again, which would overwrite a repair by hand. */
   #isNeedless(step: StepName, order: Order): boolean {
-    const [has, wanted] = [this.changer.has, this.#wanted()];
+    const has = this.changer.has;
+    const wanted = this.#wanted();
     const isWanted = wanted !== undefined && isSame(has, wanted);
     if (step === 'prepare' || step === 'apply') return isWanted && compare(order, wanted) === 0;
     // A catch-up checks what it has just brought.

@@ -128,7 +128,8 @@ export class Rollout {
   /** What the history and the operator get. */
   get #about() {
     const { item, version, by } = this.#wish;
-    const [id, coordinator] = [this.#id, this.#host.self.name];
+    const id = this.#id;
+    const coordinator = this.#host.self.name;
     return { id, item, action: this.#action, version, by, beganMs: this.#beganMs, coordinator };
   }
 
@@ -137,7 +138,11 @@ export class Rollout {
       ...this.#about,
       order: this.#order,
       nodes: this.#nodes.map(({ name, state, phase, reason, output }) => ({
-        ...{ name, state, phase, reason, output },
+        name,
+        state,
+        phase,
+        reason,
+        output,
       })),
       away: this.#away,
       ...(this.#nodes.some(({ hasRefused }) => hasRefused) && { isRefused: true }),
@@ -391,7 +396,10 @@ export class Rollout {
     const all = new Set([...names(true), this.#host.self.name, ...names(false)]);
     const sources = [...all].slice(0, sourcesLimit);
     return this.#ask(nodes, (lock, { step }) => ({
-      ...{ ...lock, type: 'work', step, order },
+      ...lock,
+      type: 'work',
+      step,
+      order,
       sources: step === 'prepare' || step === 'apply' ? sources : undefined,
     }));
   }

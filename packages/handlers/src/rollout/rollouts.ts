@@ -49,7 +49,8 @@ export class Rollouts {
     this.#history = new History(host);
     this.#exchange = new Exchange(host, book);
     this.#catchUp = new CatchUp({
-      ...{ host, book },
+      host,
+      book,
       receiver: (item) => this.#receiver(item),
       run: (order) => this.#run(new Rollout(host, book, order, order)),
     });
@@ -193,7 +194,8 @@ export class Rollouts {
   async forget(wishes: readonly Wish[]): Promise<void> {
     for (const wish of wishes) {
       this.#refuseUnsigned(wish);
-      const [id, atMs] = [this.#host.newId(), this.#host.clockMs()];
+      const id = this.#host.newId();
+      const atMs = this.#host.clockMs();
       const number = this.#book.nextNumber(wish.item, []);
       const order = wish.signed ?? writeOrder({ ...wish, id, number, atMs });
       if (await this.#book.learn([order.text]))

@@ -47,7 +47,14 @@ function rolloutOf({ order, nodes, end, ...progress }: Progress): Item['rollout'
   const { id, action, version, by, beganMs: at, coordinator, away } = progress;
   const withOutput = nodes.filter(({ output }) => output).slice(0, limits.outputs);
   return {
-    ...{ id, action, version, by, at, coordinator, to: order?.to, away: [...away] },
+    id,
+    action,
+    version,
+    by,
+    at,
+    coordinator,
+    to: order?.to,
+    away: [...away],
     plan: order && { ...order.plan, batch: nodeCount(order.plan.batch, nodes.length) },
     nodes: nodes.map((node) => ({
       ...node,

@@ -9,8 +9,17 @@ const routed = new Networks(['0.0.0.0/0', '2000::/3', '64:ff9b::/96']);
 
 /** The parts of `routed` that are not public. They include the metadata services of clouds; that of Azure has an address of its own. */
 const internal = new Networks([
-  ...['0.0.0.0/8', '127.0.0.0/8', '169.254.0.0/16', '168.63.129.16', '192.0.0.0/24', '224.0.0.0/3'],
-  ...['10.0.0.0/8', '100.64.0.0/10', '172.16.0.0/12', '192.168.0.0/16', '198.18.0.0/15'],
+  '0.0.0.0/8',
+  '127.0.0.0/8',
+  '169.254.0.0/16',
+  '168.63.129.16',
+  '192.0.0.0/24',
+  '224.0.0.0/3',
+  '10.0.0.0/8',
+  '100.64.0.0/10',
+  '172.16.0.0/12',
+  '192.168.0.0/16',
+  '198.18.0.0/15',
 ]);
 
 /** Connections to it do not pass the firewall. */

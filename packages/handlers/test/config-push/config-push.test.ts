@@ -17,7 +17,11 @@ test('a template is pushed to a node, and rendered again when a member joins', a
 
   await ask(
     {
-      ...{ type: 'order', item: '/a.conf', to: { name: 'self' }, by: 'ada', version: '1' },
+      type: 'order',
+      item: '/a.conf',
+      to: { name: 'self' },
+      by: 'ada',
+      version: '1',
       plan: { canary: 1, batch: '1', maxFailures: 0 },
       file: { isTemplate: true, overwrites: false },
     },

@@ -26,7 +26,8 @@ const refuseRename = (code: string) =>
   vi.mocked(files.rename).mockRejectedValueOnce(Object.assign(new Error(), { code }));
 
 test('replaces a file in one step, and keeps its mode and a symbolic link', async () => {
-  const [path, link] = [join(folder, 'app.conf'), join(folder, 'link')];
+  const path = join(folder, 'app.conf');
+  const link = join(folder, 'link');
   await files.writeFile(path, 'old');
   await files.chmod(path, 0o4640);
   await files.symlink(path, link);

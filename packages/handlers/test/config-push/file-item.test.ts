@@ -203,7 +203,8 @@ const memberNames = '{% for member in members %}{{ member.name }} {% endfor %}';
 
 test('goes back to the order before a template that was rendered several times', async () => {
   const item = open();
-  const [before, wanted] = [await order('old'), await order(memberNames, { isTemplate: true })];
+  const before = await order('old');
+  const wanted = await order(memberNames, { isTemplate: true });
   await apply(item, before);
   for (const name of ['web-1', 'web-2']) {
     members.push(testMember({ name }));

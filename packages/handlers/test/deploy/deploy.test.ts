@@ -15,7 +15,8 @@ beforeEach(() => {
 afterEach(() => rmSync(folder, { recursive: true }));
 
 test('a node deploys to itself, reports a dead app, and starts it again when the deploy is repeated', async () => {
-  const [isAlive, data] = [join(folder, 'is-alive'), join(folder, 'data')];
+  const isAlive = join(folder, 'is-alive');
+  const data = join(folder, 'data');
   writeFileSync(isAlive, '');
   const health = { command: `test -e ${isAlive}`, every: '100ms', failures: 1 };
   const after = `touch ${isAlive}`;

@@ -95,7 +95,8 @@ test('runs its commands in the folder of the release: `before` once, `after` eac
   const show = (hook: string) =>
     `echo "${hook} $DEPLOY_APP $DEPLOY_VERSION $(cat version)/$(cat ../../current/version)" >> ${log}`;
   const item = open({ before: show('before'), after: show('after') });
-  const [one, two] = [orderFor('1'), orderFor('2')];
+  const one = orderFor('1');
+  const two = orderFor('2');
 
   await deploy(item, one);
   await item.tidy([one]);
@@ -171,7 +172,8 @@ test('the engine returns to the release before when a new one is not healthy', a
 
 test('goes back although the disk is full', async () => {
   const item = open();
-  const [one, two] = [orderFor('1'), orderFor('2')];
+  const one = orderFor('1');
+  const two = orderFor('2');
   for (const order of [one, two]) {
     await deploy(item, order);
     await item.tidy([order]);
@@ -240,7 +242,8 @@ describe('keeps releases', () => {
 
 test('a version stands for one content, unless the node went back from it', async () => {
   const item = open();
-  const [good, bad] = [orderFor('1'), orderFor('2', 'bad')];
+  const good = orderFor('1');
+  const bad = orderFor('2', 'bad');
   for (const order of [good, bad]) {
     await deploy(item, order);
     await item.tidy([order]);

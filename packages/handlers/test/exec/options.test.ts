@@ -12,6 +12,14 @@ test.each(['ps ax | wc -l', 'df -h /', 'tail /var/log/nginx/a.b.log'])(
 );
 
 test.each([
-  ...['ps ax ; id', 'df -h /;id', 'df -h /\nid', 'df -h $(id)', 'df -h `id`', 'df -h />x'],
-  ...['df -h / /tmp', 'df -h --sync', 'id;df -h /', 'tail /var/log/../../x.log'],
+  'ps ax ; id',
+  'df -h /;id',
+  'df -h /\nid',
+  'df -h $(id)',
+  'df -h `id`',
+  'df -h />x',
+  'df -h / /tmp',
+  'df -h --sync',
+  'id;df -h /',
+  'tail /var/log/../../x.log',
 ])('%j is refused', (command) => expect(isAllowed(command, allow)).toBe(false));

@@ -102,21 +102,20 @@ test('an order takes the lock of a catch-up, but no catch-up that of an order', 
 
 const orderOf = (number: number, fields: Partial<Order> = {}) =>
   writeOrder({
-    ...{
-      id: `${number}`,
-      number,
-      atMs: 0,
-      item: 'shop',
-      to: { role: 'web' },
-      version: 'v',
-      by: 'ada',
-    },
+    id: `${number}`,
+    number,
+    atMs: 0,
+    item: 'shop',
+    to: { role: 'web' },
+    version: 'v',
+    by: 'ada',
     plan: { canary: 1, batch: '1', maxFailures: 0 },
     ...fields,
   });
 
 test('of the orders for the same receivers, the newest is remembered', () => {
-  const [old, other] = [orderOf(1), orderOf(2, { to: { role: 'db' } })];
+  const old = orderOf(1);
+  const other = orderOf(2, { to: { role: 'db' } });
   const orders = remember([old, other], orderOf(3));
   expect(orders.map(({ number }) => number)).toEqual([2, 3]);
   expect(remember(orders, old)).toBe(orders);

@@ -55,7 +55,8 @@ export const rolloutMessages: FuzzTarget = async (keys, operators) => {
 function signOrders(keys: readonly TestKey[]): string[] {
   const startMs = Date.now() - keys.length - 1;
   const sign = (key: TestKey, index: number, fields = {}) => {
-    const [atMs, version] = [startMs + index, `${index}`];
+    const atMs = startMs + index;
+    const version = `${index}`;
     return key.order({ atMs, number: atMs, version, by: 'ada', content: {}, plan, ...fields });
   };
   const deploys = [pick(keys), ...keys].map((key, index) => sign(key, index));
@@ -66,7 +67,9 @@ function signOrders(keys: readonly TestKey[]): string[] {
 type Way = 'message' | 'answer' | 'command';
 
 function inputsWith(order: string, seq: number): [Way, object][] {
-  const [item, rollout, version] = ['shop', 'r', '1'];
+  const item = 'shop';
+  const rollout = 'r';
+  const version = '1';
   const isCatchUp = randomInt(3) === 0;
   const lock = { item, rollout, coordinator: 'evil', isCatchUp, seq, token: 'token', order };
   const entry = { ...lock, id: rollout, action: 'order', version, by: 'ada', result: 'succeeded' };
@@ -135,7 +138,8 @@ async function startNode(operators: Operators, signed: readonly string[]) {
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  const [total, partInputs] = [Number(process.argv[2] ?? 200_000), 100_000];
+  const total = Number(process.argv[2] ?? 200_000);
+  const partInputs = 100_000;
   const outcomes: Record<string, number> = {};
   for (let done = 0; done < total; ) {
     const count = Math.ceil(Math.min(partInputs, total - done) / 2);

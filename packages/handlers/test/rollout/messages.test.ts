@@ -6,8 +6,16 @@ const order =
   '{"id":"o1","number":7,"atMs":5,"item":"shop","to":{"role":"web"},"version":"1.2","content":{},"by":"ada@ops","plan":{"canary":1,"batch":"25%","maxFailures":0},"before":{"version":"1.1","content":{}}}';
 const lock = { item: 'shop', rollout: 'r1', coordinator: 'ops', isCatchUp: false };
 const entry = {
-  ...{ id: 'r1', item: 'shop', action: 'order', version: '1.2', by: 'ada@ops', coordinator: 'ops' },
-  ...{ beganMs: 5, endedMs: 9, result: 'succeeded', nodes: ['web-1'] },
+  id: 'r1',
+  item: 'shop',
+  action: 'order',
+  version: '1.2',
+  by: 'ada@ops',
+  coordinator: 'ops',
+  beganMs: 5,
+  endedMs: 9,
+  result: 'succeeded',
+  nodes: ['web-1'],
 };
 
 /*
@@ -33,9 +41,13 @@ test('answers and orders of the first version are understood', () => {
   const answer = {
     reports: {
       shop: {
-        ...{ owner: { rollout, isCatchUp, coordinator }, token: 't1', has: order, wanted: order },
-        ...{ step: { key: 'r1 apply', phase: 'draining', result: 'running' } },
-        ...{ isOut: true, isLater: false },
+        owner: { rollout, isCatchUp, coordinator },
+        token: 't1',
+        has: order,
+        wanted: order,
+        step: { key: 'r1 apply', phase: 'draining', result: 'running' },
+        isOut: true,
+        isLater: false,
       },
     },
     orders: [order],

@@ -5,7 +5,14 @@ import { writeOrder } from '../../src/rollout/order.js';
 import { Receiver } from '../../src/rollout/receiver.js';
 
 const order = writeOrder({
-  ...{ id: 'id', number: 1, atMs: 0, item: 'shop', version: '1', to: {}, by: 'ada', content: {} },
+  id: 'id',
+  number: 1,
+  atMs: 0,
+  item: 'shop',
+  version: '1',
+  to: {},
+  by: 'ada',
+  content: {},
   plan: { canary: 1, batch: '1', maxFailures: 0 },
 });
 
@@ -26,8 +33,12 @@ function start(saved: Map<string, string>, parts: Partial<Item>, agent: Partial<
     ...parts,
   };
   const host: Partial<RolloutHost> = {
-    ...{ saved, signal: new AbortController().signal, log },
-    ...{ nowMs: () => 0, newId: () => 'token', item: () => item as Item },
+    saved,
+    signal: new AbortController().signal,
+    log,
+    nowMs: () => 0,
+    newId: () => 'token',
+    item: () => item as Item,
     failure: () => undefined,
     drain: async () => undefined,
     write: async (name, text = '') => void saved.set(name, text),
@@ -88,7 +99,9 @@ test.each([
 
       expect(started.splice(0)).toEqual(['1', undefined]);
       expect((await receiver.report()).step).toMatchObject({
-        ...{ key: `${rollout} apply`, result: 'failed', output: 'no such table' },
+        key: `${rollout} apply`,
+        result: 'failed',
+        output: 'no such table',
         reason: expect.stringContaining('it is sick ('),
       });
       nowMs += minutes * 60_000 - 1;

@@ -77,7 +77,10 @@ test('names services that are down in the tag, and answers with the state of eac
     expect(await services(handler)).toEqual([
       { name: 'web', state: 'up', isFlapping: false, ...everything(1) },
       {
-        ...{ name: 'redis', state: 'down', isFlapping: false, ...everything(0) },
+        name: 'redis',
+        state: 'down',
+        isFlapping: false,
+        ...everything(0),
         reason: 'connection refused',
       },
     ]),
@@ -85,13 +88,11 @@ test('names services that are down in the tag, and answers with the state of eac
 });
 
 const everything = (share: number) => ({
-  ...{
-    forMs: expect.any(Number),
-    lastHour: expect.stringMatching(`^-{57}[-${share}]{3}$`),
-    day: share,
-    week: share,
-    month: share,
-  },
+  forMs: expect.any(Number),
+  lastHour: expect.stringMatching(`^-{57}[-${share}]{3}$`),
+  day: share,
+  week: share,
+  month: share,
 });
 
 test('keeps the availability over a restart, also without a clock that is right', async () => {
@@ -107,8 +108,11 @@ test('keeps the availability over a restart, also without a clock that is right'
   const saved = JSON.parse(readFileSync(file, 'utf8'));
   const hour = 3_600_000;
   saved.services.web = {
-    ...{ isDown: true, reason: 'status 503', sinceMs: 0 },
-    ...{ hours: { 0: [0, hour] }, days: { 0: [0, hour] } },
+    isDown: true,
+    reason: 'status 503',
+    sinceMs: 0,
+    hours: { 0: [0, hour] },
+    days: { 0: [0, hour] },
   };
 
   for (const savedMs of [Date.now() - 2 * hour, Date.now() + 24 * hour]) {

@@ -16,7 +16,9 @@ import type { Call, Route } from './route.js';
 import { sendRoutes } from './send-routes.js';
 
 const routes: Readonly<Record<string, Route>> = {
-  ...{ ...readRoutes, ...sendRoutes, ...rolloutRoutes },
+  ...readRoutes,
+  ...sendRoutes,
+  ...rolloutRoutes,
   openapi: {
     method: 'GET',
     path: '/api/openapi.json',
@@ -69,7 +71,7 @@ async function inputOf(route: Route, path: string, request: IncomingMessage): Pr
   const parameters = Object.fromEntries(new URLSearchParams(request.url?.slice(path.length)));
   if (route.path.endsWith('{name}')) parameters['name'] = decode(path.replace(/.*\//, ''));
   const given = route.method === 'POST' ? await readBody(request) : parameters;
-  const { data, error } = route.input?.().safeParse(given) ?? {};
+  const { data, error } = route.input?.safeParse(given) ?? {};
   if (error === undefined) return data;
   const problems = error.issues.map(({ path, message }) => [...path, message].join(': '));
   throw new HttpError(400, problems.join('; '));

@@ -10,7 +10,7 @@ const idOf = (name: string) => name.replace(/Schema$/, '').replace(/^./, (c) => 
 /** Describes the routes in the format OpenAPI 3.1. */
 export function openApiDocument(routes: Readonly<Record<string, Route>>): object {
   const registry = z.registry<{ id: string }>();
-  for (const [name, schema] of Object.entries(schemas)) registry.add(schema(), { id: idOf(name) });
+  for (const [name, schema] of Object.entries(schemas)) registry.add(schema, { id: idOf(name) });
   const named = Object.entries(z.toJSONSchema(registry, { uri, io: 'input' }).schemas);
   const paths = Object.entries(routes).map(([operationId, route]) => [
     route.path,
@@ -42,13 +42,13 @@ function operationOf({ method, path, summary, input, output, events }: Route): o
           'text/event-stream': { schema: { anyOf: Object.values(events).map(schemaOf) } },
         },
       }
-    : { description: 'The answer.', content: json(output ?? (() => z.looseObject({}))) };
+    : { description: 'The answer.', content: json(output ?? z.looseObject({})) };
   const failure = { description: 'What went wrong.', content: json(schemas.failureSchema) };
   const operation = { summary, responses: { 200: answer, default: failure } };
   if (input === undefined) return operation;
   if (method === 'POST')
     return { ...operation, requestBody: { required: true, content: json(input) } };
-  const parameters = Object.entries(z.toJSONSchema(input()).properties ?? {}).map(
+  const parameters = Object.entries(z.toJSONSchema(input).properties ?? {}).map(
     ([name, schema]) => {
       const required = path.includes(`{${name}}`);
       return { name, in: required ? 'path' : 'query', required, schema };
@@ -57,11 +57,11 @@ function operationOf({ method, path, summary, input, output, events }: Route): o
   return { ...operation, parameters };
 }
 
-const json = (schema: () => z.ZodType) => ({ 'application/json': { schema: schemaOf(schema) } });
+const json = (schema: z.ZodType) => ({ 'application/json': { schema: schemaOf(schema) } });
 
-function schemaOf(schema: () => z.ZodType): object {
+function schemaOf(schema: z.ZodType): object {
   const [name] = Object.entries(schemas).find(([, each]) => each === schema) ?? [];
-  return name ? { $ref: uri(idOf(name)) } : z.toJSONSchema(schema(), { io: 'input' });
+  return name ? { $ref: uri(idOf(name)) } : z.toJSONSchema(schema, { io: 'input' });
 }
 
 function textPage(operationId: string, summary: string): object {

@@ -62,8 +62,9 @@ export const readRoutes = {
       const releases = hasReleases ? (await viewers.completeView()).entries : [];
       // Reading a full history takes a fifth of a second.
       return budget.local(rights.holder, closing(response), async () => {
-        const schema = entrySchema();
-        const recorded = (await recorder.lines()).flatMap((line) => readJson(schema, line) ?? []);
+        const recorded = (await recorder.lines()).flatMap(
+          (line) => readJson(entrySchema, line) ?? [],
+        );
         return searchHistory(visible([...recorded, ...releases], rights), request);
       });
     },
@@ -73,7 +74,7 @@ export const readRoutes = {
     method: 'GET',
     path: '/api/nodes/{name}',
     summary: 'The checks, handlers and log of any node. The log needs the right `monitor`.',
-    input: () => nodeSchema().pick({ name: true }),
+    input: nodeSchema.pick({ name: true }),
     output: detailSchema,
     async run({ agent, rights }, { name }) {
       const member = agent.members().find((each) => each.name === name);

@@ -31,10 +31,10 @@ export interface Route<Input = unknown, Output = unknown> {
   readonly path: string;
   readonly summary: string;
   /** The body, or the parameters of a `GET`. */
-  readonly input?: () => z.ZodType<Input>;
-  readonly output?: () => z.ZodType<Output>;
+  readonly input?: z.ZodType<Input>;
+  readonly output?: z.ZodType<Output>;
   /** Instead of `output`: the server-sent events that `run` sends before it resolves. */
-  readonly events?: Readonly<Record<string, () => z.ZodType>>;
+  readonly events?: Readonly<Record<string, z.ZodType>>;
   run(call: Call, input: Input): Promise<NoInfer<Output>>;
 }
 

@@ -36,7 +36,7 @@ export const sendRoutes = {
     ...stream,
     path: '/api/ping',
     summary: 'Measures how fast a message reaches all nodes. It starts no handler.',
-    input: () => sendRequestSchema().pick({}),
+    input: sendRequestSchema.pick({}),
     run: (call) => send(call, 'ping', { name: 'ping' }),
   }),
 };

@@ -46,7 +46,8 @@ const ed25519: KeyType = {
 /** RFC 8332. Signatures with SHA-1 are not accepted. */
 const rsa: KeyType = {
   read(reader) {
-    const [e, n] = [reader.mpint(), reader.mpint()];
+    const e = reader.mpint();
+    const n = reader.mpint();
     if (n.length < 256) throw new SshFormatError('RSA keys need at least 2048 bits');
     return { kty: 'RSA', e: base64(e), n: base64(n) };
   },
@@ -58,10 +59,12 @@ function ecdsa(bits: number, hash: string): KeyType {
   const size = Math.ceil(bits / 8);
   return {
     read(reader) {
-      const [curve, point] = [reader.text(), reader.string()];
+      const curve = reader.text();
+      const point = reader.string();
       if (curve !== `nistp${bits}` || point[0] !== 4 || point.length !== 1 + 2 * size)
         throw new SshFormatError('it contains an invalid ECDSA key');
-      const [x, y] = [point.subarray(1, 1 + size), point.subarray(1 + size)];
+      const x = point.subarray(1, 1 + size);
+      const y = point.subarray(1 + size);
       return { kty: 'EC', crv: `P-${bits}`, x: base64(x), y: base64(y) };
     },
     hash: (signatureType, keyType) => (signatureType === keyType ? hash : undefined),
@@ -129,7 +132,8 @@ function readCertificate(reader: SshReader, bytes: Buffer, owner: Owner): Certif
   reader.string(); // id
   const principals: string[] = [];
   for (const list = new SshReader(reader.string()); !list.isAtEnd; ) principals.push(list.text());
-  const [validAfterMs, validBeforeMs] = [reader.uint64() * 1_000, reader.uint64() * 1_000];
+  const validAfterMs = reader.uint64() * 1_000;
+  const validBeforeMs = reader.uint64() * 1_000;
   // They limit what the certificate allows, in ways that cannot be checked for an order.
   if (reader.string().length > 0)
     throw new SshFormatError('its certificate has critical options, such as force-command');
@@ -151,7 +155,8 @@ export function isSignedBy(key: SshKey, data: Buffer, signature: Buffer): boolea
   const keyType = keyTypes.get(type);
   try {
     const reader = new SshReader(signature);
-    const [hash, raw] = [keyType?.hash(reader.text(), type), reader.string()];
+    const hash = keyType?.hash(reader.text(), type);
+    const raw = reader.string();
     // A FIDO device also signs its flags and its counter (PROTOCOL.u2f of OpenSSH).
     const signed = application
       ? Buffer.concat([sha256(application), reader.bytes(5), sha256(data)])

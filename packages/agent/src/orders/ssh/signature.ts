@@ -18,7 +18,9 @@ export function readSignature(bytes: Buffer): SshSignature {
   if (!reader.bytes(magic.length).equals(magic) || reader.uint32() !== 1)
     throw new SshFormatError('it is not from ssh-keygen -Y sign');
   const key = readKey(reader.string());
-  const [signedFor, reserved, hash] = [reader.text(), reader.string(), reader.text()];
+  const signedFor = reader.text();
+  const reserved = reader.string();
+  const hash = reader.text();
   const signature = reader.string();
   reader.end();
   if (hash !== 'sha256' && hash !== 'sha512')

@@ -9,7 +9,13 @@ const subnetLs = defineList({
   read: ({ tools, aws, signal }, { vpc }) => tools.listSubnets(aws, vpc, signal),
   titles: ['NAME', 'SUBNET', 'VPC', 'ZONE', 'NETWORK', 'FREE', 'PUBLIC'],
   row: ({ id, name, vpc, zone, network, freeAddresses, isPublic }) => [
-    ...[name, id, vpc, zone, network, freeAddresses, isPublic],
+    name,
+    id,
+    vpc,
+    zone,
+    network,
+    freeAddresses,
+    isPublic,
   ],
 });
 

@@ -35,7 +35,11 @@ export const command = defineEngineCommand({
     const table = formatTable(
       ['NODE', 'CONTAINER', 'NETWORK', 'ADDRESS', 'VETH'],
       rows.map(({ containerId, ...row }) => [
-        ...[row.node, containerId.slice(0, 12), row.network, row.address, row.veth],
+        row.node,
+        containerId.slice(0, 12),
+        row.network,
+        row.address,
+        row.veth,
       ]),
     );
     const note = rows.some(({ address, veth }) => address !== undefined && veth === undefined)

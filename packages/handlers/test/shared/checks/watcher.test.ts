@@ -30,7 +30,10 @@ function open(): Watcher {
 }
 
 const service = (check: Service['check'], every = 1_000): Service => ({
-  ...{ every, failures: 3, recoveries: 2, check },
+  every,
+  failures: 3,
+  recoveries: 2,
+  check,
 });
 
 const bad: Result = { problem: 'status 503' };
@@ -93,7 +96,8 @@ test('if not all names fit into the tags of the node, some are there', async () 
 test('checks of a service never overlap, and those of many are spread in time', async () => {
   const watcher = open();
   const starts: number[] = [];
-  let [running, most] = [0, 0];
+  let running = 0;
+  let most = 0;
   const slow = service(async () => {
     running += 1;
     most = Math.max(most, running);

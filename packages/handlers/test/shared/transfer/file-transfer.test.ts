@@ -33,7 +33,8 @@ async function member(name: string, mayRead = (_: string) => true): Promise<File
 }
 
 test.each([0, 1, megabyte, 3 * megabyte + 5])('fetches a file of %i bytes', async (size) => {
-  const [web, db] = [await member('web'), await member('db')];
+  const web = await member('web');
+  const db = await member('db');
   const content = randomBytes(size);
 
   const ref = await web.add([content.subarray(0, 7), content.subarray(7)]);
@@ -50,7 +51,8 @@ test.each([0, 1, megabyte, 3 * megabyte + 5])('fetches a file of %i bytes', asyn
 });
 
 test('a part of a file does not keep the disk full', async () => {
-  const [web, db] = [await member('web'), await member('db')];
+  const web = await member('web');
+  const db = await member('db');
   const ref = await web.add([randomBytes(3 * megabyte)]);
   const full = Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
   const onProgress = () => {
@@ -63,7 +65,9 @@ test('a part of a file does not keep the disk full', async () => {
 });
 
 test('a member that got a file is a source for others', async () => {
-  const [web, db, cache] = [await member('web'), await member('db'), await member('cache')];
+  const web = await member('web');
+  const db = await member('db');
+  const cache = await member('cache');
   const ref = await web.add([randomBytes(2 * megabyte)]);
   await db.fetch(ref, { from: ['web'], signal });
   network.kill('web');
@@ -106,7 +110,9 @@ test('a member that may not read a file learns as little as about a file that do
 });
 
 test('asks the next member when one does not have the file', async () => {
-  const [web, db, cache] = [await member('web'), await member('db'), await member('cache')];
+  const web = await member('web');
+  const db = await member('db');
+  const cache = await member('cache');
   await db.add([randomBytes(1)]);
   const ref = await web.add([randomBytes(1)]);
 
@@ -117,7 +123,8 @@ test('asks the next member when one does not have the file', async () => {
 });
 
 test('several fetches of one file share the work, and one of them can give up', async () => {
-  const [web, db] = [await member('web'), await member('db')];
+  const web = await member('web');
+  const db = await member('db');
   const ref = await web.add([randomBytes(4 * megabyte)]);
   const aborter = new AbortController();
 
@@ -131,7 +138,8 @@ test('several fetches of one file share the work, and one of them can give up', 
 });
 
 test('an interrupted fetch continues where it ended, also after a restart', async () => {
-  const [web, db] = [await member('web'), await member('db')];
+  const web = await member('web');
+  const db = await member('db');
   const ref = await web.add([randomBytes(8 * megabyte)]);
   const aborter = new AbortController();
   const onProgress = (bytes: number) => bytes >= 4 * megabyte && aborter.abort();
@@ -148,7 +156,8 @@ test('an interrupted fetch continues where it ended, also after a restart', asyn
 });
 
 test('a source that sends wrong bytes is left out', async () => {
-  const [web, db] = [await member('web'), await member('db')];
+  const web = await member('web');
+  const db = await member('db');
   const ref = await web.add([randomBytes(3 * megabyte)]);
   let lies = 0;
   network.answer('liar', async (query) => {
@@ -174,7 +183,8 @@ test('a source that sends wrong bytes is left out', async () => {
 });
 
 test('a reference that lies about the file ends with an error, and leaves nothing behind', async () => {
-  const [web, db] = [await member('web'), await member('db')];
+  const web = await member('web');
+  const db = await member('db');
   const ref = await web.add([randomBytes(100)]);
   const other = await web.add([randomBytes(100)]);
   await writeFile(
@@ -217,7 +227,8 @@ test('refuses files above the limit', async () => {
 });
 
 test('a damaged copy is fetched again', async () => {
-  const [web, db] = [await member('web'), await member('db')];
+  const web = await member('web');
+  const db = await member('db');
   const ref = await web.add([randomBytes(megabyte)]);
   const path = await db.fetch(ref, { from: ['web'], signal });
   await writeFile(path, 'damaged');
@@ -228,7 +239,8 @@ test('a damaged copy is fetched again', async () => {
 });
 
 test('a file that was added and deleted is fetched from others', async () => {
-  const [web, db] = [await member('web'), await member('db')];
+  const web = await member('web');
+  const db = await member('db');
   const content = randomBytes(9);
   const ref = await web.add([content]);
   await db.add([content]);
@@ -253,7 +265,8 @@ test('a cleaning does not delete a file that is being added', async () => {
 
 test('deletes all files except those that are wanted or new', async () => {
   const web = await member('web');
-  const [kept, old] = [await web.add([randomBytes(9)]), await web.add([randomBytes(9)])];
+  const kept = await web.add([randomBytes(9)]);
+  const old = await web.add([randomBytes(9)]);
 
   await web.keepOnly([]);
   expect(await readdir(join(folder, 'web'))).toHaveLength(4);
@@ -264,7 +277,8 @@ test('deletes all files except those that are wanted or new', async () => {
 });
 
 test('a long list of silent sources does not prolong a fetch beyond a minute', async () => {
-  const [web, db] = [await member('web'), await member('db')];
+  const web = await member('web');
+  const db = await member('db');
   const ref = await web.add([randomBytes(1)]);
   vi.useFakeTimers({ toFake: ['performance'] });
   onTestFinished(() => void vi.useRealTimers());
