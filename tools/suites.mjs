@@ -70,20 +70,20 @@ export const suites = [
   {
     name: 'aws',
     set: 'all',
-    files: ['test/real/aws'],
+    files: ['test/aws/'],
     waits: true,
     missing: awsIsMissing() ?? labIsMissing(),
   },
   {
     name: 'user-data',
     set: 'all',
-    files: ['test/real/user-data'],
+    files: ['test/user-data/'],
     missing: awsIsMissing() ?? mountsAreMissing(),
   },
   {
     name: 'docker',
     set: 'all',
-    files: ['test/real/docker'],
+    files: ['test/docker/'],
     waits: true,
     oneByOne: true,
     missing: dockerIsMissing(),
@@ -93,7 +93,7 @@ export const suites = [
   {
     name: 'debian',
     set: 'all',
-    files: ['test/packages/debian'],
+    files: ['test/debian/'],
     waits: true,
     missing: debianIsMissing(),
   },

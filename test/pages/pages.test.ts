@@ -19,8 +19,7 @@ const readings: readonly Reading[] = [
     page: 'README.md',
     left: {
       'npm start': 'installs and builds this repository, which the test setup has done',
-      'install.sh':
-        'installs the newest release; test/packages/debian.test.ts installs this version',
+      'install.sh': 'installs the newest release; test/debian/debian.test.ts installs this version',
       'npm ci': 'installs this repository, which the test setup has done',
     },
     prints: { "from '@tserf/core'": /^deploy v1\.2$/m },
@@ -28,7 +27,7 @@ const readings: readonly Reading[] = [
   { page: 'docs/events-and-queries.md' },
   {
     page: 'docs/joining.md',
-    left: { "tserf aws peers 'provider=aws": 'needs AWS; tested in test/real/aws-join.test.ts' },
+    left: { "tserf aws peers 'provider=aws": 'needs AWS; tested in test/aws/join.test.ts' },
   },
   {
     page: 'docs/http.md',
@@ -41,7 +40,7 @@ const readings: readonly Reading[] = [
   {
     page: 'docs/access.md',
     left: {
-      'sudo usermod': 'needs the service; tested in test/packages/debian.test.ts',
+      'sudo usermod': 'needs the service; tested in test/debian/debian.test.ts',
       'SERF_RPC_AUTH=': 'needs Serf; tested in test/interop/access.test.ts',
       'ada@balancer': 'needs sshd; tested in test/real/ssh-tunnel.test.ts',
       'ci@balancer': 'needs sshd; tested in test/real/ssh-tunnel.test.ts',
@@ -144,11 +143,11 @@ const readElsewhere = {
   'docs/metrics.md': 'has no blocks',
   'docs/operators.md': 'has no commands in blocks',
   'docs/service.md': 'needs systemd',
-  'docs/first-deploy.md': 'test/packages/debian.test.ts',
-  'docs/aws.md': 'test/real/aws-page.test.ts',
-  'packages/aws-tools/README.md': 'test/real/aws-page.test.ts',
-  'docs/docker.md': 'test/real/docker.test.ts',
-  'packages/docker-tools/README.md': 'test/real/docker.test.ts',
+  'docs/first-deploy.md': 'test/debian/debian.test.ts',
+  'docs/aws.md': 'test/aws/page.test.ts',
+  'packages/aws-tools/README.md': 'test/aws/page.test.ts',
+  'docs/docker.md': 'test/docker/commands.test.ts',
+  'packages/docker-tools/README.md': 'test/docker/commands.test.ts',
   'docs/embedding.md': 'test/quick/embedding.test.ts',
   'docs/dashboard.md': 'test/browser/real-agent.test.ts',
   'packages/dashboard/README.md': 'test/packages/install.test.ts',

@@ -34,10 +34,10 @@ test('docs/aws.md works as printed', async () => {
           --data 'Action=CreateInstanceProfile&InstanceProfileName=tserf' ${url}`,
       left: {
         'aws iam': 'needs the command line of AWS',
-        'ssh lab-002': 'nobody is behind the addresses; tested in test/real/aws-instances.test.ts',
+        'ssh lab-002': 'nobody is behind the addresses; tested in test/aws/instances.test.ts',
         '7946  alive': 'its output',
         'pip install': 'done by the test',
-        'npm pack': 'needs a clone; tested in test/real/user-data.test.ts',
+        'npm pack': 'needs a clone; tested in test/user-data/user-data.test.ts',
         'cd packed': 'the same',
       },
     },
