@@ -13,7 +13,7 @@ handlers:
       unsigned: true # only for trying it out: every member may give orders
       apps:
         shop:
-          folder: /srv/shop
+          dir: /srv/shop
           after: systemctl restart shop
           health: http://127.0.0.1:8080/
           health_timeout: 15s

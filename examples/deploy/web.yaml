@@ -7,7 +7,7 @@ handlers:
       unsigned: true # only for trying it out: every member may give orders
       apps:
         shop:
-          folder: /srv/shop # /srv/shop/current is the release that runs
+          dir: /srv/shop # /srv/shop/current is the release that runs
           after: systemctl restart shop
           health: http://127.0.0.1:8080/
           health_timeout: 10s

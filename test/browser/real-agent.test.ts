@@ -47,7 +47,7 @@ test('a node with a hostile name joins, confirms, answers, shows its log and lea
   await page.keyboard.press('5');
   await page.getByLabel('Name').fill('echo');
   await page.getByLabel('Payload').fill('<b>hello</b>');
-  await click(page, 'Ask');
+  await click(page, 'Send query');
   await expectText(page.locator('tbody')).toContain(`${hostile} <b>hello</b>`);
 
   await click(page, 'Event');
@@ -102,7 +102,7 @@ test('the page asks for a token, and keeps it over a reload', async () => {
 test('the link of "tserf dashboard" turns a reader into a sender, and its token leaves the address', async () => {
   const { agent, url } = await startAgent('one', { rpc_anonymous: 'read' });
   const page = await newTab();
-  await page.goto(`${url}#/ask`);
+  await page.goto(`${url}#/query`);
   await expectText(page.locator('form')).toContain('This page may not do that.');
 
   const link = await linkOf(agent);
@@ -110,7 +110,7 @@ test('the link of "tserf dashboard" turns a reader into a sender, and its token 
   await page.waitForURL(new URL('#/overview', link).href);
   await page.keyboard.press('5');
   await page.getByLabel('Name').fill('unknown');
-  await click(page, 'Ask');
+  await click(page, 'Send query');
 
   await expectText(page.getByLabel('Answers')).toContain('no handler answered');
 });
@@ -172,7 +172,7 @@ test('a page of another origin can neither read, nor send, nor frame', async () 
   expect(await successesOn(`http://evil.example:${port}/`, 'attack')).toEqual([false, false]);
   expect(await successesOn(url, 'friend')).toEqual([true, true]);
 
-  await page.goto(`${url}#/time?kinds=event`);
+  await page.goto(`${url}#/timeline?kinds=event`);
   await expectText(page.locator('.entries')).toContain('friend');
   expect(await page.locator('.entries').textContent()).not.toContain('attack');
 });

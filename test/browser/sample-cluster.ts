@@ -34,7 +34,7 @@ export function sampleCluster(size = 24): Sample {
     from: 'lb-1',
     at: minutesAgo(2),
     to: {},
-    receivers: living,
+    targets: living,
     confirmed: living
       .map((node, index) => ({ node, ms: 1 + 30 * scatter(index) ** 2 }))
       .sort((a, b) => a.ms - b.ms),
@@ -88,7 +88,7 @@ function rolloutOf(
   const origin = { by: 'ada@laptop', at: minutesAgo(minutes), coordinator: 'lb-1' };
   return {
     id: `rollout-${version}`,
-    action: 'order',
+    action: 'update',
     version,
     to: { role },
     plan,
@@ -98,9 +98,9 @@ function rolloutOf(
   };
 }
 
-function orderOf(role: string, version: string, previous: string): App['order'] {
+function specOf(role: string, version: string, previous: string): App['spec'] {
   return {
-    id: `order-${version}`,
+    id: `spec-${version}`,
     number: 2,
     version,
     previous,
@@ -119,11 +119,11 @@ function shop(names: readonly string[]): App {
   return {
     name: 'shop',
     kind: 'app',
-    order: orderOf('web', '2.8.0', '2.7.4'),
+    spec: specOf('web', '2.8.0', '2.7.4'),
     nodes: steps.map(({ name, state }) => ({
       name,
       version: state === 'done' ? '2.8.1' : '2.8.0',
-      wanted: '2.8.0',
+      desired: '2.8.0',
       state: state === 'working' ? 'changing' : 'current',
     })),
     rollout: { ...rolloutOf('web', '2.8.1', 9, steps), away: ['web-7'] },
@@ -139,8 +139,8 @@ function api(names: readonly string[]): App {
   return {
     name: 'api',
     kind: 'app',
-    order: orderOf('api', '5.12', '5.11'),
-    nodes: names.map((name) => ({ name, version: '5.12', wanted: '5.12', state: 'current' })),
+    spec: specOf('api', '5.12', '5.11'),
+    nodes: names.map((name) => ({ name, version: '5.12', desired: '5.12', state: 'current' })),
     rollout: {
       ...rolloutOf('api', '5.13', 191, steps),
       end: { at: minutesAgo(190), result: 'failed' },

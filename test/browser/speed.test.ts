@@ -82,10 +82,10 @@ test.each([
   { view: 'overview', doing: 'filtering', act: type },
   { view: 'overview?sort=-load', doing: 'scrolling', act: scroll },
   { view: 'map', doing: 'playing', act: (page: Page) => page.keyboard.press('Enter') },
-  { view: 'time', doing: 'filtering', act: type },
+  { view: 'timeline', doing: 'filtering', act: type },
   { view: 'releases', doing: 'scrolling', act: scroll },
   { view: 'node?name=web-1', doing: 'scrolling', act: scroll },
-  { view: 'ask', doing: 'scrolling', act: scroll },
+  { view: 'query', doing: 'scrolling', act: scroll },
 ])(
   '1,000 nodes change without a frame over 50 ms while $doing in $view',
   async ({ view, doing, act }) => {

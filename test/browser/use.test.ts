@@ -77,7 +77,7 @@ test('a click on a cell opens its node', async () => {
   await expectText(page.locator('h1')).toBe('web-4 is up, but shop 2.8.1 failed.');
 });
 
-test('the time line finds what a person did, and why it failed', async () => {
+test('the timeline finds what a person did, and why it failed', async () => {
   const { page } = await open('time?q=ada+!started');
 
   await expectText(rows(page)).toBe('11:54 Deploy of api 5.13 failed ada@laptop');
@@ -95,7 +95,7 @@ test.each([
     'Roll back to 5.11…',
     'deploy rollback api',
     'Roll back on 5 nodes',
-    ['api/rollback', { app: 'api', order: 'order-5.12' }],
+    ['api/rollback', { app: 'api', spec: 'spec-5.12' }],
   ],
   [
     'Try 5.13 again…',
@@ -130,7 +130,7 @@ test('an action that fails says why', async () => {
 
 test('an action that is not allowed shows the reason and the command instead of a button', async () => {
   const sample = sampleCluster();
-  sample.state.refusals = { rollouts: 'orders must be signed' };
+  sample.state.refusals = { rollouts: 'specs must be signed' };
   const { page } = await open('releases', sample);
 
   await click(page, 'Roll back to 5.11…');
@@ -166,7 +166,7 @@ test('hostile names, tags and output stay text in every view, and in commands', 
     'map',
     'time?open=entry-190',
     'releases',
-    'ask',
+    'query',
     'node?name=db-2',
     'overview?by=constructor',
   ]) {

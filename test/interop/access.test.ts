@@ -9,7 +9,7 @@ afterEach(endAll);
 test("Serf's command line reads without a token, shows refusals, and uses a token", async () => {
   const agent = await Agent.start(tserf, { node: 'a', flags: ['-rpc-anonymous=read'] });
   const address = `-rpc-addr=${agent.rpc}`;
-  const made = await call(tserf, 'token', 'temporary', address, '-may=event');
+  const made = await call(tserf, 'token', 'temporary', address, '-permissions=event');
   const token = `-rpc-auth=${made.stdout.trim()}`;
 
   expect(await call(serf, 'members', address)).toMatchObject({ code: 0 });

@@ -27,7 +27,7 @@ beforeAll(async () => {
   writeFileSync(operators, lines.join('\n'));
   const script = 'echo "$TSERF_SIGNER says $(cat)"';
   const handlers = [{ name: 'greet', script, on: ['user', 'query'], signed: true }];
-  const settings = { operators, orders_for: 'test', data_dir: folder, handlers };
+  const settings = { operators, trust_domain: 'test', data_dir: folder, handlers };
   writeFileSync(config, JSON.stringify(settings));
   [web, old] = await Promise.all([startWeb(), Agent.start(serfUnderTest(), { node: 'old' })]);
   await old.join(web);
@@ -45,7 +45,7 @@ async function ask(through: Agent, ...args: readonly string[]): Promise<string> 
 }
 
 test('Serf passes on a query that is signed with a certificate', async () => {
-  const answers = await ask(old, `-identity=${bob.path}`, '-orders-for=test', 'hello', 'hi');
+  const answers = await ask(old, `-identity=${bob.path}`, '-trust-domain=test', 'hello', 'hi');
 
   expect(answers).toContain("Response from 'web': bob@example.com says hi");
 });
@@ -54,7 +54,7 @@ test('the signature of an RSA key, which is too large for gossip, reaches the no
   const laptop = await Agent.start(tserf, { node: 'laptop' });
   await laptop.join(web);
 
-  const answers = await ask(laptop, `-identity=${rsa.path}`, '-orders-for=test', 'hello', 'hi');
+  const answers = await ask(laptop, `-identity=${rsa.path}`, '-trust-domain=test', 'hello', 'hi');
 
   expect(answers).toContain('rsa says hi');
 });

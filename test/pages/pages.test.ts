@@ -36,7 +36,10 @@ const readings: readonly Reading[] = [
     prints: { '/api/query': /"answers":\[\{"node":"dev-/ },
   },
   { page: 'docs/leader.md' },
-  { page: 'docs/orders.md', left: { 'cert-authority,': 'an operators file without real keys' } },
+  {
+    page: 'docs/signed-commands.md',
+    left: { 'cert-authority,': 'an operators file without real keys' },
+  },
   {
     page: 'docs/access.md',
     left: {

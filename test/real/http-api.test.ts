@@ -59,7 +59,7 @@ test('any agent shows the failed node, the failing check and the broken release'
     expect(entries[0]).toMatchObject({ type: 'failed', version: '1.2', nodes: ['web-1'] });
   }, generous);
   await shopBecomes({
-    order: { version: '1.1', previous: '1.0' },
+    spec: { version: '1.1', previous: '1.0' },
     rollout: { nodes: [{ state: 'failed', output: expect.stringContaining('is hidden') }, {}] },
   });
   const headers = { authorization: url.hash.replace('#token=', 'Bearer ') };
@@ -88,12 +88,12 @@ test('a rollout that has failed can be restarted and stopped', async () => {
 }, 240_000);
 
 test('a double click rolls back once', async () => {
-  const order = (await shop()).order?.id;
-  expect(await post('rollback', { order: 'older' })).toMatchObject({ status: 409 });
+  const spec = (await shop()).spec?.id;
+  expect(await post('rollback', { spec: 'older' })).toMatchObject({ status: 409 });
 
-  const both = await Promise.all([post('rollback', { order }), post('rollback', { order })]);
+  const both = await Promise.all([post('rollback', { spec }), post('rollback', { spec })]);
 
   expect(both.map(({ hasChanged }) => hasChanged).sort()).toEqual([false, true]);
-  await shopBecomes({ order: { version: '1.0' }, nodes: [{ version: '1.0' }, { version: '1.0' }] });
-  expect(await post('rollback', { order })).toEqual({ status: 200, hasChanged: false });
+  await shopBecomes({ spec: { version: '1.0' }, nodes: [{ version: '1.0' }, { version: '1.0' }] });
+  expect(await post('rollback', { spec })).toEqual({ status: 200, hasChanged: false });
 }, 240_000);

@@ -34,7 +34,7 @@ async function startAgent(node: string, join?: string) {
   };
   const settings = {
     http_addr: http,
-    tokens: [{ name: 'prometheus', sha256: hash('sha256', 'TOKEN'), may: ['read'] }],
+    tokens: [{ name: 'prometheus', sha256: hash('sha256', 'TOKEN'), permissions: ['read'] }],
     retry_join: join === undefined ? [] : [join],
     handlers: [{ use: '@tserf/handlers/uptime', with: { checks } }],
   };

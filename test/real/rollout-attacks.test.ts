@@ -78,7 +78,7 @@ test('recorded messages change nothing, also after a restart of the agent', asyn
     nodes = (await site.run('web-1', 'deploy', 'status', 'shop')).result[0].nodes;
     expect(nodes).toHaveLength(names.length);
   }, generous);
-  const current = { version: '1.1', wanted: '1.1', isCurrent: true };
+  const current = { version: '1.1', desired: '1.1', isCurrent: true };
   expect(nodes).toEqual(names.map((name) => ({ name, ...current })));
   expect(await site.answers(...names)).toEqual(names.map(() => '1.1 hello'));
 });

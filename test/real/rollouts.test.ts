@@ -33,7 +33,7 @@ test('an agent that has missed a deploy shows the right status as soon as it has
   const { result } = await site.run('web-2', 'deploy', 'status', 'shop');
 
   expect(result[0].nodes).toMatchObject([
-    { name: 'web-1', version: '1.1', wanted: '1.1', isCurrent: true },
-    { name: 'web-2', wanted: '1.1' },
+    { name: 'web-1', version: '1.1', desired: '1.1', isCurrent: true },
+    { name: 'web-2', desired: '1.1' },
   ]);
 });

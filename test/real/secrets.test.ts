@@ -16,7 +16,7 @@ afterEach(() => site.end());
 
 const path = '/db.env';
 const db = { tags: { role: 'db' }, files: [{ path }] };
-const accept = '-new-receivers=accept';
+const accept = '-new-recipients=accept';
 const fileOf = (name: string) => join(site.folder, name, path);
 const read = (name: string) => readFileSync(fileOf(name), 'utf8');
 
@@ -24,8 +24,8 @@ const read = (name: string) => readFileSync(fileOf(name), 'utf8');
 function push(content: string, ...args: readonly string[]) {
   const file = join(site.folder, 'pushed');
   writeFileSync(file, content);
-  const receivers = `-receivers=${join(site.folder, 'receivers')}`;
-  return site.run('web', 'push', file, `-path=${path}`, '-to=role=db', receivers, ...args);
+  const recipients = `-recipients=${join(site.folder, 'recipients')}`;
+  return site.run('web', 'push', file, `-path=${path}`, '-to=role=db', recipients, ...args);
 }
 
 async function pushSecret(content: string, ...args: readonly string[]): Promise<void> {
@@ -67,7 +67,7 @@ test('only confirmed nodes get a secret, also when they were away', async () => 
   await pushSecret('swordfish-1', accept);
   expect([read('db-1'), read('db-2')]).toEqual(['swordfish-1', 'swordfish-1']);
   expect((await push('swordfish-1')).result).toContain('was a secret before');
-  const byColleague = await push('swordfish-1', '-receivers=/dev/null');
+  const byColleague = await push('swordfish-1', '-recipients=/dev/null');
   expect(byColleague.result).toContain('was a secret before');
 
   await site.cutPower('db-2');
@@ -76,7 +76,7 @@ test('only confirmed nodes get a secret, also when they were away', async () => 
   const stderr = expect.stringContaining(`${await keyOf('mallory')}  mallory`);
   expect(await push('swordfish-2', '-secret')).toMatchObject({ code: 1, stderr });
   const withoutMallory = { code: 1, result: { isRefused: true, end: { result: 'succeeded' } } };
-  const skipping = await push('swordfish-2', '-secret', '-new-receivers=skip');
+  const skipping = await push('swordfish-2', '-secret', '-new-recipients=skip');
   expect(skipping, site.report(skipping)).toMatchObject(withoutMallory);
   await site.start(['db-2']);
   await eventually(async () => {

@@ -85,7 +85,7 @@ test.for<[string, () => string]>([
     expect(await force(order(), 'apply', isCatchUp)).toContain(reason);
 
   expect((await ask({ type: 'status', item: 'shop' })).items).toMatchObject([
-    { version: '1.1', wanted: '1.1' },
+    { version: '1.1', desired: '1.1' },
   ]);
 });
 

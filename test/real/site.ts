@@ -214,7 +214,7 @@ export class Site {
     };
     const app = {
       ...service,
-      folder: join(root, 'shop'),
+      dir: join(root, 'shop'),
       after: restart,
       log: `cat ${root}/log`,
       ...shop,
@@ -225,7 +225,7 @@ export class Site {
       profile: 'local',
       data_dir: join(root, 'data'),
       operators,
-      orders_for: 'test',
+      trust_domain: 'test',
       signatures,
       retry_join: seeds,
       handlers: [

@@ -28,9 +28,15 @@ beforeAll(async () => {
   copyFileSync(key, join(home, '.ssh/id_ed25519'));
   const operators = join(home, 'operators');
   writeFileSync(operators, `ada namespaces="deploy.shop@tserf" ${readFileSync(authorized)}`);
-  const apps = { shop: { folder: join(home, 'shop') } };
+  const apps = { shop: { dir: join(home, 'shop') } };
   const handlers = [{ use: '@tserf/handlers/deploy', with: { apps } }];
-  const settings = { operators, orders_for: 'test', data_dir: home, rpc_socket: socket, handlers };
+  const settings = {
+    operators,
+    trust_domain: 'test',
+    data_dir: home,
+    rpc_socket: socket,
+    handlers,
+  };
   writeFileSync(join(home, 'agent.json'), JSON.stringify(settings));
   agent = await Agent.start(tserf, { node: 'web', flags: [`-config-file=${home}/agent.json`] });
 });
@@ -65,8 +71,8 @@ test('CI deploys with a token, and a key that may only open the tunnel', async (
   const page = readFileSync(join(root, 'docs/access.md'), 'utf8');
   const limits = /`(restrict,.*?)`/.exec(page)?.[1]?.replace('127.0.0.1:7373', agent.rpc);
   writeFileSync(authorized, `${limits} ${readFileSync(authorized)}`);
-  const may = '-may=read,plugin:deploy';
-  const token = await call(tserf, 'token', 'temporary', may, `-rpc-addr=${socket}`);
+  const permissions = '-permissions=read,plugin:deploy';
+  const token = await call(tserf, 'token', 'temporary', permissions, `-rpc-addr=${socket}`);
 
   const { stdout, stderr } = await play(ci, { TSERF_RPC_AUTH: token.stdout.trim() });
 

@@ -21,7 +21,7 @@ async function start(node: string): Promise<Agent> {
     tserf,
     'init',
     own,
-    '-orders-for=test',
+    '-trust-domain=test',
     `-operator=${ada.path}.pub`,
     '-bind=127.0.0.1',
   );

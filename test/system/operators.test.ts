@@ -25,7 +25,7 @@ function start(node: string, role: string, more = {}, options = {}): Promise<Age
   const handlers = [{ use: '@tserf/handlers/exec', with: options }];
   writeFileSync(
     file,
-    JSON.stringify({ operators, orders_for: 'test', data_dir: folder, handlers, ...more }),
+    JSON.stringify({ operators, trust_domain: 'test', data_dir: folder, handlers, ...more }),
   );
   return Agent.start(tserf, { node, tags: { role }, flags: [`-config-file=${file}`] });
 }
@@ -54,7 +54,7 @@ afterAll(async () => {
 
 const command = (name: string, ...args: string[]) =>
   call(tserf, name, `-rpc-addr=${laptop.rpc}`, ...args);
-const signer = [`-identity=${ada.path}`, '-orders-for=test'];
+const signer = [`-identity=${ada.path}`, '-trust-domain=test'];
 const exec = (...args: string[]) => command('exec', ...signer, ...args);
 const spawnExec = (...args: string[]) =>
   new Running(tserf.command, [

@@ -110,7 +110,7 @@ async function measure(line: CommandLine, archive: string, folder: string) {
     const node = `bench-${index}`;
     mkdirSync(join(folder, node), { recursive: true });
     const config = join(folder, `${node}.json`);
-    const apps = { shop: { folder: join(folder, node, 'shop') } };
+    const apps = { shop: { dir: join(folder, node, 'shop') } };
     const settings = {
       data_dir: join(folder, node),
       encrypt_key: key,

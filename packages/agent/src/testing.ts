@@ -54,7 +54,7 @@ export interface TestHandlerOptions<Input> {
   /** Answers the queries that the handler sends: by member, as the cluster would. */
   readonly answer?: (name: string, payload: Payload) => Readonly<Record<string, Payload>>;
   /** The handler's folder. Default: a new folder, which `stop` removes. */
-  readonly folder?: string;
+  readonly dir?: string;
 }
 
 const optionKeys: readonly string[] = [
@@ -64,7 +64,7 @@ const optionKeys: readonly string[] = [
   'tags',
   'members',
   'answer',
-  'folder',
+  'dir',
 ] satisfies (keyof TestHandlerOptions<unknown>)[];
 
 /**
@@ -124,7 +124,7 @@ export class TestHandler {
     given: TestHandlerOptions<unknown>,
     options: unknown,
   ) {
-    const { node = 'self', tags = {}, members = [], answer = () => ({}), folder } = given;
+    const { node = 'self', tags = {}, members = [], answer = () => ({}), dir } = given;
     for (const member of [testMember({ name: node, tags, address: '127.0.0.1' }), ...members])
       this.#members.set(member.name, member);
     this.#definition = definition;
@@ -151,7 +151,7 @@ export class TestHandler {
         if (text.startsWith(prefix)) this.log.push(`${level} ${text.slice(prefix.length)}`);
       },
       folder: () => {
-        if (folder !== undefined) return folder;
+        if (dir !== undefined) return dir;
         this.#ownFolder ??= mkdtempSync(join(tmpdir(), 'handler-'));
         return this.#ownFolder;
       },

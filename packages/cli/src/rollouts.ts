@@ -126,7 +126,7 @@ export async function startRollout(
 }
 
 const statusSample = [
-  { item: '', nodes: [{ name: '', 'version?': '', 'wanted?': '', isCurrent: true }] },
+  { item: '', nodes: [{ name: '', 'version?': '', 'desired?': '', isCurrent: true }] },
 ];
 
 /** The commands that both kinds have. */
@@ -219,10 +219,10 @@ function itemText({ item, nodes }: StatusReport[number]): string {
   const coordinator = nodes.find((node) => node.coordinator !== undefined)?.coordinator;
   const state =
     coordinator === undefined
-      ? `as wanted on ${nodes.filter(isGood).length} of ${countNodes(nodes.length)}`
+      ? `in sync on ${nodes.filter(isGood).length} of ${countNodes(nodes.length)}`
       : `${coordinator} coordinates a rollout`;
-  const rows = nodes.map(({ name, version = '-', wanted, isCurrent, phase, problem }) => {
-    const lack = isCurrent || coordinator !== undefined ? undefined : `wanted: ${wanted}`;
+  const rows = nodes.map(({ name, version = '-', desired, isCurrent, phase, problem }) => {
+    const lack = isCurrent || coordinator !== undefined ? undefined : `desired: ${desired}`;
     const notes = [lack, phase ?? problem].filter((note) => note !== undefined);
     return [`  ${name}`, version, notes.join('; ')].map(showValue);
   });
@@ -230,8 +230,8 @@ function itemText({ item, nodes }: StatusReport[number]): string {
 }
 
 /** Others only accept the item. */
-const isConcerned = ({ version, wanted, phase }: StatusReport[number]['nodes'][number]) =>
-  (version ?? wanted ?? phase) !== undefined;
+const isConcerned = ({ version, desired, phase }: StatusReport[number]['nodes'][number]) =>
+  (version ?? desired ?? phase) !== undefined;
 
 const isGood = ({ isCurrent, problem }: StatusReport[number]['nodes'][number]) =>
   isCurrent && problem === undefined;

@@ -255,16 +255,22 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Makes a token for RPC and HTTP with the rights `may`, by default those of this client, and never more. It ends after `ttlMs`
+   * Makes a token for RPC and HTTP with the rights `permissions`, by default those of this client, and never more. It ends after `ttlMs`
    * (default: one hour, at most a day), or with the agent. Only agents of tserf have this.
    */
   temporaryToken(
-    options: CallOptions & { readonly may?: readonly string[]; readonly ttlMs?: number } = {},
-  ): Promise<{ readonly token: string; readonly may: readonly string[] }> {
-    const request = { May: options.may, TTL: Math.round((options.ttlMs ?? 3_600_000) * 1e6) };
+    options: CallOptions & {
+      readonly permissions?: readonly string[];
+      readonly ttlMs?: number;
+    } = {},
+  ): Promise<{ readonly token: string; readonly permissions: readonly string[] }> {
+    const request = {
+      Permissions: options.permissions,
+      TTL: Math.round((options.ttlMs ?? 3_600_000) * 1e6),
+    };
     return this.#call('token', request, options, (reply) => {
-      const { Token, May } = fields(reply);
-      return { token: text(Token), may: list(May, text) };
+      const { Token, Permissions } = fields(reply);
+      return { token: text(Token), permissions: list(Permissions, text) };
     });
   }
 

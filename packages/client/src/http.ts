@@ -38,7 +38,7 @@ export const nodeSchema = z.object({
 
 export const rolloutSchema = z.object({
   id: name,
-  action: z.enum(['order', 'rollback', 'catch-up']),
+  action: z.enum(['update', 'rollback', 'reconcile']),
   version: name,
   by: name,
   at: time,
@@ -83,7 +83,7 @@ export const rolloutSchema = z.object({
     .describe('Missing while it runs.'),
 });
 
-export const orderSchema = z.object({
+export const specSchema = z.object({
   id: name,
   number: z.int(),
   version: name,
@@ -96,7 +96,7 @@ export const orderSchema = z.object({
 export const appNodeSchema = z.object({
   name,
   version: name.optional(),
-  wanted: name.optional(),
+  desired: name.optional(),
   state: z.enum(['current', 'changing', 'behind', 'unknown']).describe('`unknown`: no answer.'),
   problem: text.optional(),
 });
@@ -104,7 +104,7 @@ export const appNodeSchema = z.object({
 export const appSchema = z.object({
   name: name.describe('The name of an app, or the path of a file.'),
   kind: z.enum(['app', 'file']),
-  order: orderSchema.optional().describe('What is wanted: the newest order that has succeeded.'),
+  spec: specSchema.optional().describe('What is desired: the newest spec that has succeeded.'),
   nodes: z.array(appNodeSchema),
   rollout: rolloutSchema.optional().describe('The one that runs, or else the last one.'),
 });
@@ -118,7 +118,7 @@ export const runSchema = z.object({
   from: name,
   at: time,
   to: patterns,
-  receivers: names.describe('The living nodes that `to` selects.'),
+  targets: names.describe('The living nodes that `to` selects.'),
   confirmed: z.array(z.object({ node: name, ms: afterMs })),
   answers: z.array(z.object({ node: name, ms: afterMs, text })),
   isOver: z.boolean(),
@@ -236,7 +236,7 @@ export const sendRequestSchema = z.strictObject({
 
 export const rollbackRequestSchema = z.strictObject({
   app: name,
-  order: name.describe('The `id` of the order to be undone.'),
+  spec: name.describe('The `id` of the spec to be undone.'),
 });
 
 export const rolloutRequestSchema = z.strictObject({
@@ -253,7 +253,7 @@ export const failureSchema = z.object({ error: z.string() });
 export type Problem = z.output<typeof problemSchema>;
 export type Node = z.output<typeof nodeSchema>;
 export type Rollout = z.output<typeof rolloutSchema>;
-export type Order = z.output<typeof orderSchema>;
+export type Spec = z.output<typeof specSchema>;
 export type AppNode = z.output<typeof appNodeSchema>;
 export type App = z.output<typeof appSchema>;
 export type Run = z.output<typeof runSchema>;

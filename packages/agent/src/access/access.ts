@@ -67,15 +67,15 @@ export class Access {
     const entry = () => this.#config.tokens.find(({ sha256 }) => sha256 === digest);
     const name = entry()?.name;
     if (name === undefined) return this.#temporary.get(digest);
-    return new Rights(`token '${name}'`, () => entry()?.may ?? []);
+    return new Rights(`token '${name}'`, () => entry()?.permissions ?? []);
   }
 
   /** Makes a token that is valid until it is revoked. It never allows more than `parent` may do at the time. */
-  grant(name: string, may: readonly Action[], parent = this.owner): TemporaryToken {
+  grant(name: string, permissions: readonly Action[], parent = this.owner): TemporaryToken {
     const { token, sha256 } = newToken();
     const rights = new Rights(
       name,
-      () => (this.#temporary.has(sha256) ? may.filter((right) => parent.may(right)) : []),
+      () => (this.#temporary.has(sha256) ? permissions.filter((right) => parent.may(right)) : []),
       parent === this.owner ? name : parent.holder,
     );
     this.#temporary.set(sha256, rights);
@@ -97,12 +97,12 @@ export class Access {
       throw new Error('a temporary token must last longer than 0s, and at most 24h');
     if (asked.length > limits.rights)
       throw new Error(`a temporary token has at most ${limits.rights} rights`);
-    const may = (asked.length > 0 ? asked : caller.list).map((right) => {
+    const permissions = (asked.length > 0 ? asked : caller.list).map((right) => {
       if (!isRight(right)) throw new Error(unknownRight(right));
       if (!caller.may(right)) throw new Error(caller.refusal(right));
       return right;
     });
-    const granted = this.grant(`a temporary token of ${caller.name}`, may, caller);
+    const granted = this.grant(`a temporary token of ${caller.name}`, permissions, caller);
     const issued = this.#issued.get(caller.name) ?? new Set();
     const revoke = () => {
       expiry.cancel();

@@ -5,7 +5,7 @@ import type { Action } from './rights.js';
 export interface ScriptRights {
   readonly name: string;
   /** As its entry says. */
-  readonly may: readonly Action[] | undefined;
+  readonly permissions: readonly Action[] | undefined;
   readonly isSerfForm: boolean;
 }
 
@@ -15,9 +15,9 @@ export function scriptTokens(
 ): (script: ScriptRights) => Pick<TemporaryToken, 'token' | 'revoke'> {
   // Scripts for Serf cannot name their rights, and may leave processes behind that call the agent later.
   const forSerfForm = access.grant('a script of event_handlers', ['all']);
-  return ({ name, may, isSerfForm }) => {
-    if (may === undefined && access.anonymous.may('all')) return { token: '', revoke() {} };
+  return ({ name, permissions, isSerfForm }) => {
+    if (permissions === undefined && access.anonymous.may('all')) return { token: '', revoke() {} };
     if (isSerfForm) return { token: forSerfForm.token, revoke() {} };
-    return access.grant(`the 'may' of handler '${name}'`, may ?? ['read']);
+    return access.grant(`the 'permissions' of handler '${name}'`, permissions ?? ['read']);
   };
 }

@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { type Action, isRight, unknownRight } from './rights.js';
 
-/** The `may:` of a token or of a script. */
+/** The `permissions:` of a token or of a script. */
 export const rightsSchema = z.array(
   z
     .string()
@@ -19,7 +19,7 @@ export const tokenSchema = z.strictObject({
       'must be the SHA-256 of the token, as "tserf token new" prints it',
     )
     .describe('SHA-256 of the token: 64 hexadecimal digits in lower case.'),
-  may: rightsSchema
+  permissions: rightsSchema
     .min(1, 'must name a right')
     .describe('What the token allows, such as read, event:NAME, plugin:deploy or all.'),
 });

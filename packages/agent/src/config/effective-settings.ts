@@ -46,7 +46,7 @@ export function handlerEntry(handler: HandlerConfig): SettingValue {
     ...(on === undefined ? {} : { on }),
     where: handler.where,
     ...(handler.from === undefined ? {} : { from: handler.from }),
-    ...(handler.may === undefined ? {} : { may: handler.may }),
+    ...(handler.permissions === undefined ? {} : { permissions: handler.permissions }),
     once: handler.once,
     single: handler.single,
     ...(timeoutMs === undefined ? {} : { timeout: formatGoDuration(timeoutMs) }),

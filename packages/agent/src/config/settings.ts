@@ -320,10 +320,10 @@ const orders = {
     isOwn: true,
     isReloadable: true,
     about: 'File with the SSH keys and the roles of the people who may give orders.',
-    more: 'A change of the file needs no reload. See [signed orders](orders.md).',
+    more: 'A change of the file needs no reload. See [signed orders](signed-commands.md).',
   },
-  orders_for: {
-    field: 'ordersFor',
+  trust_domain: {
+    field: 'trustDomain',
     type: 'text',
     defaultText: 'the value of `cluster`',
     isOwn: true,

@@ -111,14 +111,14 @@ async function* pluginProblems(
     const plugin = `plugin '${shape.name}'`;
     const { with: options, threads } = handler.runs as PluginConfig;
     const isUnsigned = Object(options).unsigned === true;
-    if (shape.takesOrders && isUnsigned && operators) {
+    if (shape.takesSignedCommands && isUnsigned && operators) {
       const remedy = "remove it ('signatures: log' tolerates unsigned orders for a while)";
       yield wrong(
         ['with', 'unsigned'],
         `with this option, ${plugin} would ignore 'operators': ${remedy}`,
       );
     }
-    if (shape.takesOrders && !isUnsigned) {
+    if (shape.takesSignedCommands && !isUnsigned) {
       const other =
         shape.name === 'exec'
           ? ''

@@ -22,7 +22,7 @@ export interface HandlerConfig {
   /** Of the living members that match `where`, the one with the lowest name handles each event. */
   readonly single: boolean;
   /** The rights of a script's token. Undefined: the default of `scriptTokens`. */
-  readonly may: readonly Action[] | undefined;
+  readonly permissions: readonly Action[] | undefined;
   /** Counted from the start of a run. Undefined: no limit. */
   readonly timeoutMs: number | undefined;
   /** How many runs there may be at the same time. With one, events are handled in order. */
@@ -67,7 +67,7 @@ export function handlerConfig(settings: HandlerSettings, folder = process.cwd())
     signed: settings.signed ?? false,
     once: settings.once ?? false,
     single: settings.single ?? false,
-    may: settings.may,
+    permissions: settings.permissions,
     timeoutMs: timeout || undefined,
     concurrency,
     queueLimit: settings.queue ?? defaults.queueLimit,

@@ -76,7 +76,7 @@ const entry = z.strictObject({
     .boolean()
     .optional()
     .describe('One of the members that match `where` handles each event; false.'),
-  may: rightsSchema
+  permissions: rightsSchema
     .optional()
     .describe(
       'What the token of the script allows, such as event:NAME or tags; read, or all on an open agent.',
@@ -110,8 +110,8 @@ export const handlerSchema = entry.superRefine(({ script, use, on, ...rest }, { 
   for (const key of keysWithoutEffect(rest, [on ?? []].flat()))
     problem(key, "is only for user events and queries, and 'on' names none");
   if (use === undefined && rest.with !== undefined) problem('with', 'only plugins have options');
-  if (use !== undefined && rest.may !== undefined)
-    problem('may', 'only for scripts: a plugin is a part of the agent');
+  if (use !== undefined && rest.permissions !== undefined)
+    problem('permissions', 'only for scripts: a plugin is a part of the agent');
   if (rest.thread && use === undefined)
     problem('thread', 'only for plugins: a script has a process of its own');
 });

@@ -303,7 +303,7 @@ export class Handlers {
       hasOwnGroup: !isSerfForm || timeoutMs !== undefined,
       waitsForOutput: isSerfForm,
       isSerfForm,
-      may: config.may,
+      permissions: config.permissions,
     };
     void this.#scripts.check('WARN', script);
     const run = (event: ClusterEvent, signal: AbortSignal): Promise<void> => {

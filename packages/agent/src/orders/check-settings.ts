@@ -14,15 +14,15 @@ export async function* orderProblems(
 ): AsyncGenerator<ConfigError> {
   const { operators, revoked_keys: revokedKeys, handlers = [] } = settings;
   if (!operators) {
-    for (const key of ['revoked_keys', 'orders_for', 'audit_log'] as const)
+    for (const key of ['revoked_keys', 'trust_domain', 'audit_log'] as const)
       if (settings[key]) yield badValue([key], `'${key}' ${needsOperators}`);
     for (const [index, { signed }] of handlers.entries())
       if (signed) yield badValue(['handlers', `${index}`, 'signed'], `'signed' ${needsOperators}`);
     return;
   }
-  if (!settings.orders_for && !settings.cluster) {
+  if (!settings.trust_domain && !settings.cluster) {
     const reason =
-      'so that orders for other clusters are refused (example: orders_for: production)';
+      'so that orders for other clusters are refused (example: trust_domain: production)';
     yield badValue(['operators'], `'operators' ${needsClusterName}, ${reason}`);
   }
   if (isElsewhere) return;

@@ -58,9 +58,9 @@ async function openUsedOrders(folder: string): Promise<UsedOrders> {
 }
 
 function policyOf(config: AgentConfig): OrderPolicy {
-  const { operators = '', revokedKeys, ordersFor, cluster, signatures } = config;
+  const { operators = '', revokedKeys, trustDomain, cluster, signatures } = config;
   const files = { operators: resolve(operators), revokedKeys: revokedKeys && resolve(revokedKeys) };
-  return { cluster: ordersFor || cluster || '', signatures, files };
+  return { cluster: trustDomain || cluster || '', signatures, files };
 }
 
 function reportOf(policy: OrderPolicy): Promise<OperatorsReport> {

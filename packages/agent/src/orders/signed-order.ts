@@ -14,7 +14,7 @@ export interface Subject {
 
 /** What all orders say. Each kind adds fields of its own, such as a version and a hash. */
 export interface OrderFields extends Subject {
-  /** The setting `orders_for` of the nodes. */
+  /** The setting `trust_domain` of the nodes. */
   readonly cluster: string;
   readonly id: string;
   /** When it was signed, and when it can no longer begin, in milliseconds since the epoch. */

@@ -46,7 +46,7 @@ export interface HandlerContext<Options = unknown> {
   /**
    * A folder of this handler's own that survives restarts, created on first use: `data_dir`, the node's name, the handler's name.
    */
-  readonly folder: string;
+  readonly dir: string;
   /**
    * Checks signed orders, for a plugin with messages of its own; for events and queries, `signed: true` does it. Undefined without the
    * setting `operators`, and with `thread: true`.
@@ -130,7 +130,7 @@ export interface HandlerDefinition<Schema extends StandardSchemaV1 = StandardSch
   /** The plugin lets clients run code or change files. Where it is configured, TCP clients without a token may only read. */
   readonly privileged?: boolean | undefined;
   /** The plugin uses `context.operators`. The agent does not start without them, unless the plugin has the option `unsigned: true`. */
-  readonly takesOrders?: boolean | undefined;
+  readonly takesSignedCommands?: boolean | undefined;
   /**
    * The requests that change nothing and return no secret: JSON objects of up to 4 KiB whose `type` is in this list. They need the
    * right `read`; all others need `plugin:NAME`.

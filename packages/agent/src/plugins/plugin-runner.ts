@@ -105,7 +105,7 @@ export class PluginRunner {
         return host.setTag(this, tag, value);
       },
       signal: this.#ending.signal,
-      get folder() {
+      get dir() {
         const folder = host.folder(name);
         // Only once, because it blocks the agent until the disk answers.
         if (folder !== created) createFolder(folder, 0o700);

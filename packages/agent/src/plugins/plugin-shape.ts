@@ -16,7 +16,7 @@ const definitionKeys = [
   'options',
   'on',
   'privileged',
-  'takesOrders',
+  'takesSignedCommands',
   'reads',
   'setup',
   ...functionNames,
@@ -24,7 +24,7 @@ const definitionKeys = [
 
 /** What the agent knows about a plugin: data only, because the plugin may be in another thread. */
 export interface PluginShape
-  extends Pick<HandlerDefinition, 'name' | 'privileged' | 'takesOrders' | 'reads'> {
+  extends Pick<HandlerDefinition, 'name' | 'privileged' | 'takesSignedCommands' | 'reads'> {
   readonly on?: readonly string[] | undefined;
   /** Undefined until `setup` has run, because that may return functions. */
   readonly functions: readonly (keyof HandlerFunctions)[] | undefined;
@@ -35,12 +35,12 @@ export function shapeOf(
   definition: HandlerDefinition,
   functions: HandlerFunctions | undefined = definition.setup ? undefined : definition,
 ): PluginShape {
-  const { name, on, privileged, takesOrders, reads } = definition;
+  const { name, on, privileged, takesSignedCommands, reads } = definition;
   return {
     name,
     on,
     privileged,
-    takesOrders,
+    takesSignedCommands,
     reads,
     functions: functions && functionNames.filter((key) => functions[key]),
   };

@@ -171,7 +171,7 @@ const context: HandlerContext = {
   event: (name, payload) => limited(() => agent.event(name, checkedPayload(payload))),
   setTag: (name, value) => limited(() => agent.setTag(name, value)),
   signal: stopping.signal,
-  get folder() {
+  get dir() {
     createFolder(folder, 0o700);
     return folder;
   },

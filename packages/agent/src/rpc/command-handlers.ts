@@ -231,10 +231,10 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
         (answer) => ({ Payload: answer }),
       ),
 
-    token: ({ May, TTL }, { host, rights }) =>
+    token: ({ Permissions, TTL }, { host, rights }) =>
       attempt(
-        async () => host.access.issue(rights, list(May, text), number(TTL) / 1e6),
-        (made) => ({ May: made?.rights.list, Token: made?.token }),
+        async () => host.access.issue(rights, list(Permissions, text), number(TTL) / 1e6),
+        (made) => ({ Permissions: made?.rights.list, Token: made?.token }),
       ),
 
     handlers: (_request, { host }) => ({ reply: { Handlers: host.handlers() } }),

@@ -1,4 +1,4 @@
-import type { App, AppNode, Entry, Order, Rollout } from '@tserf/client/http';
+import type { App, AppNode, Entry, Rollout, Spec } from '@tserf/client/http';
 import type { SerfMember } from '@tserf/core';
 import {
   byCodePoint,
@@ -14,7 +14,7 @@ import { askNode, Survey } from './survey.js';
 
 type Item = RolloutReport['items'][number];
 
-/** Any member can report anything. `patternCost` is the `compileCost` of all orders together. */
+/** Any member can report anything. `patternCost` is the `compileCost` of all specs together. */
 const limits = {
   apps: 1_000,
   ended: 2_000,
@@ -33,7 +33,7 @@ export class Apps {
   #ended: readonly EndedRollout[] = [];
   /** The last entries of the histories that were fetched, or are being fetched. */
   #fetched = new Set<string>();
-  /** By order. */
+  /** By spec. */
   #selectors = new Map<string, MemberSelector>();
 
   constructor(agent: Agent, kind: App['kind']) {
@@ -47,7 +47,7 @@ export class Apps {
     const running = this.list.flatMap(({ name: item, rollout }) =>
       rollout && !rollout.end ? [{ ...rollout, item, beganMs: rollout.at }] : [],
     );
-    const begun = [...this.#ended, ...running].filter(({ action }) => action !== 'catch-up');
+    const begun = [...this.#ended, ...running].filter(({ action }) => action !== 'reconcile');
     return [...begun.map(startEntry), ...this.#ended.map(endEntry)];
   }
 
@@ -77,22 +77,22 @@ export class Apps {
   async update(): Promise<void> {
     const byName = new Map<string, Map<string, Item>>();
     for (const [node, { items }] of this.#living())
-      for (const item of items.filter(({ here, order, rollout }) => here ?? order ?? rollout))
+      for (const item of items.filter(({ here, spec, rollout }) => here ?? spec ?? rollout))
         byName.set(item.name, (byName.get(item.name) ?? new Map()).set(node, item));
     const selectors = new Map<string, MemberSelector>();
     const list: App[] = [];
     let cost = 0;
     for (const [name, items] of [...byName].slice(0, limits.apps)) {
-      const orders = [...items.values()].flatMap(({ order }) => order ?? []);
-      const order = orders.sort((a, b) => a.number - b.number || a.at - b.at).at(-1);
-      for (const pattern of Object.values(order?.to ?? {})) cost += 1 + compileCost(pattern);
-      if (order && cost <= limits.patternCost)
-        selectors.set(order.id, this.#selectors.get(order.id) ?? (await selectorOf(order)));
+      const specs = [...items.values()].flatMap(({ spec }) => spec ?? []);
+      const spec = specs.sort((a, b) => a.number - b.number || a.at - b.at).at(-1);
+      for (const pattern of Object.values(spec?.to ?? {})) cost += 1 + compileCost(pattern);
+      if (spec && cost <= limits.patternCost)
+        selectors.set(spec.id, this.#selectors.get(spec.id) ?? (await selectorOf(spec)));
       const nodes = this.#agent.members().flatMap((member) => {
-        const wanted = order && selectors.get(order.id)?.(member) ? order.version : undefined;
-        return appNode(member, items.get(member.name), wanted) ?? [];
+        const desired = spec && selectors.get(spec.id)?.(member) ? spec.version : undefined;
+        return appNode(member, items.get(member.name), desired) ?? [];
       });
-      list.push({ name, kind: this.#kind, order, nodes, rollout: this.#rolloutOf(name, items) });
+      list.push({ name, kind: this.#kind, spec, nodes, rollout: this.#rolloutOf(name, items) });
     }
     this.#selectors = selectors;
     this.list = list.sort((a, b) => byCodePoint(a.name, b.name));
@@ -108,7 +108,9 @@ export class Apps {
   /** The coordinator knows most. When it is gone or was restarted, the history still has the result. */
   #rolloutOf(name: string, items: ReadonlyMap<string, Item>): Rollout | undefined {
     const all = [...items.values()].flatMap(({ rollout }) => rollout ?? []);
-    const last = this.#ended.findLast(({ item, action }) => item === name && action !== 'catch-up');
+    const last = this.#ended.findLast(
+      ({ item, action }) => item === name && action !== 'reconcile',
+    );
     if (last !== undefined && !all.some(({ id }) => id === last.id)) all.push(fromHistory(last));
     const endOf = ({ end }: Rollout) => end?.at ?? Number.MAX_VALUE;
     return all.sort((a, b) => endOf(a) - endOf(b)).at(-1);
@@ -127,14 +129,16 @@ function newest(ended: EndedRollout[]): EndedRollout[] {
 }
 
 /** Without tags, it is not known which of the silent members have the plugin. */
-async function selectorOf({ to }: Order): Promise<MemberSelector> {
+async function selectorOf({ to }: Spec): Promise<MemberSelector> {
   const none = () => false;
   return Object.keys(to).length === 0 ? none : memberSelector(to).catch(() => none);
 }
 
-function appNode({ name, status }: SerfMember, item?: Item, wanted?: string): AppNode | undefined {
+function appNode({ name, status }: SerfMember, item?: Item, desired?: string): AppNode | undefined {
   if (item !== undefined) return item.here && { name, ...item.here };
-  return wanted === undefined || status === 'left' ? undefined : { name, wanted, state: 'unknown' };
+  return desired === undefined || status === 'left'
+    ? undefined
+    : { name, desired, state: 'unknown' };
 }
 
 function fromHistory(ended: EndedRollout): Rollout {

@@ -1,11 +1,11 @@
-import { appNodeSchema, orderSchema, rolloutSchema } from '@tserf/client/http';
+import { appNodeSchema, rolloutSchema, specSchema } from '@tserf/client/http';
 import * as z from 'zod';
 
 const itemSchema = z.object({
   name: appNodeSchema.shape.name,
   /** Missing if this node neither has the item nor should have it. */
   here: appNodeSchema.omit({ name: true }).optional(),
-  order: orderSchema.optional(),
+  spec: specSchema.optional(),
   /** The last one that this node has coordinated. */
   rollout: rolloutSchema.optional(),
 });

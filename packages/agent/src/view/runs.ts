@@ -7,7 +7,7 @@ import type { Recorder } from '../history/recorder.js';
 
 const limits = { kept: 3, answerCharacters: 16_000, allCharacters: 2_000_000 };
 
-/** The name and the filter of the query that carries a run. Events travel as queries, so that their receivers confirm them. */
+/** The name and the filter of the query that carries a run. Events travel as queries, so that their targets confirm them. */
 export function carrierOf(kind: Run['kind'], name: string) {
   if (kind === 'event') return targetedEvent(name);
   return { name: kind === 'ping' ? '_serf_ping' : name, filterTags: {} };
@@ -32,7 +32,7 @@ export class Runs {
    */
   async start(kind: Run['kind'], request: SendRequest, by: string) {
     const { name, payload, to = {}, timeoutMs = 0 } = request;
-    const { names: receivers, filters } = await selectReceivers(this.#agent.members(), to);
+    const { names: targets, filters } = await selectReceivers(this.#agent.members(), to);
     const carrier = carrierOf(kind, name);
     const filterTags = { ...filters.filterTags, ...carrier.filterTags };
     const run: Run = {
@@ -42,7 +42,7 @@ export class Runs {
       from: this.#agent.local.name,
       at: Date.now(),
       to,
-      receivers,
+      targets,
       confirmed: [],
       answers: [],
       isOver: false,
@@ -69,9 +69,9 @@ export class Runs {
 
   #remember(run: Run, output: string | undefined, by: string): void {
     this.latest = [{ ...run, answers: [], isOver: true }, ...this.latest].slice(0, limits.kept);
-    const { kind, name, at, to, receivers, confirmed, answers } = run;
+    const { kind, name, at, to, targets, confirmed, answers } = run;
     if (kind === 'ping') return;
-    const share = ({ length }: readonly unknown[]) => `${length} of ${receivers.length}`;
+    const share = ({ length }: readonly unknown[]) => `${length} of ${targets.length}`;
     const facts = {
       To:
         Object.entries(to)
@@ -85,9 +85,9 @@ export class Runs {
 }
 
 async function collect(run: Run, query: Query, sentMs: number): Promise<void> {
-  const unconfirmed = new Set(run.receivers);
-  const unanswered = new Set(run.kind === 'query' ? run.receivers : []);
-  const room = Math.min(limits.answerCharacters, limits.allCharacters / run.receivers.length);
+  const unconfirmed = new Set(run.targets);
+  const unanswered = new Set(run.kind === 'query' ? run.targets : []);
+  const room = Math.min(limits.answerCharacters, limits.allCharacters / run.targets.length);
   for await (const update of query) {
     const arrival = { node: update.from, ms: Number((performance.now() - sentMs).toFixed(2)) };
     // An answer confirms the query, too: the packet with the confirmation may be lost.

@@ -29,7 +29,7 @@ const next = async <T>(records: AsyncIterable<T>): Promise<T> =>
 test.each([
   [{}, false, ['all']],
   [{}, true, ['read']],
-  [{ tokens: [{ name: 'ci', sha256: '', may: [] }] }, false, ['read']],
+  [{ tokens: [{ name: 'ci', sha256: '', permissions: [] }] }, false, ['read']],
   [{ rpcAnonymous: 'all' as const }, true, ['all']],
   [{ rpcAnonymous: 'none' as const }, false, []],
   [{ rpcAnonymous: 'all' as const, rpcAuth: 'secret' }, false, []],
@@ -77,7 +77,7 @@ describe('a client without a token', () => {
       'all',
       (client) => client.query('_serf_ping', undefined, { filterTags: { ...onlyTserf, a: '(' } }),
     ],
-    ['all', (client) => client.temporaryToken({ may: ['all'] })],
+    ['all', (client) => client.temporaryToken({ permissions: ['all'] })],
     ['plugin:power', (client) => client.request('power', '{"type":"status","type":"order"}')],
     ['plugin:power', (client) => client.request('power', '{"type":"status"}\n{"type":"order"}')],
     ['plugin', (client) => client.request('power', new Uint8Array(16_000_000))],
@@ -290,7 +290,7 @@ test("scripts get the rights of their entry while they run; those in Serf's form
     handlers: [
       ...agent.config.handlers,
       handlerConfig({ on: 'user:run', script: script('plain') }),
-      handlerConfig({ on: 'user:run', script: script('tagging'), may: ['tags'] }),
+      handlerConfig({ on: 'user:run', script: script('tagging'), permissions: ['tags'] }),
     ],
   });
 

@@ -32,9 +32,9 @@ export async function startGuarded() {
     socket,
     connect,
     reset: () => agent.reload(first),
-    async connectWith(...may: Action[]) {
+    async connectWith(...permissions: Action[]) {
       const { token, sha256 } = newToken();
-      const tokens = [...agent.config.tokens, { name: 'ci', sha256, may }];
+      const tokens = [...agent.config.tokens, { name: 'ci', sha256, permissions }];
       await agent.reload({ ...agent.config, tokens });
       return connect(token);
     },

@@ -279,7 +279,10 @@ test('secrets that every user can read get a warning, which does not show them',
 });
 
 test('a token in place of its SHA-256 is refused and not shown, and so is an unknown right', async () => {
-  const file = await write('a.yaml', 'tokens: [{ name: ci, sha256: hidden, may: [write] }]');
+  const file = await write(
+    'a.yaml',
+    'tokens: [{ name: ci, sha256: hidden, permissions: [write] }]',
+  );
 
   const problems = (await checkConfigFiles([file]))[0]?.problems.join('\n');
 
@@ -291,9 +294,9 @@ test("a forgotten 'unsigned' does not silently turn off the operators", async ()
   const options = `{ '~standard': { version: 1, validate: (value) => ({ value }) } }`;
   await write(
     'ship.mjs',
-    `export default { name: 'ship', takesOrders: true, options: ${options}, onMembers() {} };`,
+    `export default { name: 'ship', takesSignedCommands: true, options: ${options}, onMembers() {} };`,
   );
-  const trust = `operators: ${await write('operators', '')}\norders_for: shop`;
+  const trust = `operators: ${await write('operators', '')}\ntrust_domain: shop`;
   const handlers = 'handlers:\n- use: ./ship.mjs\n  with: { unsigned: true }';
 
   const [report] = await checkConfigFiles([await write('a.yaml', `${trust}\n${handlers}`)]);

@@ -162,7 +162,7 @@ const samples: Readonly<Record<string, unknown>> = {
   texts: ['user=x'],
   tags: { a: 'b' },
   handlers: [{ script: 'x', on: 'user' }],
-  tokens: [{ name: 'ci', sha256: 'a'.repeat(64), may: ['read'] }],
+  tokens: [{ name: 'ci', sha256: 'a'.repeat(64), permissions: ['read'] }],
   // These accept some texts only.
   encrypt_key: 'YWJj',
   interface: 'lo',
@@ -180,7 +180,7 @@ test.each(withField)(
     const noKeys = join(dir, 'no-keys');
     await writeFile(noKeys, '');
     // These settings need each other, and files that exist.
-    const orders = { operators: noKeys, revoked_keys: noKeys, orders_for: 'x', audit_log: 'x' };
+    const orders = { operators: noKeys, revoked_keys: noKeys, trust_domain: 'x', audit_log: 'x' };
     const value = choices?.at(-1) ?? samples[key] ?? samples[type];
     const [outer = '', inner] = key.split('.');
     const file =

@@ -93,15 +93,15 @@ test('an agent without the plugin shows a rollout whose coordinator is gone', as
   const { json, request, db } = await pair();
   const name = '/etc/motd';
   const by = 'ada@laptop';
-  const order = { id: 'o', number: 1, version: '1', to: { name: '.*' }, by, at: 1 };
+  const spec = { id: 'o', number: 1, version: '1', to: { name: '.*' }, by, at: 1 };
   const report = {
-    items: [{ name, order, here: { version: '1', state: 'current' } }],
+    items: [{ name, spec, here: { version: '1', state: 'current' } }],
     lastEnded: 'r',
   };
   const ended = {
     id: 'r',
     item: name,
-    action: 'order',
+    action: 'update',
     version: '2',
     by,
     coordinator: 'laptop',
@@ -117,7 +117,7 @@ test('an agent without the plugin shows a rollout whose coordinator is gone', as
 
   const app = {
     kind: 'file',
-    nodes: [{ name: 'web-1', wanted: '1', state: 'unknown' }, { state: 'current' }],
+    nodes: [{ name: 'web-1', desired: '1', state: 'unknown' }, { state: 'current' }],
     rollout: { version: '2', nodes: [{ name: 'db/1', reason: 'disk is full' }] },
   };
   await vi.waitFor(
@@ -125,7 +125,7 @@ test('an agent without the plugin shows a rollout whose coordinator is gone', as
     patient,
   );
 
-  const refusal = await request('/api/rollback', { app: name, order: 'o' });
+  const refusal = await request('/api/rollback', { app: name, spec: 'o' });
   expect(await refusal.text()).toContain('use an agent that has this plugin');
 });
 
@@ -134,7 +134,7 @@ test('a reader does not see the output of a failed step', async () => {
   const node = { name: 'web-1', state: 'failed', phase: '', output: 'password=secret' };
   const rollout = {
     id: 'r',
-    action: 'order',
+    action: 'update',
     version: '2',
     by: 'ada',
     coordinator: 'web-1',
@@ -221,7 +221,7 @@ test('says what is wrong with a request', async () => {
     ['/api/event', undefined, 405, 'POST'],
     ['/api/history?limit=x', undefined, 400, 'limit'],
     ['/api/nodes/%zz', undefined, 404, 'no node'],
-    ['/api/rollback', { app: 'shop', order: '1' }, 404, 'no app'],
+    ['/api/rollback', { app: 'shop', spec: '1' }, 404, 'no app'],
   ];
 
   for (const [path, body, status, text] of cases) {

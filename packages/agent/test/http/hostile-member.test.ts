@@ -15,15 +15,15 @@ function appsWith(names: readonly string[], answer: (payload: string) => object)
   return new Apps(agent as unknown as Agent, 'app');
 }
 
-test('patterns in reported orders are compiled only up to a total cost', async () => {
-  const order = {
+test('patterns in reported specs are compiled only up to a total cost', async () => {
+  const spec = {
     number: 1,
     version: '1',
     by: '',
     at: 0,
     to: { name: 'db|a{1000}b{1000}c{1000}' },
   };
-  const items = [...'abcdef'].map((name) => ({ name, order: { ...order, id: name } }));
+  const items = [...'abcdef'].map((name) => ({ name, spec: { ...spec, id: name } }));
   const apps = appsWith(['evil'], () => ({ items }));
 
   await apps.reports.ask();
@@ -36,7 +36,7 @@ test('large reports and histories are kept only up to a total size', async () =>
   const names = Array.from({ length: 20 }, (_, index) => `evil-${index}`);
   const nodes = Array(250).fill('x'.repeat(4_000));
   const about = {
-    action: 'catch-up',
+    action: 'reconcile',
     version: '',
     by: '',
     coordinator: '',

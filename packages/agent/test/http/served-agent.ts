@@ -10,8 +10,8 @@ import { type AgentOptions, startAgent } from '../../src/start-agent.js';
 
 /** Each token is its own name. */
 export const tokens: TokenSettings[] = [
-  { name: 'reader', sha256: hash('sha256', 'reader'), may: ['read'] },
-  { name: 'ci', sha256: hash('sha256', 'ci'), may: ['read', 'monitor', 'event:deploy'] },
+  { name: 'reader', sha256: hash('sha256', 'reader'), permissions: ['read'] },
+  { name: 'ci', sha256: hash('sha256', 'ci'), permissions: ['read', 'monitor', 'event:deploy'] },
 ];
 
 export function temporaryFolder(): string {

@@ -19,10 +19,10 @@ beforeAll(async () => {
     export default {
       name: 'store',
       onRequest(request, context) {
-        if (request.text === 'where') return context.folder;
+        if (request.text === 'where') return context.dir;
         if (request.payload === undefined) throw new Error('nothing to store');
-        writeFileSync(context.folder + '/stored', request.payload);
-        return readFileSync(context.folder + '/stored');
+        writeFileSync(context.dir + '/stored', request.payload);
+        return readFileSync(context.dir + '/stored');
       },
     };`;
   writeFileSync(join(folder, 'store.mjs'), module);

@@ -93,9 +93,9 @@ test('invalid options are refused with their names', async () => {
 test('a handler answers requests, and its folder exists until it stops', async () => {
   const keeper = defineHandler({
     name: 'keeper',
-    onRequest(request, { folder }) {
+    onRequest(request, { dir }) {
       if (request.text === 'refuse') throw new Error('no');
-      return folder;
+      return dir;
     },
   });
   const handler = await TestHandler.start(keeper);

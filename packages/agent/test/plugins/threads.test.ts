@@ -39,14 +39,14 @@ test('a plugin in a thread has the same context', async () => {
   await configure({
     all: `
       setup: ({ log }) => ({ stop: () => log.info('stopped') }),
-      async onUser({ text }, { event, query, setTag, members, self, count, problem, log, folder, eventId }) {
+      async onUser({ text }, { event, query, setTag, members, self, count, problem, log, dir, eventId }) {
         count('events', 2);
         problem('no nginx');
         await event('greet', text);
         await setTag('state', 'busy');
         const asked = await query('load', '', { signal: AbortSignal.timeout(60_000) });
         const { acks, early } = await asked.finished;
-        log.info([self.name, members().length, acks, early, folder.split('/').pop(), eventId].join(' '));
+        log.info([self.name, members().length, acks, early, dir.split('/').pop(), eventId].join(' '));
       },
       onQuery: async ({ text }, { log }) => 'answer to ' + text,
       onRequest: ({ text }) => text + '!'`,

@@ -64,7 +64,7 @@ test("the agent's user keeps all rights when a reload restricts TCP", async () =
 
   await eventually(() => rpc.lines.some((line) => line.includes('Listening on')));
   await using client = await Client.connect({ address: `localhost:${rpc.port}` });
-  expect((await client.temporaryToken()).may).toEqual(['all']);
+  expect((await client.temporaryToken()).permissions).toEqual(['all']);
 });
 
 test('a client that connects during the start finds the private socket, too', async () => {
@@ -77,6 +77,6 @@ test('a client that connects during the start finds the private socket, too', as
   const server = new RpcServer(listener, host.agent);
 
   await using client = await connecting;
-  expect((await client.temporaryToken()).may).toEqual(['all']);
+  expect((await client.temporaryToken()).permissions).toEqual(['all']);
   await server.stop();
 });

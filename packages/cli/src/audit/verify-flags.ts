@@ -15,5 +15,5 @@ export const verifyFlags = {
     'For -verify: all orders of these keys are invalid, whatever their time.',
   ),
   identity: signerFlags.identity,
-  'orders-for': text('NAME', 'For -verify: your cluster. Orders for others are invalid.'),
+  'trust-domain': text('NAME', 'For -verify: your cluster. Orders for others are invalid.'),
 } satisfies FlagTable;

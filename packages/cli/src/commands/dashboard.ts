@@ -36,7 +36,7 @@ export const command = defineAgentCommand({
     const isEverywhere = host === '0.0.0.0' || host === '::';
     const shown = isEverywhere ? hostOf(rpcTarget(flags, io.env).address) : host;
     const { token } = await client
-      .temporaryToken({ may: pageRights, ttlMs: flags.ttl })
+      .temporaryToken({ permissions: pageRights, ttlMs: flags.ttl })
       // A client with fewer rights passes on its own.
       .catch(() => client.temporaryToken({ ttlMs: flags.ttl }));
     const name = newName(host);

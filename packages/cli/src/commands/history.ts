@@ -84,12 +84,12 @@ async function entriesOf(client: RpcClient, kind: RolloutKind, sinceMs: number):
 
 function lineOf(entry: Entry): readonly string[] {
   const { endedMs, by, command, action, item, version, result, reason, nodes } = entry;
-  const isCatchUp = action === 'catch-up';
+  const isCatchUp = action === 'reconcile';
   const target = [item, version].filter((part) => part !== '');
   const what = {
-    order: `${command} ${target.join(' ')}`,
+    update: `${command} ${target.join(' ')}`,
     rollback: `rollback ${target.join(' → ')}`,
-    'catch-up': target.join(' '),
+    reconcile: target.join(' '),
   }[action];
   const where = nodes.length === 1 ? nodes[0] : countNodes(nodes.length);
   const outcome = nodes.length === 0 ? result : `${result} on ${where}`;

@@ -18,7 +18,7 @@ import { textOf, writeSetup } from '../init/write-setup.js';
 import { CommandError, formatFlag, showText } from '../output.js';
 
 const initFlags = {
-  'orders-for': text(
+  'trust-domain': text(
     'NAME',
     'The name of the new cluster, such as production. Each of your clusters needs its own. Default: a random one.',
   ),
@@ -47,11 +47,11 @@ export const command = defineCommand({
   // Without the argument, which may contain the key.
   explainExtra: () => 'unexpected argument (to join: echo INVITATION | tserf init -join)',
   examples: [
-    ['tserf init -orders-for production', 'Begin a cluster.'],
+    ['tserf init -trust-domain production', 'Begin a cluster.'],
     ['tserf init -operator ~/.ssh/authorized_keys', 'Let the people who log in here give orders.'],
   ],
   check: ({ flags }) =>
-    flags.join && (flags['orders-for'] ?? flags.operator[0]) !== undefined
+    flags.join && (flags['trust-domain'] ?? flags.operator[0]) !== undefined
       ? 'with -join, the name and the operators come from the invitation'
       : undefined,
   run: (context) =>
@@ -81,7 +81,7 @@ async function init(context: Context): Promise<Result> {
   const config = await resolveConfig(files, () => {});
   const invitation = await invitationOf(config, folder);
   const { name, key } = invitation;
-  if ((invited?.key ?? key) !== key || (flags['orders-for'] || name) !== name)
+  if ((invited?.key ?? key) !== key || (flags['trust-domain'] || name) !== name)
     throw new CommandError(
       `${folder} is set up for another cluster, '${name}' (to begin again, move its files away)`,
     );
@@ -92,7 +92,7 @@ async function init(context: Context): Promise<Result> {
 async function newCluster({ flags, io }: Context, folder: string): Promise<Invitation> {
   const prepared = flags.operator.length > 0 ? undefined : await textOf(join(folder, 'operators'));
   return {
-    name: flags['orders-for'] || `cluster-${randomBytes(4).toString('hex')}`,
+    name: flags['trust-domain'] || `cluster-${randomBytes(4).toString('hex')}`,
     key: randomBytes(32).toString('base64'),
     join: [],
     trust: {
@@ -104,13 +104,13 @@ async function newCluster({ flags, io }: Context, folder: string): Promise<Invit
 
 /** The invitation follows the files, so it has the operators of today. */
 async function invitationOf(config: AgentConfig, folder: string): Promise<Invitation> {
-  const { operators, revokedKeys, ordersFor: name, keyringFile } = config;
+  const { operators, revokedKeys, trustDomain: name, keyringFile } = config;
   const { readKeyringFile } = await import('@tserf/agent');
   const [primary] = keyringFile ? (await readKeyringFile(keyringFile)).keys : [];
   const key = primary ? Buffer.from(primary).toString('base64') : config.encryptionKey;
   if (!key || !operators || !name || config.cluster)
     throw new CommandError(
-      `${folder} was set up by hand: copy its files to further machines (docs/orders.md tells how to add operators)`,
+      `${folder} was set up by hand: copy its files to further machines (docs/signed-commands.md tells how to add operators)`,
     );
   const { host, port } = config.advertise ?? config.bind;
   const isAny = host === '0.0.0.0' || host === '::';
@@ -155,6 +155,6 @@ function print(
     lines.push(
       `\nRun this${isService ? ' as root' : ''} on each further machine. It contains the key of the cluster, so keep it secret:\n  ${next}`,
     );
-  const json = { folder, written, operators, invitation, start, next };
+  const json = { dir: folder, written, operators, invitation, start, next };
   return { text: showText(lines.join('\n')), json };
 }

@@ -74,7 +74,7 @@ function summarize(all: readonly Node[]) {
 const partNames = {
   operators: 'operators',
   revoked: 'revoked keys',
-  clusters: "'orders_for'",
+  clusters: "'trust_domain'",
   signatures: "'signatures'",
 };
 

@@ -3,7 +3,7 @@ import { duration, list } from '../flags.js';
 import { CommandError, formatFlag } from '../output.js';
 import { defineAgentCommand } from '../rpc.js';
 
-const mayFlag = list(
+const permissionsFlag = list(
   'RIGHTS',
   'What the token allows, separated by commas: read (the default), monitor, event[:NAME], query[:NAME], respond[:NAME], tags[:NAME], plugin[:NAME], join, leave, force-leave, keys or all.',
 );
@@ -15,13 +15,15 @@ const create = defineCommand({
   usage: 'token new [options] name',
   description:
     "Prints a new token, and its entry for the agent's configuration. The entry contains no secret. The token is not stored anywhere.",
-  flags: { may: mayFlag, ...formatFlag },
-  examples: [['tserf token new -may=read,plugin:deploy ci', 'A token with which CI can deploy.']],
+  flags: { permissions: permissionsFlag, ...formatFlag },
+  examples: [
+    ['tserf token new -permissions=read,plugin:deploy ci', 'A token with which CI can deploy.'],
+  ],
   async run(context) {
     const { isRight, newToken, unknownRight } = await import('@tserf/agent');
     const [name = ''] = context.args;
-    const may = rightsOf(context.flags.may);
-    const unknown = may.find((right) => !isRight(right));
+    const permissions = rightsOf(context.flags.permissions);
+    const unknown = permissions.find((right) => !isRight(right));
     if (unknown !== undefined) throw new CommandError(unknownRight(unknown));
     const { token, sha256 } = newToken();
     const text = `Give this to the client:
@@ -33,8 +35,8 @@ Add this to the agent's configuration, and reload the agent:
 tokens:
   - name: ${JSON.stringify(name)}
     sha256: ${sha256}
-    may: [${may.map((right) => JSON.stringify(right)).join(', ')}]`;
-    return { text, json: { token, entry: { name, sha256, may } } };
+    permissions: [${permissions.map((right) => JSON.stringify(right)).join(', ')}]`;
+    return { text, json: { token, entry: { name, sha256, permissions } } };
   },
 });
 
@@ -43,20 +45,20 @@ const temporary = defineAgentCommand({
   description:
     'Prints a token that the running agent accepts for a while, or until it ends. It has at most your own rights.',
   flags: {
-    may: mayFlag,
+    permissions: permissionsFlag,
     ttl: duration('DURATION', 'How long the token is valid, at most 24h. Default: 1h.'),
   },
   examples: [
     [
-      'SERF_RPC_AUTH=$(tserf token temporary -may=event) serf event restart',
+      'SERF_RPC_AUTH=$(tserf token temporary -permissions=event) serf event restart',
       "Use Serf's command line, which cannot open the agent's socket.",
     ],
   ],
   failure: 'Error making a token',
   async run(context, client) {
-    const { may, ttl } = context.flags;
+    const { permissions, ttl } = context.flags;
     const made = await client.temporaryToken({
-      may: rightsOf(may),
+      permissions: rightsOf(permissions),
       ...(ttl !== undefined && { ttlMs: ttl }),
     });
     return { text: made.token, json: made };

@@ -65,7 +65,7 @@ export async function refreshSetup(
   cluster: string,
   { stderr }: Io,
 ): Promise<void> {
-  const path = await tools.refreshSetup(engine, cluster, { folder: '.' });
+  const path = await tools.refreshSetup(engine, cluster, { dir: '.' });
   if (path !== undefined) printLine(stderr, `Updated ${path}.`);
 }
 

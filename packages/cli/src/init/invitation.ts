@@ -5,7 +5,7 @@ import { readLike } from '../plugin-answer.js';
 
 /** All that a machine needs to become a member. */
 export interface Invitation {
-  /** The settings `orders_for`, `encrypt_key` and `retry_join`. */
+  /** The settings `trust_domain`, `encrypt_key` and `retry_join`. */
   readonly name: string;
   readonly key: string;
   readonly join: readonly string[];

@@ -11,7 +11,7 @@ export async function signNodeKey(config: AgentConfig, user: User): Promise<stri
   if (entry === undefined) return undefined;
   const { createFolder, dataFolder } = await import('@tserf/agent');
   const secret = await import('@tserf/handlers/config-push/secret');
-  const { node, ordersFor: cluster = '', dataDir = serviceState } = config;
+  const { node, trustDomain: cluster = '', dataDir = serviceState } = config;
   const folder = dataFolder({ ...config, dataDir }, entry.name ?? 'config-push');
   try {
     const { publicKey: key } = await asUser(user, () => {

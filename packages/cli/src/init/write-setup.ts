@@ -104,7 +104,7 @@ retry_join: ${quote(invitation.join)}
 encrypt_key: ${quote(invitation.key)}
 
 # Who may give orders, such as deploys.
-orders_for: ${quote(invitation.name)}
+trust_domain: ${quote(invitation.name)}
 operators: ${quote(join(folder, 'operators'))}
 revoked_keys: ${quote(join(folder, 'revoked_keys'))}
 

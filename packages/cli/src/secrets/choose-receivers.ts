@@ -11,11 +11,11 @@ import { checkHost } from './known-hosts.js';
 import { type Receiver, readReceivers, receiversFile } from './receivers-file.js';
 
 export const receiversFlags = {
-  receivers: text(
+  recipients: text(
     'FILE',
-    'The keys that you have confirmed for secrets. Default: $TSERF_RECEIVERS, else ~/.config/tserf/receivers.',
+    'The keys that you have confirmed for secrets. Default: $TSERF_RECIPIENTS, else ~/.config/tserf/recipients.',
   ),
-  'new-receivers': choice(
+  'new-recipients': choice(
     'WHAT',
     'For nodes that are not in this file: "ask", "skip", or "accept", which trusts every member that claims the tags.',
     ['ask', 'skip', 'accept'],
@@ -27,7 +27,9 @@ export const receiversFlags = {
 } satisfies FlagTable;
 
 export interface ReceiversContext {
-  readonly flags: FlagValues<typeof receiversFlags> & { readonly 'orders-for': string | undefined };
+  readonly flags: FlagValues<typeof receiversFlags> & {
+    readonly 'trust-domain': string | undefined;
+  };
   readonly io: Io;
 }
 
@@ -50,7 +52,7 @@ export async function chooseReceivers(
     );
   if (new Set(claimed.claims.map(({ node }) => node)).size < claimed.claims.length)
     throw new CommandError('the agent names two keys for one node: do not trust this agent');
-  const file = receiversFile(flags.receivers, io);
+  const file = receiversFile(flags.recipients, io);
   const all = await readReceivers(file);
   const cluster = clusterOf(context, all, claimed);
   // Roles may have different secrets at the same path.
@@ -61,11 +63,11 @@ export async function chooseReceivers(
   const unknown = claimed.claims
     .filter(({ node, key }) => !known.some((each) => each.node === node && each.key === key))
     .sort((one, other) => byCodePoint(one.node, other.node));
-  const skips = flags['new-receivers'] === 'skip';
+  const skips = flags['new-recipients'] === 'skip';
   for (const { node, key } of unknown) {
     if (!known.some((each) => each.node === node)) continue;
     const warning = `THE KEY OF ${node} HAS CHANGED to ${word(key)}. Another member may be using its name.`;
-    const remedy = `If "tserf push key" on that machine prints this key, delete its lines in ${file}. Otherwise, use -new-receivers=skip.`;
+    const remedy = `If "tserf push key" on that machine prints this key, delete its lines in ${file}. Otherwise, use -new-recipients=skip.`;
     if (!skips) throw new CommandError(showValue(`${warning} ${remedy}`));
     tell(warning);
   }
@@ -83,7 +85,7 @@ export async function chooseReceivers(
       tell(`  ${host ? 'known host' : 'UNPROVEN  '}  ${word(key)}  ${word(node)}${where}`);
     }
     const unsigned = proofs.filter((host) => host === undefined).length;
-    if (flags['new-receivers'] === 'ask') await confirm(io, unknown.length, unsigned);
+    if (flags['new-recipients'] === 'ask') await confirm(io, unknown.length, unsigned);
   }
   const added = skips ? [] : unknown.map(({ node, key }) => ({ node, key, path, to, cluster }));
   const names = [...known, ...added].map(({ node }) => node);
@@ -115,7 +117,7 @@ async function checkHosts(
     if (isSigned === false)
       throw new CommandError(
         showValue(
-          `THE KEY OF ${node} IS NOT SIGNED BY THE KNOWN HOST ${host}, or its host key is revoked. Another member may be using its name. If the host key has changed, update ${file || 'known_hosts'}, run "tserf init" on the node, and restart its agent. Otherwise, use -new-receivers=skip.`,
+          `THE KEY OF ${node} IS NOT SIGNED BY THE KNOWN HOST ${host}, or its host key is revoked. Another member may be using its name. If the host key has changed, update ${file || 'known_hosts'}, run "tserf init" on the node, and restart its agent. Otherwise, use -new-recipients=skip.`,
         ),
       );
     hosts.push(isSigned ? host : undefined);
@@ -129,11 +131,11 @@ function clusterOf(
   all: readonly Receiver[],
   { cluster }: ClaimedKeys,
 ) {
-  const named = flags['orders-for'] || io.env['TSERF_ORDERS_FOR'];
+  const named = flags['trust-domain'] || io.env['TSERF_TRUST_DOMAIN'];
   if (named) return named;
   if (all.every((each) => each.cluster === cluster)) return cluster;
   throw new CommandError(
-    'you push secrets to several clusters: name this one with -orders-for or $TSERF_ORDERS_FOR',
+    'you push secrets to several clusters: name this one with -trust-domain or $TSERF_TRUST_DOMAIN',
   );
 }
 
@@ -145,7 +147,7 @@ async function confirm(io: Io, count: number, unsigned: number): Promise<void> {
     return;
   throw new CommandError(
     io.onKey
-      ? 'nothing was sent (with -new-receivers=skip, only the nodes that you have confirmed get it)'
-      : 'nothing was sent: confirm the new receivers in a terminal, or give -new-receivers=skip or -new-receivers=accept',
+      ? 'nothing was sent (with -new-recipients=skip, only the nodes that you have confirmed get it)'
+      : 'nothing was sent: confirm the new receivers in a terminal, or give -new-recipients=skip or -new-recipients=accept',
   );
 }

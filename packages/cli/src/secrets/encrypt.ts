@@ -24,14 +24,14 @@ export async function encrypt(
     throw new CommandError(`cannot encrypt: ${errorText(error)}`);
   });
   // Only now, so that an invalid key is not saved.
-  await addReceivers(receiversFile(context.flags.receivers, context.io), added);
+  await addReceivers(receiversFile(context.flags.recipients, context.io), added);
   return secret;
 }
 
 /** Rejects if the user has probably forgotten `-secret`. */
 export async function refuseKnownSecret({ flags, io }: ReceiversContext, path: string) {
   // Plain files can be pushed without a readable home folder.
-  const receivers = await readReceivers(receiversFile(flags.receivers, io)).catch(() => []);
+  const receivers = await readReceivers(receiversFile(flags.recipients, io)).catch(() => []);
   if (receivers.some((each) => each.path === path))
     throw new CommandError(`${path} was a secret before: give -secret, or -secret=false`);
 }

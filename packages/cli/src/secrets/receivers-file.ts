@@ -15,10 +15,10 @@ export interface Receiver {
   readonly cluster: string;
 }
 
-/** `given` is the value of the flag `-receivers`. */
+/** `given` is the value of the flag `-recipients`. */
 export function receiversFile(given: string | undefined, { env }: Pick<Io, 'env'>): string {
   const folder = env['XDG_CONFIG_HOME'] || join(env['HOME'] || homedir(), '.config');
-  return given || env['TSERF_RECEIVERS'] || join(folder, 'tserf', 'receivers');
+  return given || env['TSERF_RECIPIENTS'] || join(folder, 'tserf', 'recipients');
 }
 
 /** A missing file is empty. */

@@ -7,9 +7,9 @@ export const signerFlags = {
     'FILE',
     'The SSH key that signs the order, with its certificate FILE-cert.pub if it needs one. Default: $TSERF_IDENTITY, else the first key in ssh-agent or ~/.ssh that has the role.',
   ),
-  'orders-for': text(
+  'trust-domain': text(
     'NAME',
-    'The cluster for which the order is signed. Default: $TSERF_ORDERS_FOR, else the one that the agent names.',
+    'The cluster for which the order is signed. Default: $TSERF_TRUST_DOMAIN, else the one that the agent names.',
   ),
 } satisfies FlagTable;
 
@@ -29,5 +29,5 @@ export interface SignerContext {
 
 /** Whether an event or a query is to be signed. */
 export function isSigned(flags: FlagValues<typeof signFlags>): boolean {
-  return flags.sign || (flags.identity ?? flags['orders-for']) !== undefined;
+  return flags.sign || (flags.identity ?? flags['trust-domain']) !== undefined;
 }

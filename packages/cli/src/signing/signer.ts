@@ -43,10 +43,10 @@ export async function findSigner(
   subject: Subject,
 ): Promise<(fields: Unsigned) => Promise<string>> {
   const report = await askOperators(client);
-  const cluster = flags['orders-for'] || io.env['TSERF_ORDERS_FOR'] || report?.cluster;
+  const cluster = flags['trust-domain'] || io.env['TSERF_TRUST_DOMAIN'] || report?.cluster;
   if (cluster === undefined)
     throw new CommandError(
-      "the agent has no setting 'operators': use another, or give -orders-for",
+      "the agent has no setting 'operators': use another, or give -trust-domain",
     );
   const role = roleFor(subject);
   const path = flags.identity || io.env['TSERF_IDENTITY'];

@@ -56,7 +56,7 @@ test.each([
   ['carried out although it expired', { result: 'tolerated', reason: 'it expired' }],
   ['no audit record', { order: 5 }],
 ])('an invalid record is named by its line: %s', async (problem, changes) => {
-  const { code, stdout } = await verify(changes, '-orders-for=test');
+  const { code, stdout } = await verify(changes, '-trust-domain=test');
 
   expect(code).toBe(1);
   expect(/^-:2: .*/m.exec(stdout)?.[0]).toContain(problem);

@@ -23,7 +23,7 @@ const read = (path: string) => fs.readFileSync(join(home, path), 'utf8');
 const configOf = (folder: string) => resolveConfig({ configPaths: [join(home, folder)] }, () => {});
 
 test('the next machine gets the key, the address, and the present operators of the first', async () => {
-  await init('first', ['-orders-for=2030', '-bind=127.0.0.1:7001']);
+  await init('first', ['-trust-domain=2030', '-bind=127.0.0.1:7001']);
   const { encryptionKey } = await configOf('first');
   fs.appendFileSync(join(home, 'first/revoked_keys'), bob.line);
 
@@ -32,7 +32,7 @@ test('the next machine gets the key, the address, and the present operators of t
   expect(code).toBe(0);
   expect(await configOf('next')).toMatchObject({
     encryptionKey,
-    ordersFor: '2030',
+    trustDomain: '2030',
     rpcAnonymous: 'read',
     retryJoin: ['127.0.0.1:7001'],
     disableLogSharing: true,

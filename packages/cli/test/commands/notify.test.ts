@@ -2,9 +2,9 @@ import { expect, test } from 'vitest';
 import { fakeAgent } from '../support/fake-agent.js';
 import { run } from '../support/terminal.js';
 
-test('a test of notifications shows each receiver, and fails when one refuses the message', async () => {
-  const ok = { receiver: 'slack (hooks.slack.com)' };
-  const refused = { receiver: 'mail (x)', problem: 'wrong password' };
+test('a test of notifications shows each channel, and fails when one refuses the message', async () => {
+  const ok = { channel: 'slack (hooks.slack.com)' };
+  const refused = { channel: 'mail (x)', problem: 'wrong password' };
   const answering = (...results: object[]) => fakeAgent({ request: () => JSON.stringify(results) });
 
   expect(await run(['notify', 'test'], answering(ok))).toMatchObject({ code: 0 });

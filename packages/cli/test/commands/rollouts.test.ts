@@ -32,7 +32,7 @@ const order = { to: {} } as Progress['order'];
 const running: Progress = {
   id: 'id',
   item: 'shop',
-  action: 'order',
+  action: 'update',
   version: '1.2',
   by: 'ada@laptop',
   beganMs: 0,
@@ -184,17 +184,17 @@ test('Ctrl-C leaves the rollout running, and says how to stop it', async () => {
   expect(stderr()).toContain('stop it with "tserf deploy unlock shop"');
 });
 
-test('status exits with 1 when a node lacks what is wanted', async () => {
+test('status exits with 1 when a node lacks what is desired', async () => {
   const report: StatusReport = [
     {
       item: 'shop',
       nodes: [
         { name: 'ops', isCurrent: true },
-        { name: 'web-1', version: '1.2', wanted: '1.2', isCurrent: true },
+        { name: 'web-1', version: '1.2', desired: '1.2', isCurrent: true },
         {
           name: 'web-10',
           version: '1.1',
-          wanted: '1.2',
+          desired: '1.2',
           isCurrent: false,
           problem: 'disk is full',
         },
@@ -206,7 +206,7 @@ test('status exits with 1 when a node lacks what is wanted', async () => {
   const { code, stdout } = await run(['deploy', 'status'], agentWith(report));
 
   expect(stdout).toBe(
-    'shop: as wanted on 1 of 2 nodes\n  web-1   1.2\n  web-10  1.1  wanted: 1.2; disk is full\n',
+    'shop: in sync on 1 of 2 nodes\n  web-1   1.2\n  web-10  1.1  desired: 1.2; disk is full\n',
   );
   expect(code).toBe(1);
 });
@@ -215,7 +215,7 @@ test('the history is sorted by time, in columns', async () => {
   const entry = (day: number, more: Partial<HistoryEntry>): HistoryEntry => ({
     id: '1',
     item: 'shop',
-    action: 'order',
+    action: 'update',
     version: '1.7',
     by: 'ada@laptop',
     coordinator: 'ops',
@@ -228,7 +228,7 @@ test('the history is sorted by time, in columns', async () => {
   const agent = agentWith(
     [
       entry(24, { action: 'rollback', version: '1.6' }),
-      entry(25, { action: 'catch-up', version: '1.6', nodes: ['web-3'] }),
+      entry(25, { action: 'reconcile', version: '1.6', nodes: ['web-3'] }),
     ],
     [entry(23, { item: '/a', result: 'failed', reason: 'invalid', nodes: ['web-1'] })],
   );

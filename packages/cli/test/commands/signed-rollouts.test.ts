@@ -30,7 +30,7 @@ async function give(line: string, { draft = {}, signatures = 'require', HOME = h
       return '{}';
     },
   });
-  const env = { HOME, PATH: process.env['PATH'] ?? '', TSERF_ORDERS_FOR: 'test' };
+  const env = { HOME, PATH: process.env['PATH'] ?? '', TSERF_TRUST_DOMAIN: 'test' };
   return { ...(await run(line.split(' '), { connect, env })), given };
 }
 

@@ -14,12 +14,12 @@ const db: Receiver = {
   cluster: 'prod',
 };
 
-let receivers: string;
+let recipients: string;
 beforeEach(async () => {
-  receivers = join(await mkdtemp(join(tmpdir(), 'tserf-receivers-')), 'receivers');
-  await addReceivers(receivers, [db]);
+  recipients = join(await mkdtemp(join(tmpdir(), 'tserf-recipients-')), 'recipients');
+  await addReceivers(recipients, [db]);
 });
-afterEach(() => rm(join(receivers, '..'), { recursive: true }));
+afterEach(() => rm(join(recipients, '..'), { recursive: true }));
 
 function choose(
   changes: Partial<Receiver>,
@@ -29,9 +29,9 @@ function choose(
 ) {
   const claim = { ...db, ...changes, proof: [] };
   const flags = {
-    receivers,
-    'new-receivers': 'ask',
-    'orders-for': undefined,
+    recipients,
+    'new-recipients': 'ask',
+    'trust-domain': undefined,
     'known-hosts': undefined,
     ...given,
   } as const;
@@ -43,18 +43,18 @@ test('a confirmation holds for one path, one selection of nodes and one cluster'
   expect(await choose({})).toEqual({ known: [db], added: [] });
   await expect(choose({ path: '/other' })).rejects.toThrow('nothing was sent');
   await expect(choose({ to: { role: 'bank' } })).rejects.toThrow('nothing was sent');
-  await expect(choose({}, { 'orders-for': 'test' })).rejects.toThrow('nothing was sent');
+  await expect(choose({}, { 'trust-domain': 'test' })).rejects.toThrow('nothing was sent');
 });
 
 test('the agent cannot choose between the clusters of the user', async () => {
-  await addReceivers(receivers, [{ ...db, cluster: 'test' }]);
-  await expect(choose({ cluster: 'test' })).rejects.toThrow('-orders-for');
+  await addReceivers(recipients, [{ ...db, cluster: 'test' }]);
+  await expect(choose({ cluster: 'test' })).rejects.toThrow('-trust-domain');
 });
 
 test('no flag accepts a changed key', async () => {
   const key = 'age1mallory';
-  await expect(choose({ key }, { 'new-receivers': 'accept' })).rejects.toThrow('db-1 HAS CHANGED');
-  expect(await choose({ key }, { 'new-receivers': 'skip' })).toEqual({ known: [db], added: [] });
+  await expect(choose({ key }, { 'new-recipients': 'accept' })).rejects.toThrow('db-1 HAS CHANGED');
+  expect(await choose({ key }, { 'new-recipients': 'skip' })).toEqual({ known: [db], added: [] });
 });
 
 test.each(['y', 'n'])('shows a new receiver, and obeys the answer %s', async (answer) => {
@@ -72,16 +72,16 @@ test.each(['y', 'n'])('shows a new receiver, and obeys the answer %s', async (an
 test('a second key cannot hide behind the name of a new node', async () => {
   const own = { node: 'db-2' };
   const other = { ...db, node: 'db-2', key: 'age1mallory' };
-  const chosen = choose(own, { 'new-receivers': 'accept' }, recordIo(), [other]);
+  const chosen = choose(own, { 'new-recipients': 'accept' }, recordIo(), [other]);
   await expect(chosen).rejects.toThrow('two keys for one node');
 });
 
 test('a wrong path of the known hosts does not turn their check off', async () => {
-  const flags = { 'new-receivers': 'accept', 'known-hosts': '/none' } as const;
+  const flags = { 'new-recipients': 'accept', 'known-hosts': '/none' } as const;
   await expect(choose({ node: 'db-2' }, flags)).rejects.toThrow('cannot read the known hosts');
 });
 
 test('a damaged line is an error, so that a changed key does not pass as a new one', async () => {
-  await appendFile(receivers, '# a comment\n{"node":');
+  await appendFile(recipients, '# a comment\n{"node":');
   await expect(choose({})).rejects.toThrow('line 3');
 });

@@ -134,9 +134,9 @@ test('a signed key needs a confirmation, and no flag accepts a false signature',
   const { io, stderr } = recordIo();
   const choose = (what: 'ask' | 'accept', ...claims: (typeof claim & { proof: string[] })[]) => {
     const flags = {
-      receivers: join(folder, 'receivers'),
-      'new-receivers': what,
-      'orders-for': 'prod',
+      recipients: join(folder, 'recipients'),
+      'new-recipients': what,
+      'trust-domain': 'prod',
       'known-hosts': undefined,
     };
     // The agent names the cluster for which the signature is.

@@ -110,7 +110,7 @@ export function fakeAgent(options: FakeAgentOptions = {}): FakeAgent {
     }
   };
   const client: RpcClient = {
-    temporaryToken: async () => ({ token: 'temporary', may: ['all'] }),
+    temporaryToken: async () => ({ token: 'temporary', permissions: ['all'] }),
     members: () => answer('members', [], options.members ?? []),
     membersFiltered: (filter) => answer('membersFiltered', [filter], options.members ?? []),
     join: (addresses, how) => answer('join', [addresses, how], options.joined ?? 1),

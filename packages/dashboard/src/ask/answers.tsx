@@ -15,7 +15,7 @@ export function Answers({ run, onClose }: { run: Run; onClose: () => void }) {
   const section = useRef<HTMLElement>(null);
   const isQuery = run.kind === 'query';
   const rows = isQuery ? run.answers : run.confirmed.map((each) => ({ ...each, text: 'received' }));
-  const total = Math.max(run.receivers.length, rows.length);
+  const total = Math.max(run.targets.length, rows.length);
   useEffect(() => {
     if (!hasTwoColumns.value) section.current?.scrollIntoView();
   }, [run.id, rows.length > 0]);
@@ -68,9 +68,9 @@ export function Answers({ run, onClose }: { run: Run; onClose: () => void }) {
   );
 }
 
-/** The receivers that have not been heard, and the likely reason. */
+/** The targets that have not been heard, and the likely reason. */
 function Missing({ run, heard }: { run: Run; heard: ReadonlySet<string> }) {
-  const missing = run.receivers.filter((name) => !heard.has(name));
+  const missing = run.targets.filter((name) => !heard.has(name));
   if (missing.length === 0) return null;
   if (!run.isOver)
     return (

@@ -26,7 +26,7 @@ export function Ask() {
     payload: form.payload.value,
   };
   const { name, to, payload } = message;
-  // Only an event with -to is confirmed by its receivers.
+  // Only an event with -to is confirmed by its targets.
   const flags = toFlags(kind === 'event' && Object.keys(to).length === 0 ? { name: '.*' } : to);
   const command = commandLine(kind, flags, name || 'NAME', ...(payload ? [payload] : []));
   const refusal = refusals.value[kind];
@@ -63,7 +63,7 @@ export function Ask() {
   return (
     <>
       <Headline>
-        {kind === 'query' ? 'Ask your nodes a question.' : 'Tell nodes to do something.'}
+        {kind === 'query' ? 'Send a query to your nodes.' : 'Tell nodes to do something.'}
       </Headline>
       <div class="columns ask">
         <form class="form" onSubmit={submit}>
@@ -83,7 +83,7 @@ export function Ask() {
           <Field label="To" text={form.to} otherwise="all nodes, or a tag: role=web" />
           <Field label="Payload" text={form.payload} otherwise="empty" />
           <button type="submit" class="button primary" disabled={refusal !== undefined}>
-            {kind === 'query' ? 'Ask' : 'Send event…'}
+            {kind === 'query' ? 'Send query' : 'Send event…'}
           </button>
           <Refusal reason={refusal} />
           <Failure reason={failure} />

@@ -76,11 +76,11 @@ function Summary({ centre }: { centre: Member }) {
       </>
     );
   }
-  const { run, confirmedMs, receivers, totalMs } = spread.value;
-  const silent = run.receivers.filter((name) => !confirmedMs.has(name));
+  const { run, confirmedMs, targets, totalMs } = spread.value;
+  const silent = run.targets.filter((name) => !confirmedMs.has(name));
   return (
     <>
-      The last message reached {share(confirmedMs.size, receivers.size)}
+      The last message reached {share(confirmedMs.size, targets.size)}
       {confirmedMs.size > 0 && ` within ${latency(totalMs)}`}.{' '}
       {run.isOver && silent.length > 0 && (
         <span class="problem phrase">

@@ -14,7 +14,7 @@ export function Player({ spread }: { spread: Spread }) {
   }, [run.id, isComplete]);
   const curve = useMemo(() => {
     const steps = timesMs.map(
-      (ms, index) => `H${ms / (totalMs || 1)}V${1 - (index + 1) / spread.receivers.size}`,
+      (ms, index) => `H${ms / (totalMs || 1)}V${1 - (index + 1) / spread.targets.size}`,
     );
     return `M0 1${steps.join('')}V1z`;
   }, [spread]);
@@ -49,10 +49,10 @@ export function Player({ spread }: { spread: Spread }) {
 }
 
 /** `12 of 23 nodes after 9.1 ms`, at the moment that is shown. */
-export function progressText({ timesMs, totalMs, receivers }: Spread): string {
+export function progressText({ timesMs, totalMs, targets }: Spread): string {
   const shownMs = position.value * totalMs;
   const reached = timesMs.findLastIndex((ms) => ms <= shownMs) + 1;
-  return `${figure(reached)} of ${count(receivers.size)} after ${latency(shownMs)}`;
+  return `${figure(reached)} of ${count(targets.size)} after ${latency(shownMs)}`;
 }
 
 export function slownessText({ totalMs }: Spread): string {

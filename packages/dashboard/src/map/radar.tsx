@@ -11,7 +11,7 @@ import { position, type Spread } from './spread.js';
 
 interface Props {
   readonly centre: Member;
-  /** Its receivers show whether they have confirmed, instead of their health. */
+  /** Its targets show whether they have confirmed, instead of their health. */
   readonly spread: Spread | undefined;
   readonly onPick: (member: Member) => void;
 }
@@ -32,7 +32,7 @@ export function Radar({ centre, spread, onPick }: Props) {
 
   const shownMs = spread ? position.value * spread.totalMs : 0;
   const markOf = ({ member: { name, mark, status } }: Spot) => {
-    if (status !== 'alive' || !spread?.receivers.has(name)) return mark;
+    if (status !== 'alive' || !spread?.targets.has(name)) return mark;
     return (spread.confirmedMs.get(name) ?? Infinity) <= shownMs ? 'confirmed' : 'hollow';
   };
   useEffect(() => {

@@ -9,15 +9,15 @@ export const spread = computed(() => {
   const confirmedMs = new Map(run.confirmed.map(({ node, ms }) => [node, ms]));
   const timesMs = [...confirmedMs.values()].sort((a, b) => a - b);
   // A node that has just joined may confirm, too.
-  const receivers = new Set([...run.receivers, ...confirmedMs.keys()]);
+  const targets = new Set([...run.targets, ...confirmedMs.keys()]);
   return {
     run,
     confirmedMs,
     timesMs,
-    receivers,
+    targets,
     title: run.kind === 'ping' ? 'A test message' : `“${run.name}”`,
     totalMs: timesMs.at(-1) ?? 0,
-    isComplete: run.isOver || confirmedMs.size === receivers.size,
+    isComplete: run.isOver || confirmedMs.size === targets.size,
   };
 });
 

@@ -33,9 +33,9 @@ export function storyOf(entry: Entry): Story {
   }
 }
 
-function releaseStory({ type, name = '', version, action = 'order', nodes }: Entry): Story {
-  const order = name.startsWith('/') ? 'Push of' : 'Deploy of';
-  const actions = { order, rollback: 'Rollback to', 'catch-up': 'Catch-up to' };
+function releaseStory({ type, name = '', version, action = 'update', nodes }: Entry): Story {
+  const update = name.startsWith('/') ? 'Push of' : 'Deploy of';
+  const actions = { update, rollback: 'Rollback to', reconcile: 'Reconciliation to' };
   const what = `${actions[action]} ${releaseName(name, version)}`;
   if (type === 'started') return ['updating', `${what} started`];
   if (type === 'interrupted') return ['problem', `${what} was interrupted`];

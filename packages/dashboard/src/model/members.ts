@@ -58,7 +58,7 @@ function memberOf(node: Node): Member {
 
 export function problemText({ kind, name }: Problem): string {
   if (kind === 'service') return `${name} is down`;
-  return kind === 'handler' ? `handler ${name} fails` : `${name} is not as wanted`;
+  return kind === 'handler' ? `handler ${name} fails` : `${name} is out of sync`;
 }
 
 /** `shop 2.8.0, haproxy.cfg 41` */

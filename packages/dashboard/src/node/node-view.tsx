@@ -125,12 +125,12 @@ function About({ member }: { member: Member }) {
           <span class="tags">{tags.length > 0 ? tags : 'none'}</span>
         </Fact>
         <Fact name="Address">{hostAndPort(member)}</Fact>
-        {releases.map(({ app, here: { version, state, wanted, problem } }) => (
+        {releases.map(({ app, here: { version, state, desired, problem } }) => (
           <Fact key={app.name} name={app.kind === 'app' ? 'Release' : 'File'}>
             <a href={linkTo('releases', { app: app.name })}>
               {app.name} {version}
             </a>
-            {state === 'behind' && wanted && <span class="problem">, should be {wanted}</span>}
+            {state === 'behind' && desired && <span class="problem">, should be {desired}</span>}
             {problem && <p class="problem">{sentence(problem)}</p>}
           </Fact>
         ))}

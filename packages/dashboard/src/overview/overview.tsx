@@ -8,7 +8,7 @@ import { capital, figure, share } from '../model/words.js';
 import { Ago, Command, Headline, NodeLinks, Section } from '../parts/text.js';
 import { Latest } from '../time-line/entries.js';
 import { NodeList } from './node-list.js';
-import { Worries } from './worries.js';
+import { Alerts } from './worries.js';
 
 /** Is all well? If not: what is wrong, and since when? */
 export function Overview() {
@@ -16,13 +16,13 @@ export function Overview() {
     <div class="columns">
       <div>
         <Summary />
-        <Worries />
+        <Alerts />
         <NodeList />
       </div>
       {hasTwoColumns.value && (
         <div class="sticky">
           <SmallMap />
-          <Section title="Latest" extra={<a href={linkTo('time')}>Time line</a>}>
+          <Section title="Latest" extra={<a href={linkTo('timeline')}>Timeline</a>}>
             <Latest />
           </Section>
         </div>

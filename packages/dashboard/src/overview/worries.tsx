@@ -21,7 +21,7 @@ import { Button } from '../parts/controls.js';
 import { Marked } from '../parts/marks.js';
 import { Ago, NodeLinks, TagLink } from '../parts/text.js';
 
-interface Worry {
+interface Alert {
   readonly key: string;
   readonly mark: MarkName;
   readonly text: ComponentChildren;
@@ -29,7 +29,7 @@ interface Worry {
 }
 
 /** What needs a look, one line for each cause. */
-export function Worries() {
+export function Alerts() {
   const [limit, setLimit] = useState(6);
   const all = [
     ...commonCause(),
@@ -38,7 +38,7 @@ export function Worries() {
   ].sort(urgentFirst);
   if (all.length === 0) return null;
   return (
-    <ul class="worries" aria-label="Needs a look">
+    <ul class="alerts" aria-label="Alerts">
       {all.slice(0, limit).map(({ key, mark, text, at }) => (
         <li key={key}>
           <Marked mark={mark}>{text}</Marked>
@@ -58,7 +58,7 @@ export function Worries() {
   );
 }
 
-function* commonCause(): Generator<Worry> {
+function* commonCause(): Generator<Alert> {
   const tag = commonTag(failed.value);
   if (tag === undefined) return;
   const text = (
@@ -70,7 +70,7 @@ function* commonCause(): Generator<Worry> {
   yield { key: 'cause', mark: 'failed', text, at: failed.value[0]?.since };
 }
 
-function* ofRollout(app: App): Generator<Worry> {
+function* ofRollout(app: App): Generator<Alert> {
   const rollout = runningRollout(app) ?? brokenRollout(app);
   // After a day, only the view of the releases shows a failure.
   if (!rollout || (rollout.end && now.value - rollout.end.at > dayMs)) return;
@@ -104,7 +104,7 @@ function* ofRollout(app: App): Generator<Worry> {
   }
 }
 
-function* ofNodes(): Generator<Worry> {
+function* ofNodes(): Generator<Alert> {
   const all = living.value.flatMap(({ name, problems }) =>
     problems.map((problem) => ({ name, problem })),
   );

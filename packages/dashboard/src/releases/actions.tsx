@@ -1,4 +1,4 @@
-import type { App, Order, RollbackRequest, Rollout, RolloutRequest } from '@tserf/client/http';
+import type { App, RollbackRequest, Rollout, RolloutRequest, Spec } from '@tserf/client/http';
 import { request } from '../agent/request.js';
 import { commandLine, toFlags } from '../model/commands.js';
 import { brokenRollout, participants, releaseName, runningRollout } from '../model/rollouts.js';
@@ -8,17 +8,17 @@ import { openDialog } from '../parts/dialog.js';
 
 /** What can be done with an app now. Each button asks first. */
 export function Actions({ app }: { app: App }) {
-  const { order } = app;
+  const { spec } = app;
   const running = runningRollout(app);
   const broken = brokenRollout(app);
   return (
     <div class="buttons">
       {running && <Button onClick={() => askToStop(app, running)}>Stop the rollout…</Button>}
-      {broken?.action === 'order' && broken.plan && (
+      {broken?.action === 'update' && broken.plan && (
         <Button onClick={() => askToRestart(app, broken)}>Try {broken.version} again…</Button>
       )}
-      {!running && order?.previous !== undefined && (
-        <Button onClick={() => askToRollBack(app, order)}>Roll back to {order.previous}…</Button>
+      {!running && spec?.previous !== undefined && (
+        <Button onClick={() => askToRollBack(app, spec)}>Roll back to {spec.previous}…</Button>
       )}
     </div>
   );
@@ -26,7 +26,7 @@ export function Actions({ app }: { app: App }) {
 
 const commandOf = ({ kind }: App) => (kind === 'app' ? 'deploy' : 'push');
 
-/** The request names the order or rollout that the user has seen, so it cannot hit a newer one. */
+/** The request names the spec or rollout that the user has seen, so it cannot hit a newer one. */
 const action = (label: string, path: string, body: RollbackRequest | RolloutRequest) =>
   ({
     needs: path === 'stop' ? path : 'rollouts',
@@ -35,11 +35,11 @@ const action = (label: string, path: string, body: RollbackRequest | RolloutRequ
   }) as const;
 
 function askToStop(app: App, { id, version }: Rollout): void {
-  const { name, order } = app;
-  const goesBack = order !== undefined && order.version !== version;
+  const { name, spec } = app;
+  const goesBack = spec !== undefined && spec.version !== version;
   openDialog({
     title: `Stop the rollout of ${releaseName(name, version)}?`,
-    text: `Nodes finish what they have begun.${goesBack ? ` Those that have ${version} then return to ${order.version}, and restart their service.` : ''}`,
+    text: `Nodes finish what they have begun.${goesBack ? ` Those that have ${version} then return to ${spec.version}, and restart their service.` : ''}`,
     command: commandLine(`${commandOf(app)} unlock`, [], name),
     action: action(goesBack ? 'Stop and roll back' : 'Stop the rollout', 'stop', {
       app: name,
@@ -48,16 +48,16 @@ function askToStop(app: App, { id, version }: Rollout): void {
   });
 }
 
-function askToRollBack(app: App, { id, version, previous }: Order): void {
+function askToRollBack(app: App, { id, version, previous }: Spec): void {
   const changing = app.nodes.filter(
-    (node) => node.state !== 'unknown' && node.wanted === version && node.version !== previous,
+    (node) => node.state !== 'unknown' && node.desired === version && node.version !== previous,
   );
   const nodes = count(changing.length);
   openDialog({
     title: `Roll ${app.name} back to ${previous}?`,
     text: `This replaces ${version}, the last version whose rollout succeeded. The service restarts on ${nodes}, a few at a time.`,
     command: commandLine(`${commandOf(app)} rollback`, [], app.name),
-    action: action(`Roll back on ${nodes}`, 'rollback', { app: app.name, order: id }),
+    action: action(`Roll back on ${nodes}`, 'rollback', { app: app.name, spec: id }),
   });
 }
 

@@ -14,10 +14,10 @@ export function Failures({ app }: { app: App }) {
   const { rollout } = app;
   const failures = rollout ? failuresOf(rollout) : [];
   const end = brokenRollout(app)?.end;
-  const troubled = Map.groupBy(troubledNodes(app), ({ state, version, wanted, problem }) =>
+  const troubled = Map.groupBy(troubledNodes(app), ({ state, version, desired, problem }) =>
     [
       state === 'behind' &&
-        `has ${version ?? 'nothing'} instead of ${wanted ?? 'the wanted version'}`,
+        `has ${version ?? 'nothing'} instead of ${desired ?? 'the desired version'}`,
       problem,
     ]
       .filter(Boolean)
@@ -37,7 +37,7 @@ export function Failures({ app }: { app: App }) {
       ))}
       {[...troubled].map(([reason, nodes]) => (
         <Report key={reason} reason={reason}>
-          Not as wanted on <NodeLinks names={namesOf(nodes)} />
+          Out of sync on <NodeLinks names={namesOf(nodes)} />
         </Report>
       ))}
     </div>

@@ -67,7 +67,7 @@ function Summary({ app }: { app: App }) {
   if (troubled > 0)
     return (
       <>
-        {app.name} is <span class="problem">not as wanted on {count(troubled)}.</span>
+        {app.name} is <span class="problem">out of sync on {count(troubled)}.</span>
       </>
     );
   const isKnown = apps.value.every(({ nodes }) => nodes.every(({ state }) => state !== 'unknown'));
@@ -75,7 +75,7 @@ function Summary({ app }: { app: App }) {
 }
 
 function AppSection({ app }: { app: App }) {
-  const { name, kind, order } = app;
+  const { name, kind, spec } = app;
   const rollout = runningRollout(app) ?? brokenRollout(app);
   const section = useRef<HTMLElement>(null);
   const isLinked = parameter('app') === name;
@@ -86,12 +86,12 @@ function AppSection({ app }: { app: App }) {
     <section ref={section} class="app" aria-label={name}>
       <header>
         <h2>{name}</h2>
-        {order ? (
+        {spec ? (
           <p class="quiet">
-            should be <b>{order.version}</b> on{' '}
-            {pairs(order.to).join(' ') || 'all nodes that accept it'}.{' '}
-            {kind === 'app' ? 'Deployed' : 'Pushed'} by {order.by}
-            <Ago at={order.at} />
+            should be <b>{spec.version}</b> on{' '}
+            {pairs(spec.to).join(' ') || 'all nodes that accept it'}.{' '}
+            {kind === 'app' ? 'Deployed' : 'Pushed'} by {spec.by}
+            <Ago at={spec.at} />
           </p>
         ) : (
           <p class="quiet">No rollout has succeeded yet.</p>
@@ -117,12 +117,12 @@ function Versions({ app }: { app: App }) {
     .sort(([, a], [, b]) => b.length - a.length)
     .map(([version, nodes]) => {
       const row = { version, size: nodes.length };
-      if (version === app.order?.version) return { ...row, look: 'wanted', note: '' };
+      if (version === app.spec?.version) return { ...row, look: 'desired', note: '' };
       if (version === runningRollout(app)?.version) return { ...row, look: 'new', note: ', new' };
       return {
         ...row,
         look: 'other',
-        note: nodes.every(({ state }) => state === 'behind') ? ', not as wanted' : '',
+        note: nodes.every(({ state }) => state === 'behind') ? ', out of sync' : '',
       };
     });
   return (

@@ -31,7 +31,7 @@ const periods = [
 const endAt = computed(() => Math.ceil(now.value / 10_000) * 10_000);
 
 /** What happened before it broke, and who did it? */
-export function TimeLine() {
+export function Timeline() {
   const missing = useHistory(...kinds.map(([kind]) => ({ kind, limit: String(entriesPerKind) })));
   const isYoung = entries.value.every(({ at }) => endAt.value - at < hourMs);
   const period = periods.find(({ name }) => name === parameter('last')) ?? periods[isYoung ? 0 : 1];
@@ -70,7 +70,7 @@ export function TimeLine() {
         onOpen={({ id }) => setParameter('open', id)}
       />
       <div class="toolbar">
-        <FilterField label="Filter the time line" examples="web-7, deploy, ada" />
+        <FilterField label="Filter the timeline" examples="web-7, deploy, ada" />
         <div class="toggles">
           {kinds.map(([kind, title]) => (
             <Button
@@ -92,7 +92,8 @@ export function TimeLine() {
       </div>
       {shown.length === 0 && !missing && (
         <p class="empty">
-          Nothing matches. <a href={linkTo('time', { last: periods[3].name })}>Show everything</a>
+          Nothing matches.{' '}
+          <a href={linkTo('timeline', { last: periods[3].name })}>Show everything</a>
         </p>
       )}
       <div class="columns time-line">

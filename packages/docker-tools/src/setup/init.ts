@@ -12,7 +12,7 @@ import { checkSetupFolder, type Ec2Names, writeSetup } from './write-setup.js';
 
 export interface InitOptions extends UpOptions {
   /** Where `setup.db` and `setup.log` are written. */
-  readonly folder: string;
+  readonly dir: string;
   /** Whether `setup.db` gets the public name and address of this machine, which is an EC2 instance. */
   readonly hasEc2Names?: boolean;
 }
@@ -29,15 +29,15 @@ export async function initCluster(
   settings: ClusterSettings,
   options: InitOptions,
 ): Promise<{ readonly cluster: Cluster; readonly setup: Setup }> {
-  const { folder, hasEc2Names = false, runId = randomUUID() } = options;
+  const { dir, hasEc2Names = false, runId = randomUUID() } = options;
   let log: SetupLog;
   try {
-    await checkSetupFolder(folder);
+    await checkSetupFolder(dir);
     const title = `run ${runId} cluster=${name} n=${nodes} image=${settings.image}`;
-    log = new SetupLog(join(folder, 'setup.log'), title);
+    log = new SetupLog(join(dir, 'setup.log'), title);
   } catch (error) {
     const { message } = error as Error;
-    throw new OperationError('INVALID', `cannot write to ${folder}: ${message}`, { cause: error });
+    throw new OperationError('INVALID', `cannot write to ${dir}: ${message}`, { cause: error });
   }
   try {
     const onStep = (step: Step) => {
@@ -47,7 +47,7 @@ export async function initCluster(
     const making = { ...options, runId, onStep };
     return await makeCluster(docker, name, nodes, settings, making, async (cluster) => {
       const names = hasEc2Names ? await readEc2Names() : {};
-      const setup = await writeSetup(docker, cluster, folder, names);
+      const setup = await writeSetup(docker, cluster, dir, names);
       log.ready(setup.rows);
       return { cluster, setup };
     });

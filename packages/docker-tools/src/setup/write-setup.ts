@@ -21,7 +21,7 @@ export interface Ec2Names {
 export async function writeSetup(
   docker: Docker,
   cluster: Cluster,
-  folder: string,
+  dir: string,
   { hostName, publicAddress }: Partial<Ec2Names> = {},
 ): Promise<Setup> {
   const map = await mapContainers(docker, { cluster: cluster.name });
@@ -38,7 +38,7 @@ export async function writeSetup(
       node: node.name,
     })),
   };
-  await replaceFile(join(folder, fileName), formatSetupDb(setup), 0o644);
+  await replaceFile(join(dir, fileName), formatSetupDb(setup), 0o644);
   return setup;
 }
 
@@ -49,16 +49,16 @@ export async function writeSetup(
 export async function refreshSetup(
   docker: Docker,
   name: string,
-  { folder }: { readonly folder: string },
+  { dir }: { readonly dir: string },
 ): Promise<string | undefined> {
-  const path = join(folder, fileName);
+  const path = join(dir, fileName);
   const cluster = await requireCluster(docker, name);
   const old = await readSetup(path);
   // Any file can have this name.
   if (!old?.rows.some((row) => cluster.nodes.some(({ name }) => name === row.node)))
     return undefined;
   try {
-    await writeSetup(docker, cluster, folder, old);
+    await writeSetup(docker, cluster, dir, old);
     return path;
   } catch (error) {
     throw toOperationError(error);
@@ -74,8 +74,8 @@ async function readSetup(path: string): Promise<Setup | undefined> {
 }
 
 /** Rejects if the folder cannot have a `setup.db`. */
-export async function checkSetupFolder(folder: string): Promise<void> {
-  const trial = join(folder, `${fileName}.new`);
+export async function checkSetupFolder(dir: string): Promise<void> {
+  const trial = join(dir, `${fileName}.new`);
   await writeFile(trial, '');
   await rm(trial);
 }

@@ -62,7 +62,7 @@ test('makes nothing if the folder cannot have a setup.db', async () => {
   const folder = temporaryFolder();
   mkdirSync(join(folder, 'setup.db.new'));
 
-  const making = initCluster(docker, 'lab', 1, { image: 'serf' }, { folder });
+  const making = initCluster(docker, 'lab', 1, { image: 'serf' }, { dir: folder });
 
   await expect(making).rejects.toMatchObject({
     code: 'INVALID',
@@ -76,7 +76,7 @@ test('removes what it has created if setup.db cannot be written in the end', asy
   const folder = temporaryFolder();
   mkdirSync(join(folder, 'setup.db'));
 
-  const making = initCluster(docker, 'lab', 1, { image: 'serf' }, { folder });
+  const making = initCluster(docker, 'lab', 1, { image: 'serf' }, { dir: folder });
 
   await expect(making).rejects.toMatchObject({ code: 'FAILED', rolledBack: ['tserf-lab'] });
   expect(requests.at(-1)?.line).toBe('DELETE /networks/new');
@@ -93,7 +93,7 @@ test('removes what it has created if setup.log cannot be written any more', asyn
     mkdirSync(log);
   };
 
-  const making = initCluster(docker, 'lab', 1, { image: 'serf' }, { folder, onStep });
+  const making = initCluster(docker, 'lab', 1, { image: 'serf' }, { dir: folder, onStep });
 
   await expect(making).rejects.toMatchObject({ code: 'FAILED', rolledBack: ['tserf-lab'] });
 });

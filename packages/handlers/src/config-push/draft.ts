@@ -27,7 +27,7 @@ export interface NewContent {
 }
 
 /** `folder` belongs to this agent alone. It is for drafts where the agent may not create files. */
-export type DraftHost = Pick<HandlerContext, 'folder' | 'signal'>;
+export type DraftHost = Pick<HandlerContext, 'dir' | 'signal'>;
 
 const newFileMode = 0o644;
 
@@ -53,11 +53,11 @@ export class Draft {
     if (content.isSecret)
       for (const path of [target, file]) await refusePublicFolder(dirname(path));
     // Several agents may share a folder. They skip such files in their configuration: see `draftPrefix` of the agent.
-    const name = `.tserf-${sha256Of(host.folder).slice(0, 8)}.${basename(file)}`;
+    const name = `.tserf-${sha256Of(host.dir).slice(0, 8)}.${basename(file)}`;
     const writeIn = (folder: string) => new Draft(join(folder, name), file, content, host).#write();
     return writeIn(dirname(file)).catch((error) => {
       if (!isFolderRefusal(error)) throw error;
-      return writeIn(host.folder);
+      return writeIn(host.dir);
     });
   }
 

@@ -20,7 +20,7 @@ import { checkTrustFile, refuseOlder, trustFileAt, withStamp } from './trust-fil
 export interface FileItemHost {
   readonly context: Pick<
     HandlerContext<Options>,
-    'folder' | 'operators' | 'options' | 'self' | 'signal'
+    'dir' | 'operators' | 'options' | 'self' | 'signal'
   >;
   readonly files: Pick<FileTransfer, 'fetch'>;
   readonly members: Pick<TemplateMembers, 'current' | 'ready'>;

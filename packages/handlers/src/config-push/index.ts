@@ -41,7 +41,7 @@ const queryName = '_serf_tserf_config-push';
 const handler: HandlerDefinition<typeof options> = defineHandler({
   name: 'config-push',
   privileged: true,
-  takesOrders: true,
+  takesSignedCommands: true,
   reads: ['status', 'history', 'key'],
   options,
   on: [
@@ -57,9 +57,9 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
   ],
   async setup(context) {
     // With a full disk, the first use tries again and reports the error.
-    await makeNodeKey(context.folder).catch(() => {});
-    const key = nodeKeyIn(context.folder);
-    const proofOf = hostProofIn(context.folder);
+    await makeNodeKey(context.dir).catch(() => {});
+    const key = nodeKeyIn(context.dir);
+    const proofOf = hostProofIn(context.dir);
     const orders = (): readonly Order[] => rollouts.orders;
     const plugin = await RolloutPlugin.open(context, {
       name: 'push',

@@ -53,7 +53,7 @@ export class ManagedFile {
   #known: Memory | undefined;
 
   constructor(path: string, host: DraftHost) {
-    const saved = join(host.folder, 'managed', sha256Of(path));
+    const saved = join(host.dir, 'managed', sha256Of(path));
     this.path = path;
     this.#host = host;
     this.#backup = `${saved}.before`;

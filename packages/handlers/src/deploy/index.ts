@@ -29,12 +29,12 @@ type OrderCommand = Extract<z.output<typeof commandSchema>, { type: 'order' }>;
 const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
   name: 'deploy',
   privileged: true,
-  takesOrders: true,
+  takesSignedCommands: true,
   reads: ['status', 'history'],
   options: optionsSchema,
   on: ['member-join', `query:${queryName}`, `query:${queryName}-file`, `query:${servicesQuery}`],
   async setup(context) {
-    const { folder, signal } = context;
+    const { dir, signal } = context;
     const plugin = await RolloutPlugin.open(context, {
       name: 'deploy',
       queryName,
@@ -51,7 +51,7 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
         return [...plugin.neededFiles, ...kept.flatMap((release) => sha256Of(release) ?? [])];
       },
     });
-    let apps = appItems(context.options, artifacts, folder);
+    let apps = appItems(context.options, artifacts, dir);
     plugin.rollouts.start();
 
     async function contentOf({
@@ -76,7 +76,7 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
 
     return {
       async reconfigure({ options }) {
-        apps = appItems(options, artifacts, folder);
+        apps = appItems(options, artifacts, dir);
         plugin.rollouts.configured();
       },
       onMembers: () => plugin.rollouts.membersJoined(),
@@ -105,21 +105,17 @@ function withChecksum(found: Version, sha256: string | undefined): Version['cont
 /**
  * The apps that may be deployed to this node, by name.
  *
- * @param folder where the lists of the images of containers are kept
+ * @param dir where the lists of the images of containers are kept
  */
 function appItems(
   { apps }: z.output<typeof optionsSchema>,
   artifacts: Artifacts,
-  folder: string,
+  dir: string,
 ): ReadonlyMap<string, Item> {
   const items = new Map<string, Item>();
-  for (const [name, { folder: own, image, ...app }] of Object.entries(apps))
-    if (own !== undefined)
-      items.set(name, new ReleaseItem(name, { ...app, folder: own }, artifacts));
+  for (const [name, { dir: own, image, ...app }] of Object.entries(apps))
+    if (own !== undefined) items.set(name, new ReleaseItem(name, { ...app, dir: own }, artifacts));
     else if (image !== undefined)
-      items.set(
-        name,
-        new ContainerItem(name, { ...app, image }, join(folder, `images-${name}.json`)),
-      );
+      items.set(name, new ContainerItem(name, { ...app, image }, join(dir, `images-${name}.json`)));
   return items;
 }

@@ -1,10 +1,9 @@
-import { basename, resolve } from 'node:path';
-import { isDeepStrictEqual } from 'node:util';
+import { resolve } from 'node:path';
 import { duration } from '@tserf/agent/plugin';
 import { z } from 'zod';
 import { serviceShape } from '../rollout/service.js';
 
-/** Names of apps and versions are names of folders, too. */
+/** Names of apps and versions are names of directories, too. */
 export const nameSchema = z
   .string()
   .regex(
@@ -19,15 +18,15 @@ export function versionProblem(version: string): string | undefined {
 }
 
 /** Contains `releases/VERSION` for each release, and `current`, a link to the one that runs. */
-const folderSchema = z.string().regex(/^\//, 'must be an absolute path');
+const dirSchema = z.string().regex(/^\//, 'must be an absolute path');
 
 const settingsSchema = z.strictObject({
   ...serviceShape,
-  /** A command that runs once for each release before the app changes to it: in the folder of the release, if it has one. */
+  /** A command that runs once for each release before the app changes to it: in the directory of the release, if it has one. */
   before: z.string().min(1).optional(),
   /** A command that runs after each change, also after a rollback. Without `image`, it (re)starts the app. */
   after: z.string().min(1).optional(),
-  /** Files and folders outside of a release to which its links may lead, such as `shared/uploads` in the folder of the app. */
+  /** Files and directories outside of a release to which its links may lead, such as `shared/uploads` in the directory of the app. */
   links: z.array(z.string().min(1)).default([]),
   /** How many releases are kept, with their archives. The current one and the one before always stay. */
   keep: z.int().min(2).default(5),
@@ -35,7 +34,7 @@ const settingsSchema = z.strictObject({
 
 const appSchema = settingsSchema
   .extend({
-    folder: folderSchema.optional(),
+    dir: dirSchema.optional(),
     /** The app runs in a container of this image. The version is its tag. */
     image: z
       .string()
@@ -47,23 +46,21 @@ const appSchema = settingsSchema
     /** What follows the image in `docker run`. */
     command: z.string().min(1).optional(),
   })
-  .refine(({ folder, image }) => (folder === undefined) !== (image === undefined), {
-    error: "needs either 'folder', for releases from archives, or 'image', for containers",
+  .refine(({ dir, image }) => (dir === undefined) !== (image === undefined), {
+    error: "needs either 'dir', for releases from archives, or 'image', for containers",
   })
   .refine(({ image, run, command }) => image !== undefined || (run ?? command) === undefined, {
     error: "'run' and 'command' need 'image'",
   });
 
 /** An app that is installed from archives. */
-export type AppOptions = Readonly<z.output<typeof settingsSchema> & { folder: string }>;
+export type AppOptions = Readonly<z.output<typeof settingsSchema> & { dir: string }>;
 
 export type ContainerOptions = Readonly<z.output<typeof appSchema> & { image: string }>;
 
-const defaultSettings = settingsSchema.parse({});
-
 /** Without any app, the agent can only start deploys. */
-export const optionsSchema = settingsSchema
-  .extend({
+export const optionsSchema = z
+  .strictObject({
     /** Carries out the orders of every member, without a signature. */
     unsigned: z.boolean().default(false),
     /** Limits for archives, which are checked and unpacked in a thread of their own. */
@@ -71,37 +68,23 @@ export const optionsSchema = settingsSchema
       .strictObject({
         /** The size of all files together. */
         max_mib: z.int().positive().default(4_096),
-        /** The number of files and folders. */
+        /** The number of files and directories. */
         max_files: z.int().positive().default(250_000),
         timeout: duration('5m'),
       })
       .prefault({}),
-    /** The folder of an app whose other options stand beside it. The last part of the path is the name of the app. */
-    root: folderSchema
-      .refine((path) => nameSchema.safeParse(basename(path)).success, {
-        error: 'must end with the name of the app: /srv/shop',
-      })
-      .optional(),
     /** The apps that may be deployed to this node. */
     apps: z.record(nameSchema, appSchema).default({}),
   })
   .refine(
-    ({ root, apps: _, unpack: __, unsigned: ___, ...settings }) =>
-      root !== undefined || isDeepStrictEqual(settings, defaultSettings),
-    { error: "the options of an app need 'root' beside them, or belong to an app in 'apps'" },
-  )
-  .transform(({ root, apps, unpack, unsigned, ...settings }, context) => {
-    const own = root === undefined ? {} : { [basename(root)]: { ...settings, folder: root } };
-    const all: Readonly<Record<string, z.output<typeof appSchema>>> = { ...own, ...apps };
-    const each = [...Object.values(own), ...Object.values(apps)];
-    const folders = each.flatMap(({ folder }) => (folder === undefined ? [] : resolve(folder)));
-    if (Object.keys(all).length < each.length || new Set(folders).size < folders.length) {
-      const message = 'each app needs a name and a folder of its own';
-      context.addIssue({ code: 'custom', path: ['apps'], message });
-    }
-    /** `apps` has the one of `root`, too. */
-    return { unsigned, unpack, apps: all };
-  });
+    ({ apps }) => {
+      const dirs = Object.values(apps).flatMap(({ dir }) =>
+        dir === undefined ? [] : resolve(dir),
+      );
+      return new Set(dirs).size === dirs.length;
+    },
+    { path: ['apps'], error: 'each app needs its own directory' },
+  );
 
 /** What an archive may contain, and how long it may take. */
 export type ArchiveLimits = Readonly<z.output<typeof optionsSchema>['unpack']>;

@@ -49,10 +49,10 @@ export class ReleaseItem implements Item {
     this.#app = app;
     this.#options = options;
     this.#artifacts = artifacts;
-    this.#folder = join(options.folder, 'releases');
-    this.#current = join(options.folder, 'current');
+    this.#folder = join(options.dir, 'releases');
+    this.#current = join(options.dir, 'current');
     this.#list = new ReleaseList({
-      path: join(options.folder, 'releases.json'),
+      path: join(options.dir, 'releases.json'),
       keep: options.keep,
       keyOf: ({ version }) => version,
       remove: ({ version }) => this.#remove(version),
@@ -97,7 +97,7 @@ export class ReleaseItem implements Item {
     const archive = await this.#artifacts.fetch(file, { from: sources, signal, onProgress });
     enter('unpacking');
     const draft = this.#newDraft();
-    const links = this.#options.links.map((link) => resolve(this.#options.folder, link));
+    const links = this.#options.links.map((link) => resolve(this.#options.dir, link));
     await this.#artifacts.unpack(archive, draft, { links, signal });
     await rename(draft, folder);
     this.#unpacked = version;
@@ -177,8 +177,8 @@ export class ReleaseItem implements Item {
       await mkdir(this.#folder, { recursive: true }).catch(() => createFolder(this.#folder));
     } catch (cause) {
       if (errorCode(cause) !== 'EACCES') throw cause;
-      const { folder } = this.#options;
-      throw new Error(`${folder} must belong to the user of the agent`, { cause });
+      const { dir } = this.#options;
+      throw new Error(`${dir} must belong to the user of the agent`, { cause });
     }
   }
 
@@ -187,7 +187,7 @@ export class ReleaseItem implements Item {
   }
 
   #exists(path: string): Promise<boolean> {
-    return fromDisk(this.#options.folder, () =>
+    return fromDisk(this.#options.dir, () =>
       access(path).then(
         () => true,
         () => false,
@@ -198,7 +198,7 @@ export class ReleaseItem implements Item {
   /** Where `current` leads. Undefined if it is missing, or not a link. */
   async #target(): Promise<string | undefined> {
     try {
-      return await fromDisk(this.#options.folder, () => readlink(this.#current));
+      return await fromDisk(this.#options.dir, () => readlink(this.#current));
     } catch (error) {
       if (['ENOENT', 'ENOTDIR', 'EINVAL'].includes(errorCode(error) ?? '')) return undefined;
       throw error;
@@ -209,7 +209,7 @@ export class ReleaseItem implements Item {
     const target = await this.#target();
     return target === undefined
       ? undefined
-      : { version: basename(target), folder: resolve(this.#options.folder, target) };
+      : { version: basename(target), folder: resolve(this.#options.dir, target) };
   }
 
   /** Replaces the link in one step: at any time, `current` is a complete release. */
@@ -251,7 +251,7 @@ export class ReleaseItem implements Item {
 
   /** Deletes also what a crash left behind. A thread that was ended may still write there for a moment. */
   async #deleteDrafts(): Promise<void> {
-    for (const name of await fromDisk(this.#options.folder, () => readdir(this.#folder)))
+    for (const name of await fromDisk(this.#options.dir, () => readdir(this.#folder)))
       if (name.startsWith(draftPrefix)) await removeFolder(join(this.#folder, name));
   }
 }

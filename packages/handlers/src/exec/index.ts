@@ -10,7 +10,7 @@ export type { ExecAnswer, ExecEnd, ExecRequest, ExecTerms } from './messages.js'
 const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
   name: 'exec',
   privileged: true,
-  takesOrders: true,
+  takesSignedCommands: true,
   options: optionsSchema,
   on: ['query:_serf_tserf_exec'],
   setup(context) {

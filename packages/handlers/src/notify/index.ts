@@ -21,7 +21,7 @@ const options = z
     joins: z.boolean().default(false),
   })
   .refine((given) => given.mail !== undefined || names.some((name) => given[name] !== undefined), {
-    error: `needs a receiver: ${names.join(', ')} or mail`,
+    error: `needs a channel: ${names.join(', ')} or mail`,
   });
 
 /** Sends messages about members, services and events to people. */
@@ -78,16 +78,16 @@ export default handler;
 
 /** Sends a test message. An incident is opened and resolved. */
 async function test(channel: Channel, node: string) {
-  const { name: receiver, isIncident } = channel;
+  const { name, isIncident } = channel;
   const notice = { subject: 'test', what: `this is a test message from ${printable(node)}` };
   try {
     for (const news of isIncident ? [{ isProblem: true }, { isProblem: false }] : [{}])
       await withSignal([], testLimitMs, (signal) =>
         channel.send([{ ...notice, ...news }], { signal }),
       );
-    return { receiver };
+    return { channel: name };
   } catch (error) {
-    return { receiver, problem: reasonOf(error) };
+    return { channel: name, problem: reasonOf(error) };
   }
 }
 

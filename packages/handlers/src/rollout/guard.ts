@@ -108,7 +108,7 @@ export class Guard {
     if (step === undefined || this.#find(order)?.rollout !== undefined) return undefined;
     await this.#note(order, { rollout, end: 'succeeded' });
     const { refusal: lack } = await this.#verify(order);
-    await this.record(order, lack === undefined ? 'accepted' : 'tolerated', lack ?? 'catch-up');
+    await this.record(order, lack === undefined ? 'accepted' : 'tolerated', lack ?? 'reconcile');
     return undefined;
   }
 

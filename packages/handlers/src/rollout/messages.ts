@@ -35,7 +35,7 @@ export const entrySchema = z.object({
   /** The rollout. */
   id: idSchema,
   item: itemSchema,
-  action: z.enum(['order', 'rollback', 'catch-up']),
+  action: z.enum(['update', 'rollback', 'reconcile']),
   version: z.string().max(64),
   by: nameSchema,
   coordinator: nameSchema,
@@ -134,7 +134,7 @@ const itemStateSchema = z.object({
   item: itemSchema,
   /** The version that was carried out last. */
   version: z.string().max(64).optional(),
-  wanted: z.string().max(64).optional(),
+  desired: z.string().max(64).optional(),
   /** Whether the node has what is wanted. */
   isCurrent: z.boolean(),
   /** What it does now. */

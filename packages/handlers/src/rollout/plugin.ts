@@ -83,7 +83,7 @@ export class RolloutPlugin {
     context: HandlerContext<{ readonly unsigned: boolean }>,
     options: Options,
   ): Promise<RolloutPlugin> {
-    const folder = join(context.folder, 'rollouts');
+    const folder = join(context.dir, 'rollouts');
     const store = await Store.open(folder);
     /** The items that keep this node out of the load balancers. */
     const draining = new Set<string>();
@@ -171,7 +171,7 @@ export class RolloutPlugin {
     }, servicesMs);
     signal.addEventListener('abort', () => clearInterval(watch));
     const files = await FileTransfer.open(context, {
-      folder: join(context.folder, options.files.folder),
+      folder: join(context.dir, options.files.folder),
       queryName: `${options.queryName}-file`,
       limitBytes: options.files.limitBytes,
       mayRead: (sha256, member) => mayRead(rollouts.orders, sha256, member),
@@ -323,16 +323,18 @@ export class RolloutPlugin {
           states.set(state.item, (states.get(state.item) ?? new Map()).set(node, state));
     const stateOf = (name: string, member: SerfMember): StatusReport[number]['nodes'] => {
       const order = this.rollouts.wantedBy(member, name);
-      const wanted = order?.content && order.version;
+      const desired = order?.content && order.version;
       const answer = states.get(name)?.get(member.name);
       if (answer === undefined)
-        return member.status === 'failed' && wanted !== undefined
-          ? [{ name: member.name, wanted, isCurrent: false, problem: 'this member has failed' }]
+        return member.status === 'failed' && desired !== undefined
+          ? [{ name: member.name, desired, isCurrent: false, problem: 'this member has failed' }]
           : [];
       const { item: _, ...state } = answer;
-      const isCurrent = state.isCurrent && (wanted ?? state.version) === state.version;
+      const isCurrent = state.isCurrent && (desired ?? state.version) === state.version;
       const problem = state.problem ?? (isCurrent ? undefined : refusals.get(order));
-      return [{ name: member.name, ...state, wanted: wanted ?? state.wanted, isCurrent, problem }];
+      return [
+        { name: member.name, ...state, desired: desired ?? state.desired, isCurrent, problem },
+      ];
     };
     const members = this.#context.members().toSorted((a, b) => byCodePoint(a.name, b.name));
     return [...states.keys()].sort(byCodePoint).map((name) => ({

@@ -178,7 +178,7 @@ export class Receiver {
     return {
       item: this.#name,
       version: has?.version,
-      wanted: wanted?.version,
+      desired: wanted?.version,
       isCurrent: wanted === undefined || isSame(has, wanted),
       phase: step?.result === 'running' ? step.phase : undefined,
       coordinator: owner?.coordinator,

@@ -116,7 +116,7 @@ export class Rollout {
 
   /** With an order that has succeeded, it is a catch-up: for the nodes that lack what this order wants. */
   constructor(host: RolloutHost, book: OrderBook, wish: Wish, order?: Order) {
-    this.#action = order !== undefined ? 'catch-up' : wish.isRollback ? 'rollback' : 'order';
+    this.#action = order !== undefined ? 'reconcile' : wish.isRollback ? 'rollback' : 'update';
     this.#host = host;
     this.#book = book;
     this.#wish = wish;
@@ -235,7 +235,7 @@ export class Rollout {
 
   /** Ends this rollout if another one has a node. An order takes the lock of a catch-up. */
   #refuseTaken(): void {
-    const isCatchUp = this.#action === 'catch-up';
+    const isCatchUp = this.#action === 'reconcile';
     for (const { name, report } of this.#nodes) {
       const owner = report?.owner;
       if (owner === undefined || owner.rollout === this.#id || (owner.isCatchUp && !isCatchUp))
@@ -264,7 +264,7 @@ export class Rollout {
 
   /** Shows the order to all nodes, and finds out who takes part. */
   async #invite(order: Order): Promise<void> {
-    const isCatchUp = this.#action === 'catch-up';
+    const isCatchUp = this.#action === 'reconcile';
     await this.#work(this.#nodes);
     for (const node of this.#nodes) {
       const { report, has, wanted } = node;
@@ -289,7 +289,7 @@ export class Rollout {
   }
 
   async #carryOut(order: Order): Promise<Result> {
-    const isCatchUp = this.#action === 'catch-up';
+    const isCatchUp = this.#action === 'reconcile';
     const plan = isCatchUp ? { ...order.plan, canary: 1, maxFailures: 0 } : order.plan;
     const batch = nodeCount(plan.batch, this.#nodes.length);
     const limits = { ...plan, batch, undoes: !isCatchUp };
@@ -375,7 +375,7 @@ export class Rollout {
   }
 
   #entryOf(result: Result, reason: string | undefined): HistoryEntry {
-    const good = this.#action === 'catch-up' ? ['done'] : ['done', 'unchanged'];
+    const good = this.#action === 'reconcile' ? ['done'] : ['done', 'unchanged'];
     const states = result === 'succeeded' ? good : ['failed', 'undo failed'];
     const why = reason ?? this.#nodes.find((node) => node.state === 'failed')?.reason;
     return {
@@ -409,7 +409,7 @@ export class Rollout {
     messageFor: (lock: Omit<LockMessage, 'type'>, node: RolloutNode) => LockMessage,
   ): Promise<void> {
     const { id: rollout, item, action, version, coordinator } = this.#about;
-    const lock = { item, rollout, coordinator, version, isCatchUp: action === 'catch-up' };
+    const lock = { item, rollout, coordinator, version, isCatchUp: action === 'reconcile' };
     const ask = async (node: RolloutNode) => {
       this.#seq += 1;
       const message = messageFor({ ...lock, token: node.token, seq: this.#seq }, node);
@@ -422,7 +422,7 @@ export class Rollout {
 
   /** Nodes ask for another catch-up if this one is interrupted. */
   async #save({ text: order }: Order): Promise<void> {
-    if (this.#action === 'catch-up') return;
+    if (this.#action === 'reconcile') return;
     const { id, by, beganMs } = this.#about;
     const rollout = { id, by, beganMs, order, seq: this.#seq, savedMs: this.#host.clockMs() };
     // The schema takes those fields of the nodes that are needed after a restart.

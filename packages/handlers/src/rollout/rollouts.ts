@@ -270,16 +270,16 @@ export class Rollouts {
 
   async #run(rollout: Rollout): Promise<HistoryEntry> {
     const { item, action } = rollout.progress;
-    if (action !== 'catch-up') this.#rollouts.set(item, rollout);
+    if (action !== 'reconcile') this.#rollouts.set(item, rollout);
     const entry = await rollout.run();
     const { result, version, reason = '' } = entry;
-    if (action === 'catch-up')
+    if (action === 'reconcile')
       this.#host.log.debug(`catch-up ${item} ${version} ${result} ${reason}`);
     const hasChanged = entry.nodes.length > 0;
     // A failure before any node got the order, such as a misspelt name, concerns only the person who sees it.
     const hasFailed = result !== 'succeeded' && rollout.progress.order !== undefined;
-    if (action !== 'catch-up' && (hasChanged || hasFailed)) this.#host.ended(entry);
-    if (hasChanged || action === 'order') await this.#history.add(entry);
+    if (action !== 'reconcile' && (hasChanged || hasFailed)) this.#host.ended(entry);
+    if (hasChanged || action === 'update') await this.#history.add(entry);
     this.#exchange.tell();
     return entry;
   }

@@ -20,23 +20,23 @@ export async function viewOf(rollouts: Rollouts): Promise<RolloutReport> {
     const state = states.find((each) => each.item === item);
     const order = newest && !isForgotten ? await orderOf(newest, rollouts) : undefined;
     const rollout = progress && rolloutOf(progress);
-    return [{ name: item, here: state && hereOf(state), order, rollout }];
+    return [{ name: item, here: state && hereOf(state), spec: order, rollout }];
   });
   return { items: (await Promise.all(items)).flat(), lastEnded: history?.at(-1)?.id };
 }
 
-function hereOf({ version, wanted, isCurrent, phase, ...rest }: ItemState): Item['here'] {
-  if ((version ?? wanted ?? phase) === undefined) return undefined;
+function hereOf({ version, desired, isCurrent, phase, ...rest }: ItemState): Item['here'] {
+  if ((version ?? desired ?? phase) === undefined) return undefined;
   // During a rollout, the new version is not yet the wanted one.
   const isFine = isCurrent || rest.coordinator !== undefined;
   const state = phase !== undefined ? 'changing' : isFine ? 'current' : 'behind';
-  return { version, wanted, state, problem: rest.problem };
+  return { version, desired, state, problem: rest.problem };
 }
 
 /** An order says itself who gave it, but its signature proves it. The dashboard asks often, so each order is checked once. */
 const signers = new WeakMap<Order, string>();
 
-async function orderOf(order: Order, { guard }: Rollouts): Promise<Item['order']> {
+async function orderOf(order: Order, { guard }: Rollouts): Promise<Item['spec']> {
   const { id, number, version, before, to, atMs } = order;
   const by = signers.get(order) ?? (await guard.verify(order)).signer ?? order.by;
   signers.set(order, by);

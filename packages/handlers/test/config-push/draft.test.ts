@@ -17,7 +17,7 @@ beforeEach(async () => {
 afterEach(() => files.rm(folder, { recursive: true }));
 
 async function replace(path: string, attributes: Partial<NewContent> = {}): Promise<void> {
-  const host = { folder, signal: new AbortController().signal };
+  const host = { dir: folder, signal: new AbortController().signal };
   const draft = await Draft.write(path, { content: Buffer.from('new'), ...attributes }, host);
   await draft.replaceTarget().finally(() => draft.discard());
 }

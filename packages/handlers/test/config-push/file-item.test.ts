@@ -40,7 +40,7 @@ function find(rule: Rule, more = {}) {
   const context = {
     options,
     signal,
-    folder: join(root, 'data'),
+    dir: join(root, 'data'),
     self: testMember({ name: 'self' }),
     members: () => members,
     ...more,
@@ -49,7 +49,7 @@ function find(rule: Rule, more = {}) {
     context,
     members: new TemplateMembers(context, () => undefined),
     files: { fetch: async ({ sha256 }) => join(root, 'sent', sha256) },
-    key: nodeKeyIn(context.folder),
+    key: nodeKeyIn(context.dir),
     orders: () => [],
     tidy: async () => undefined,
   });

@@ -20,8 +20,9 @@ test('a node deploys to itself, reports a dead app, and starts it again when the
   writeFileSync(isAlive, '');
   const health = { command: `test -e ${isAlive}`, every: '100ms', failures: 1 };
   const after = `touch ${isAlive}`;
-  const options = { root: join(folder, 'shop'), after, health, healthy_for: '1ms', unsigned: true };
-  const handler = await TestHandler.start(deploy, { options, folder: data });
+  const app = { dir: join(folder, 'shop'), after, health, healthy_for: '1ms' };
+  const options = { apps: { shop: app }, unsigned: true };
+  const handler = await TestHandler.start(deploy, { options, dir: data });
   const ask = async (command: object, bytes: Uint8Array = new Uint8Array()) => {
     const line = Buffer.from(`${JSON.stringify(command)}\n`);
     return JSON.parse((await handler.request(Buffer.concat([line, bytes]))) ?? 'null');
@@ -81,8 +82,9 @@ test('a node deploys to itself, reports a dead app, and starts it again when the
   await handler.stop();
 
   rmSync(isAlive);
-  const patient = { ...options, health: { ...health, every: '5s', failures: 1_000 } };
-  const restarted = await TestHandler.start(deploy, { options: patient, folder: data });
+  const patientApp = { ...app, health: { ...health, every: '5s', failures: 1_000 } };
+  const patient = { ...options, apps: { shop: patientApp } };
+  const restarted = await TestHandler.start(deploy, { options: patient, dir: data });
   const down = { down: 'shop' };
   await vi.waitFor(() => expect(restarted.member('self').tags).toEqual(down), { timeout: 20_000 });
   const [shop] = JSON.parse((await restarted.query('_serf_tserf_uptime')) ?? '').services;
@@ -105,7 +107,7 @@ test('a member that reports many apps neither blocks the status nor hides the re
     isCurrent: true,
   }));
   await using handler = await TestHandler.start(deploy, {
-    options: { root: join(folder, 'shop'), unsigned: true },
+    options: { apps: { shop: { dir: join(folder, 'shop') } }, unsigned: true },
     members: [testMember({ name: 'evil' })],
     answer: () => ({ evil: JSON.stringify({ items }) }),
   });

@@ -51,11 +51,11 @@ afterEach(() => rmSync(root, { recursive: true, force: true }));
 type AppInput = Partial<z.input<typeof optionsSchema>['apps'] & object>[string];
 
 function open(options: Partial<AppInput> = {}): ReleaseItem {
-  const { shop: app } = optionsSchema.parse({ apps: { shop: { folder, ...options } } }).apps;
+  const { shop: app } = optionsSchema.parse({ apps: { shop: { dir: folder, ...options } } }).apps;
   if (app === undefined) throw new Error('no options');
   return new ReleaseItem(
     'shop',
-    { ...app, folder },
+    { ...app, dir: folder },
     {
       fetch: async ({ sha256 }) => join(root, sha256),
       unpack: async (archive, to) => {

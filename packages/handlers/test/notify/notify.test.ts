@@ -11,7 +11,7 @@ afterEach(async () => {
 });
 
 /** A server that records what is posted to it. It repeats the address when it refuses a message, as some do. */
-async function receiver(status: (body: string) => number = () => 200) {
+async function channel(status: (body: string) => number = () => 200) {
   const posts: { readonly type: string | undefined; readonly body: string }[] = [];
   const paths: string[] = [];
   const server = createServer(async (request, response) => {
@@ -33,7 +33,7 @@ const generous = { timeout: 30_000 };
 const members = ['web-1', 'web-2'].map((name) => testMember({ name }));
 
 test('a flapping node sends a few messages, and no other node waits for it', async () => {
-  const { posts, url } = await receiver();
+  const { posts, url } = await channel();
   const options = { webhook: { url }, collect: '50ms', quiet: '1h' };
   const handler = await TestHandler.start(notify, { options, members });
 
@@ -58,7 +58,7 @@ test('a flapping node sends a few messages, and no other node waits for it', asy
 });
 
 test('an event waits only for one with the same text', async () => {
-  const { posts, url } = await receiver();
+  const { posts, url } = await channel();
   const options = { webhook: { url }, collect: '10ms', quiet: '1h' };
   const handler = await TestHandler.start(notify, { on: ['user'], options });
 
@@ -75,7 +75,7 @@ test('an event waits only for one with the same text', async () => {
 });
 
 test('what waits is sent when the agent ends; the body may be any text or JSON', async () => {
-  const { posts, url } = await receiver();
+  const { posts, url } = await channel();
   const body = { topic: 'ops', title: '{{ node }}: {{ title | upcase }}', tags: ['{{ text }}', 1] };
   const on = ['user:deploy'];
   const handler = await TestHandler.start(notify, { on, options: { webhook: { url, body } } });
@@ -99,7 +99,7 @@ test('what waits is sent when the agent ends; the body may be any text or JSON',
 
 test('a message that cannot be sent is a problem until it was sent', async () => {
   let status = 503;
-  const { posts, url } = await receiver(() => status);
+  const { posts, url } = await channel(() => status);
   const options = { webhook: { url }, collect: '1ms' };
   const handler = await TestHandler.start(notify, { options, members });
 
@@ -112,8 +112,8 @@ test('a message that cannot be sent is a problem until it was sent', async () =>
   expect(handler.problem).toBeUndefined();
 });
 
-test('a message that the receiver refuses is shortened, then dropped, and never holds back others', async () => {
-  const { posts, url } = await receiver((body) =>
+test('a message that the channel refuses is shortened, then dropped, and never holds back others', async () => {
+  const { posts, url } = await channel((body) =>
     body.includes('poison') ? 404 : body.length > 600 ? 400 : 200,
   );
   const options = { webhook: { url }, collect: '1ms' };
@@ -135,7 +135,7 @@ test('a message that the receiver refuses is shortened, then dropped, and never 
 });
 
 test('each service gets the body that it expects, without markup from outside', async () => {
-  const { posts, paths, origin, url } = await receiver();
+  const { posts, paths, origin, url } = await channel();
   const handler = await TestHandler.start(notify, {
     on: ['*'],
     options: {
@@ -190,7 +190,7 @@ test('each service gets the body that it expects, without markup from outside', 
   });
 });
 
-test('an answer that cannot be read does not block the receiver', async () => {
+test('an answer that cannot be read does not block the channel', async () => {
   const answer = 'HTTP/1.1 400 Bad Request\r\nContent-Encoding: gzip\r\n\r\nno gzip';
   const server = createTcpServer((socket) => socket.once('data', () => socket.end(answer)));
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
@@ -204,8 +204,8 @@ test('an answer that cannot be read does not block the receiver', async () => {
   expect(result.problem).toBe('HTTP 400');
 });
 
-test('a test message shows which receivers work', async () => {
-  const { posts, origin, url } = await receiver((body) => (body.includes('WRONG') ? 400 : 200));
+test('a test message shows which channels work', async () => {
+  const { posts, origin, url } = await channel((body) => (body.includes('WRONG') ? 400 : 200));
   const handler = await TestHandler.start(notify, {
     options: {
       webhook: { url },
@@ -218,9 +218,9 @@ test('a test message shows which receivers work', async () => {
 
   const { host } = new URL(url);
   expect(results).toEqual([
-    { receiver: `ntfy (${host})`, problem: 'HTTP 400 cannot post to /' },
-    { receiver: `pagerduty (${host})` },
-    { receiver: `webhook (${host})` },
+    { channel: `ntfy (${host})`, problem: 'HTTP 400 cannot post to /' },
+    { channel: `pagerduty (${host})` },
+    { channel: `webhook (${host})` },
   ]);
   const actions = posts.flatMap(({ body }) => JSON.parse(body).event_action ?? []);
   expect(actions).toEqual(['trigger', 'resolve']);
@@ -274,7 +274,7 @@ test('it sends mail', async () => {
 });
 
 test.each([
-  [{}, 'needs a receiver: slack, discord, telegram, ntfy, pagerduty, webhook or mail'],
+  [{}, 'needs a channel: slack, discord, telegram, ntfy, pagerduty, webhook or mail'],
   [{ slack: 'slack.com' }, 'slack: expected an http or https address'],
   [{ webhook: { url: 'http://x', body: ['{{ txt }}'] } }, "webhook.body: unknown variable 'txt'"],
   [{ webhook: { url: 'http://x', body: '{{ text' } }, 'webhook.body: '],

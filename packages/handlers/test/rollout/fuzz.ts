@@ -72,7 +72,7 @@ function inputsWith(order: string, seq: number): [Way, object][] {
   const version = '1';
   const isCatchUp = randomInt(3) === 0;
   const lock = { item, rollout, coordinator: 'evil', isCatchUp, seq, token: 'token', order };
-  const entry = { ...lock, id: rollout, action: 'order', version, by: 'ada', result: 'succeeded' };
+  const entry = { ...lock, id: rollout, action: 'update', version, by: 'ada', result: 'succeeded' };
   const question = pick(['unlock', 'news', 'orders', 'find', 'tried', 'status', 'history']);
   const about = { item, rollout, version, from: 'evil', digest: '', offset: 0, sinceMs: 0 };
   const steps = ['prepare', 'apply', 'check', 'undo'];

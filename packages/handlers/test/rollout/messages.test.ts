@@ -8,7 +8,7 @@ const lock = { item: 'shop', rollout: 'r1', coordinator: 'ops', isCatchUp: false
 const entry = {
   id: 'r1',
   item: 'shop',
-  action: 'order',
+  action: 'update',
   version: '1.2',
   by: 'ada@ops',
   coordinator: 'ops',

@@ -98,7 +98,7 @@ const everything = (share: number) => ({
 test('keeps the availability over a restart, also without a clock that is right', async () => {
   const options = { checks: { web: { http: address, ...quick } } };
   const run = async (work: (handler: TestHandler) => Promise<void>) => {
-    await using handler = await TestHandler.start(uptime, { options, folder });
+    await using handler = await TestHandler.start(uptime, { options, dir: folder });
     await work(handler);
   };
   await run((handler) =>
@@ -132,7 +132,7 @@ test.each(['', '{"services":', '{"clockMs":-1}', '\0'.repeat(100)])(
   async (content) => {
     writeFileSync(join(folder, 'uptime.json'), content);
     const options = { checks: { web: { http: address, ...quick } } };
-    await using handler = await TestHandler.start(uptime, { options, folder });
+    await using handler = await TestHandler.start(uptime, { options, dir: folder });
 
     await vi.waitFor(async () => expect((await services(handler))[0].state).toBe('up'));
     expect(handler.log.join()).toContain('begins anew: the file is damaged');
@@ -144,7 +144,7 @@ test('reports a folder that cannot be written, and watches on', async () => {
   // As on a full disk, the file cannot be created.
   const path = join(folder, 'file');
   writeFileSync(path, '');
-  await using handler = await TestHandler.start(uptime, { options, folder: join(path, 'folder') });
+  await using handler = await TestHandler.start(uptime, { options, dir: join(path, 'folder') });
 
   status = 503;
   await vi.waitFor(() => expect(handler.member('self').tags).toEqual({ down: 'web' }));

@@ -21,14 +21,14 @@ export const rolloutRoutes = {
   rollback: defineRoute({
     ...action,
     path: '/api/rollback',
-    summary: 'Begins to bring back the version before an order.',
+    summary: 'Begins to bring back the version before a spec.',
     input: rollbackRequestSchema,
     run: (call, request) =>
-      change(call, request.app, ({ name, order, rollout }) => {
+      change(call, request.app, ({ name, spec, rollout }) => {
         const isUndone =
           rollout?.action === 'rollback' && (rollout.end?.result ?? 'succeeded') === 'succeeded';
         if (isUndone) return undefined;
-        if (order?.id !== request.order) throw outdated(name);
+        if (spec?.id !== request.spec) throw outdated(name);
         return { type: 'rollback', plan: rollbackPlan };
       }),
   }),

@@ -91,7 +91,7 @@ export const command = defineEngineCommand({
     const cluster =
       folder === undefined
         ? await tools.clusterUp(engine, name, n, settings, options)
-        : (await tools.initCluster(engine, name, n, settings, { ...options, folder })).cluster;
+        : (await tools.initCluster(engine, name, n, settings, { ...options, dir: folder })).cluster;
     noteUnchanged(io, name, making);
     const json = { ...clusterJson(cluster), steps: making.steps.map(stepJson) };
     return { text: nodeTable(cluster.nodes), json };

@@ -27,7 +27,7 @@ export const command = defineEngineCommand({
     const what = [engine, flags.name, Number(count), { image }] as const;
     if (flags['dry-run']) return planResult(await tools.previewUp(...what));
     const making = makingOptions(context, world);
-    const options = { ...making, folder: flags.dir, hasEc2Names: flags['ec2-metadata'] };
+    const options = { ...making, dir: flags.dir, hasEc2Names: flags['ec2-metadata'] };
     const { cluster, setup } = await tools.initCluster(...what, options);
     noteUnchanged(io, flags.name, making);
     const veths = new Map(setup.rows.map(({ node, veth }) => [node, veth]));

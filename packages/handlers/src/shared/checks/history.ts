@@ -43,14 +43,14 @@ const saveMs = 60_000;
  */
 export class History {
   readonly services = new Map<string, ServiceRecord>();
-  readonly #context: Pick<HandlerContext, 'folder' | 'log' | 'problem'>;
+  readonly #context: Pick<HandlerContext, 'dir' | 'log' | 'problem'>;
   /** The time of the history when `performance.now()` was 0. */
   #originMs = -performance.now();
   #savedMs = Number.NEGATIVE_INFINITY;
   #saving: Promise<void> | undefined;
   #knownPath: string | undefined;
 
-  constructor(context: Pick<HandlerContext, 'folder' | 'log' | 'problem'>) {
+  constructor(context: Pick<HandlerContext, 'dir' | 'log' | 'problem'>) {
     this.#context = context;
   }
 
@@ -140,7 +140,7 @@ export class History {
 
   /** Throws if the folder cannot be created. */
   get #path(): string {
-    this.#knownPath ??= join(this.#context.folder, 'uptime.json');
+    this.#knownPath ??= join(this.#context.dir, 'uptime.json');
     return this.#knownPath;
   }
 

@@ -3,7 +3,7 @@ import { History } from './history.js';
 import { newService, type ServiceState } from './service-state.js';
 import { type Service, Watcher } from './watcher.js';
 
-type Context = Pick<HandlerContext, 'folder' | 'gauge' | 'log' | 'problem' | 'setTag'>;
+type Context = Pick<HandlerContext, 'dir' | 'gauge' | 'log' | 'problem' | 'setTag'>;
 
 /** The availability of a service that is fine changes slowly, so its metrics are updated once in this time. */
 const measureMs = 60_000;

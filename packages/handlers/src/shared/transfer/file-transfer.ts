@@ -16,7 +16,7 @@ import { chunkBytes, type FileRef, fileRefSchema } from './file-ref.js';
 import { Draft, FileStore, sizeError } from './file-store.js';
 
 export interface TransferOptions {
-  /** Where the files are kept: a folder of their own, such as `join(context.folder, 'files')`. */
+  /** Where the files are kept: a folder of their own, such as `join(context.dir, 'files')`. */
   readonly folder: string;
   /** The name of the queries between the members, such as `_serf_tserf_deploy-file`. The plugin must pass them to `answer`. */
   readonly queryName: string;
