@@ -14,7 +14,7 @@ const fixedTimers = new Map([
   ['packages/agent/src/processes/run-job.ts', 1],
   ['packages/agent/src/tags/local-tags.ts', 2],
   ['packages/cli/src/dev/session.ts', 1],
-  ['packages/cli/src/process.ts', 1],
+  ['packages/cli/src/main/process.ts', 1],
   ['packages/client/src/connection.ts', 1],
   ['packages/core/src/common/ec2-metadata.ts', 1],
   ['packages/core/src/common/timer.ts', 1],

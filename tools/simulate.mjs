@@ -74,7 +74,7 @@ async function clusters() {
 
 async function rollouts() {
   await import('./ts-in-workers.mjs');
-  const { simulate } = await import('../packages/handlers/test/rollout/simulate.ts');
+  const { simulate } = await import('../packages/rollout/test/engine/simulate.ts');
   return async (seed) => {
     const broken = [...(await simulate(seed))].filter(([what]) => what.startsWith('BROKEN'));
     const text = broken.map(([what, times]) => `${what} (${times} times)`).join(', ');

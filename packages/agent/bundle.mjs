@@ -2,7 +2,6 @@
 // `tserf agent` and for the command line. Modules that are imported by `await import(…)` stay lazy: they run when they are imported.
 import { rmSync } from 'node:fs';
 import { resolve as absolute, basename } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 
 const entryPoints = process.argv.slice(2);
@@ -40,9 +39,6 @@ const otherPrograms = {
   },
 };
 
-/** The command line imports this part of the agent statically. As an external module, it would load at the start of every command. */
-const orders = fileURLToPath(new URL('dist/orders/index.js', import.meta.url));
-
 const outdir = 'dist/bundle';
 rmSync(outdir, { recursive: true, force: true });
 await build({
@@ -54,14 +50,14 @@ await build({
   platform: 'node',
   format: 'esm',
   target: 'node20.19',
-  alias: { '@tserf/agent/orders': orders },
   // Piscina starts its threads with a file beside its own.
   external: [
     'piscina',
     '@tserf/agent',
     '@tserf/aws-tools',
     '@tserf/docker-tools',
-    '@tserf/handlers/config-push/secret',
+    '@tserf/handlers',
+    '@tserf/rollout',
     '@tserf/simulator',
   ],
   minifyWhitespace: true,

@@ -1,9 +1,9 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { payloadHash, wrapPayload } from '@tserf/agent/orders';
+import { payloadHash, wrapPayload } from '@tserf/signing';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { TestKey } from '../../packages/agent/test/orders/keys.ts';
+import { TestKey } from '../../packages/signing/test/keys.ts';
 import { Agent, call, serfUnderTest, tserf } from '../harness/agents.ts';
 import { endAll } from '../harness/processes.ts';
 

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { TestKey } from '../../packages/agent/test/orders/keys.ts';
+import { TestKey } from '../../packages/signing/test/keys.ts';
 import { lastWords } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { generous, Site } from './site.ts';

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Cluster } from '@tserf/core';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { TestKey } from '../../packages/agent/test/orders/keys.ts';
+import { TestKey } from '../../packages/signing/test/keys.ts';
 import { eventually } from '../harness/eventually.ts';
 import { generous, Site } from './site.ts';
 

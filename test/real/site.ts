@@ -11,7 +11,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { TestKey } from '../../packages/agent/test/orders/keys.ts';
+import { TestKey } from '../../packages/signing/test/keys.ts';
 import { Agent, call, lastWords, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { freePort } from '../harness/ports.ts';

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { TestKey } from '../../packages/agent/test/orders/keys.ts';
+import { TestKey } from '../../packages/signing/test/keys.ts';
 import { Agent, call, tserf } from '../harness/agents.ts';
 import { endAll } from '../harness/processes.ts';
 

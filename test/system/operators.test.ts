@@ -3,7 +3,7 @@ import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { TestKey } from '../../packages/agent/test/orders/keys.ts';
+import { TestKey } from '../../packages/signing/test/keys.ts';
 import { Agent, call, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { endAll, Running } from '../harness/processes.ts';

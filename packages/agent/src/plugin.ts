@@ -1,8 +1,18 @@
 /** The entry point `@tserf/agent/plugin`: what plugins need. The main entry point would load a second copy of the whole agent for them. */
 
 export { duration } from './config/duration-schema.js';
-export { createFolder } from './create-folder.js';
-export { diskUsage, fromDisk, removeFolder } from './disk.js';
+export {
+  type Check,
+  checkSchema,
+  type Result,
+  resultOf,
+  runCheck,
+  targetShape,
+} from './health/check.js';
+export type { Refusal } from './health/contact.js';
+export { newService } from './health/service-state.js';
+export { Services } from './health/services.js';
+export type { Service } from './health/watcher.js';
 export {
   defineHandler,
   type EventContext,
@@ -12,7 +22,10 @@ export {
   type HandlerLog,
   HandlerRequest,
 } from './plugins/define-handler.js';
+export { problemText } from './plugins/problem-text.js';
 export { reasonOf } from './plugins/reason-of.js';
 export { CommandError, type CommandOptions, runCommand } from './processes/run-command.js';
 export { type JobOptions, runJob } from './processes/run-job.js';
+export { createFolder } from './system/create-dir.js';
+export { diskUsage, fromDisk, removeFolder } from './system/disk.js';
 export type { RolloutReport } from './view/rollout-report.js';

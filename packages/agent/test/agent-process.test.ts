@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { expect, test, vi } from 'vitest';
 import { freePort } from '../../../test/harness/ports.js';
-import type { AgentFlags } from '../src/flags.js';
+import type { AgentFlags } from '../src/main/flags.js';
 import { eventually, local } from './running.js';
 
 // Few: each is a process that compiles itself from source.

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { Client } from '@tserf/client';
 import { expect, test, vi } from 'vitest';
 import { freePort } from '../../../test/harness/ports.js';
-import type { LogRecord } from '../src/log-record.js';
-import { type AgentOptions, startAgent } from '../src/start-agent.js';
-import { AgentStartError } from '../src/start-error.js';
+import type { LogRecord } from '../src/log/log-record.js';
+import { type AgentOptions, startAgent } from '../src/main/start-agent.js';
+import { AgentStartError } from '../src/system/start-error.js';
 import { eventually, silentListener } from './running.js';
 
 vi.setConfig({ testTimeout: 60_000 });

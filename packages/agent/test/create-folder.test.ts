@@ -2,7 +2,7 @@ import { chmodSync, chownSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { createFolder } from '../src/create-folder.js';
+import { createFolder } from '../src/system/create-dir.js';
 
 test('refuses a folder that another user has prepared in a public one', () => {
   const shared = mkdtempSync(join(tmpdir(), 'tserf-public-'));

@@ -1,7 +1,7 @@
 import type { LogLevel } from '@tserf/core';
 import { expect, test } from 'vitest';
-import { logRecord } from '../src/log-record.js';
-import { LogRing } from '../src/log-ring.js';
+import { logRecord } from '../src/log/log-record.js';
+import { LogRing } from '../src/log/log-ring.js';
 
 const record = (level: LogLevel, text: string) => logRecord(level, text, new Date(0));
 const texts = (records: readonly { readonly text: string }[]) => records.map(({ text }) => text);

@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import { RareLog } from '../src/rare-log.js';
+import { RareLog } from '../src/log/rare-log.js';
 
 afterEach(() => vi.useRealTimers());
 

@@ -1,7 +1,7 @@
 import { JoinError } from '@tserf/core';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { retryJoin } from '../src/discovery/retry-join.js';
 import type { JoiningAgent } from '../src/providers/join-listed.js';
-import { retryJoin } from '../src/retry-join.js';
 
 beforeEach(() => {
   vi.useFakeTimers();

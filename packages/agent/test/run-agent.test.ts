@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { Client } from '@tserf/client';
 import { describe, expect, test, vi } from 'vitest';
 import { freePort } from '../../../test/harness/ports.js';
-import type { AgentFlags } from '../src/flags.js';
+import type { AgentFlags } from '../src/main/flags.js';
 import {
   configured,
   eventually,

@@ -3,9 +3,9 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { AgentFlags } from '../src/flags.js';
-import { runAgent } from '../src/run-agent.js';
-import type { AgentSignal } from '../src/signals.js';
+import type { AgentFlags } from '../src/main/flags.js';
+import { runAgent } from '../src/main/run-agent.js';
+import type { AgentSignal } from '../src/main/signals.js';
 
 /** An agent that runs as a command does, but in this process. Tests read its output and send it signals. */
 export class RunningAgent {

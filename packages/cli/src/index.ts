@@ -1,12 +1,21 @@
-export { defineCommand, defineCommandGroup } from './command.js';
 export type {
   Command,
   CommandContext,
   CommandDefinition,
   CommandEntry,
   CommandGroupDefinition,
-} from './command-types.js';
-export { commands } from './commands.js';
-export { bool, duration, type FlagTable, integer, list, text } from './flags.js';
-export type { Io, TextSink } from './io.js';
-export { type MainOptions, main } from './main.js';
+  Io,
+  TextSink,
+} from '@tserf/command';
+export {
+  bool,
+  defineCommand,
+  defineCommandGroup,
+  duration,
+  type FlagTable,
+  integer,
+  list,
+  text,
+} from '@tserf/command';
+export { commands } from './main/commands.js';
+export { type MainOptions, main } from './main/main.js';

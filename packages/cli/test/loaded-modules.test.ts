@@ -26,7 +26,7 @@ const hooks = `
  */
 test('tserf members loads its bundle and nothing that only other commands need', async () => {
   await build({
-    entryPoints: [fileURLToPath(new URL('../src/process.ts', import.meta.url))],
+    entryPoints: [fileURLToPath(new URL('../src/main/process.ts', import.meta.url))],
     outdir: folder,
     outExtension: { '.js': '.mjs' },
     bundle: true,

@@ -1,6 +1,6 @@
 import { basename } from 'node:path';
 import { byCodePoint } from '@tserf/core/internal';
-import { needsClusterName, needsOperators } from '../orders/check-settings.js';
+import { needsClusterName, needsOperators } from '../operators/check-settings.js';
 import { addressProblems, hostProblems } from './check-host.js';
 import { type CheckOptions, settingsProblems, warningsOf } from './check-settings.js';
 import type { ConfigError } from './config-error.js';

@@ -9,7 +9,7 @@ import { accessProblems } from '../access/check-settings.js';
 import { discoveryProblems } from '../discovery/check-settings.js';
 import { handlerProblems, repeatedPlugin } from '../handlers/check-settings.js';
 import { httpProblems } from '../http/check-settings.js';
-import { orderProblems, orderWarnings } from '../orders/check-settings.js';
+import { orderProblems, orderWarnings } from '../operators/check-settings.js';
 import { secretKeysIn } from '../providers/provider-address.js';
 import { syslogProblems } from '../syslog/check-settings.js';
 import { tagProblems } from '../tags/check-settings.js';

@@ -1,4 +1,4 @@
-import { type AgentFlags, settingsOfFlags } from '../flags.js';
+import { type AgentFlags, settingsOfFlags } from '../main/flags.js';
 import { type SettingPath, type Settings, settingsByKey } from './agent-config.js';
 import { ConfigError, throwAll } from './config-error.js';
 import { readConfigFiles } from './config-files.js';

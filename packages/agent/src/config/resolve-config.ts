@@ -1,4 +1,4 @@
-import type { AgentFlags } from '../flags.js';
+import type { AgentFlags } from '../main/flags.js';
 import { resolveAddresses } from './addresses.js';
 import type { AgentConfig, Settings } from './agent-config.js';
 import { settingsProblems, warningsOf } from './check-settings.js';

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { Document, isMap, isScalar, isSeq, type Node, type Pair, type Scalar } from 'yaml';
-import type { AgentFlags } from '../flags.js';
 import { type HandlerConfig, isPlugin } from '../handlers/handler-config.js';
+import type { AgentFlags } from '../main/flags.js';
 import { maskSecrets } from '../providers/provider-address.js';
 import { type SettingKey, type SettingPath, settingRows } from './agent-config.js';
 import { settingsProblems } from './check-settings.js';

@@ -1,9 +1,9 @@
 import { hostname, networkInterfaces } from 'node:os';
 import { pause } from '@tserf/core/internal';
-import type { Agent } from '../agent.js';
 import type { AgentConfig } from '../config/agent-config.js';
-import { RareLog } from '../rare-log.js';
-import { AgentStartError } from '../start-error.js';
+import { RareLog } from '../log/rare-log.js';
+import type { Agent } from '../node/agent.js';
+import { AgentStartError } from '../system/start-error.js';
 import { HostJoiner, type HostJoinerParts, isSame, joinerParts } from './host-joiner.js';
 import type { FoundHost } from './message.js';
 import { families } from './multicast.js';

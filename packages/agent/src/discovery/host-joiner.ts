@@ -1,6 +1,6 @@
 import { errorText, joinHostPort } from '@tserf/core/internal';
-import type { Agent } from '../agent.js';
-import type { Log } from '../log-record.js';
+import type { Log } from '../log/log-record.js';
+import type { Agent } from '../node/agent.js';
 import type { FoundHost } from './message.js';
 
 /** How many nodes are joined at once. Most of the others are members after that. */

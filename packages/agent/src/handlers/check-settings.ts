@@ -3,7 +3,7 @@ import type { SettingPath, Settings } from '../config/agent-config.js';
 import { badValue, type ConfigError, type Problems } from '../config/config-error.js';
 import { aboutKey } from '../config/issue-text.js';
 import { eventForms, keysWithoutEffect, parseEventPattern } from '../events/event-pattern.js';
-import { needsOperators } from '../orders/check-settings.js';
+import { needsOperators } from '../operators/check-settings.js';
 import type { PluginConfig } from '../plugins/load-plugin.js';
 import type { PluginShape } from '../plugins/plugin-shape.js';
 import { EventHandlerError, parseEventHandler } from './event-handler.js';

@@ -1,9 +1,9 @@
 import type { ClusterEvent, SerfMember } from '@tserf/core';
 import { type MemberMismatch, printable } from '@tserf/core/internal';
 import { eventText } from '../events/event-pattern.js';
-import type { Log } from '../log-record.js';
+import type { Log } from '../log/log-record.js';
+import { RareLog } from '../log/rare-log.js';
 import { eventKeyOf } from '../plugins/handle-event.js';
-import { RareLog } from '../rare-log.js';
 import type { EventJournal } from './event-journal.js';
 
 export interface GateHost {

@@ -8,8 +8,8 @@ import {
   withSignal,
 } from '@tserf/core/internal';
 import { eventText, isPluginQuery } from '../events/event-pattern.js';
+import { RareLog } from '../log/rare-log.js';
 import { reasonOf } from '../plugins/reason-of.js';
-import { RareLog } from '../rare-log.js';
 import type { HandlerConfig } from './handler-config.js';
 
 /** Handles one event. Rejects when that fails, and ends soon after `signal` is aborted. */

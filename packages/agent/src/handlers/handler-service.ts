@@ -7,11 +7,11 @@ import {
 } from '@tserf/client/protocol';
 import type { Payload } from '@tserf/core';
 import { servicesQuery } from '@tserf/core/internal';
+import type { Operators } from '@tserf/signing';
 import { scriptTokens } from '../access/script-tokens.js';
-import type { Agent } from '../agent.js';
-import { dataFolder } from '../data-folder.js';
-import type { Operators } from '../orders/operators.js';
-import type { Service } from '../service.js';
+import type { Agent } from '../node/agent.js';
+import type { Service } from '../node/service.js';
+import { dataFolder } from '../system/data-dir.js';
 import { answerNodeQueries, nodeQuery } from '../view/node-report.js';
 import { collectServices } from './collect-services.js';
 import { Handlers, type HandlersConfig } from './handlers.js';
@@ -61,7 +61,7 @@ export async function startHandlers(agent: Agent): Promise<Service> {
   ]);
   const configure = async (config: HandlersConfig) => {
     if (agent.config.operators) {
-      const { openOperators } = await import('../orders/open-operators.js');
+      const { openOperators } = await import('../operators/open-operators.js');
       operators ??= await openOperators(agent, folder);
     }
     await handlers.configure(config);

@@ -1,7 +1,7 @@
 import { constants } from 'node:fs';
 import { access, open } from 'node:fs/promises';
 import { systemErrorText } from '@tserf/core/internal';
-import { fromDisk } from '../disk.js';
+import { fromDisk } from '../system/disk.js';
 
 /** A command that begins with a path, without quotes or other signs that only a shell understands. */
 const leadingPath = /^\s*([\w.@+-]*\/[\w./@+-]*)(?=\s|$)/;

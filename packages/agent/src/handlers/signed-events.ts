@@ -1,7 +1,6 @@
 import { type ClusterEvent, QueryEvent, UserEvent } from '@tserf/core';
-import type { Operators } from '../orders/operators.js';
-import { payloadHash, unwrapPayload } from '../orders/signed-payload.js';
-import type { Verdict } from '../orders/verify-order.js';
+import type { Operators, Verdict } from '@tserf/signing';
+import { payloadHash, unwrapPayload } from '@tserf/signing';
 import { resultOf } from './event-results.js';
 import type { HandlerQueue } from './handler-queue.js';
 import type { Handled } from './ordered-handlers.js';

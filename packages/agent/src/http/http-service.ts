@@ -9,11 +9,11 @@ import {
   splitHostPort,
   systemErrorText,
 } from '@tserf/core/internal';
-import type { Agent } from '../agent.js';
-import { dataFolder } from '../data-folder.js';
 import { Recorder } from '../history/recorder.js';
-import type { Service } from '../service.js';
-import { AgentStartError } from '../start-error.js';
+import type { Agent } from '../node/agent.js';
+import type { Service } from '../node/service.js';
+import { dataFolder } from '../system/data-dir.js';
+import { AgentStartError } from '../system/start-error.js';
 import { Connections } from './connections.js';
 import type { Site } from './site.js';
 

@@ -1,6 +1,6 @@
 import type { Metric } from '@tserf/core/internal';
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
-import type { Agent } from '../agent.js';
+import type { Agent } from '../node/agent.js';
 
 type Labels = Readonly<Record<string, string>>;
 

@@ -1,8 +1,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { errorText } from '@tserf/core/internal';
 import { Budget } from '../access/budget.js';
-import type { Agent } from '../agent.js';
 import type { Recorder } from '../history/recorder.js';
+import type { Agent } from '../node/agent.js';
 import type { Api } from './api/api.js';
 import type { Connections } from './connections.js';
 import { closing, HttpError, sendJson } from './exchange.js';

@@ -1,5 +1,5 @@
 import { AddressError, errorText, parsePort, pause, splitHostPort } from '@tserf/core/internal';
-import type { RareLog } from '../rare-log.js';
+import type { RareLog } from '../log/rare-log.js';
 import type { MetricsWire } from './wire.js';
 
 /** The pause after an error, as in Serf. Metrics of this time are not sent later. */

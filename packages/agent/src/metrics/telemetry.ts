@@ -1,7 +1,7 @@
 import { hostname } from 'node:os';
 import { after, type Metric, Metrics, type Timer } from '@tserf/core/internal';
 import type { AgentConfig } from '../config/agent-config.js';
-import { RareLog } from '../rare-log.js';
+import { RareLog } from '../log/rare-log.js';
 import { agentMetrics, measureRuntime } from './agent-metrics.js';
 import { MetricLines, metricText } from './metric-lines.js';
 import { MetricsSink } from './metrics-sink.js';

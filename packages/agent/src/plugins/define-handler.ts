@@ -8,8 +8,8 @@ import type {
   SerfMember,
   UserEvent,
 } from '@tserf/core';
+import type { Operators } from '@tserf/signing';
 import type { EventForm } from '../events/event-pattern.js';
-import type { Operators } from '../orders/operators.js';
 
 /** What a handler can write to the agent's log. Each line begins with the handler's name. */
 export interface HandlerLog {

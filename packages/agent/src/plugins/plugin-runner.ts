@@ -1,8 +1,8 @@
 import { setMaxListeners } from 'node:events';
 import type { ClusterEvent, LogLevel, Payload, Query, QueryOptions, SerfMember } from '@tserf/core';
 import { after, formatGoDuration, printable, within, withSignal } from '@tserf/core/internal';
-import { createFolder } from '../create-folder.js';
-import type { Operators } from '../orders/operators.js';
+import type { Operators } from '@tserf/signing';
+import { createFolder } from '../system/create-dir.js';
 import {
   type EventContext,
   type HandlerContext,

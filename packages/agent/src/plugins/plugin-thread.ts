@@ -2,7 +2,7 @@ import { MessageChannel, parentPort, workerData } from 'node:worker_threads';
 import { type ClusterEvent, QueryEvent, QueryResponse, UserEvent } from '@tserf/core';
 import { RunningQuery } from '@tserf/core/internal';
 import { createBirpc } from 'birpc';
-import { createFolder } from '../create-folder.js';
+import { createFolder } from '../system/create-dir.js';
 import { type HandlerContext, type HandlerFunctions, HandlerRequest } from './define-handler.js';
 import { checkedPayload, handleEvent } from './handle-event.js';
 import { type LoadedPlugin, loadPlugin, type PluginConfig, PluginError } from './load-plugin.js';

@@ -3,7 +3,7 @@ import { closeSync, existsSync } from 'node:fs';
 import { Socket } from 'node:net';
 import type { Readable, Writable } from 'node:stream';
 import { after, systemErrorText, type Timer } from '@tserf/core/internal';
-import { fromDisk } from '../disk.js';
+import { fromDisk } from '../system/disk.js';
 import { OutputTail } from './output-tail.js';
 import { makePipes, type StandardPipes, shell } from './pipes.js';
 import { endGroup } from './process-group.js';

@@ -1,7 +1,7 @@
 import { networkInterfaces } from 'node:os';
 import { canonicalIp, parseJoinAddress } from '@tserf/core/internal';
-import type { Agent } from '../agent.js';
 import type { FoundHost } from '../discovery/message.js';
+import type { Agent } from '../node/agent.js';
 import { findAddresses } from './find-addresses.js';
 
 /** How many of the found hosts are contacted. They know the others. */

@@ -1,6 +1,6 @@
 import { JoinError } from '@tserf/core';
 import { joinHostPort } from '@tserf/core/internal';
-import type { Agent } from '../agent.js';
+import type { Agent } from '../node/agent.js';
 import { isProviderAddress, maskSecrets, ProviderError } from './provider-address.js';
 
 /** The part of an agent that joins others. */

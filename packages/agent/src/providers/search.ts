@@ -1,8 +1,8 @@
 import { pause } from '@tserf/core/internal';
-import type { Agent } from '../agent.js';
 import { HostJoiner, joinerParts } from '../discovery/host-joiner.js';
-import { RareLog } from '../rare-log.js';
-import type { Service } from '../service.js';
+import { RareLog } from '../log/rare-log.js';
+import type { Agent } from '../node/agent.js';
+import type { Service } from '../node/service.js';
 import { findHosts, someOf } from './find-hosts.js';
 import { isProviderAddress, ProviderError } from './provider-address.js';
 

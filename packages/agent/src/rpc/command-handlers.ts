@@ -22,9 +22,9 @@ import { errorText, GoRegexError, printable, wireMember } from '@tserf/core/inte
 import { maySee } from '../access/actions.js';
 import type { Budget } from '../access/budget.js';
 import type { Rights } from '../access/rights.js';
-import type { Agent } from '../agent.js';
 import { type EventFilter, parseEventFilter } from '../events/event-pattern.js';
-import type { Log } from '../log-record.js';
+import type { Log } from '../log/log-record.js';
+import type { Agent } from '../node/agent.js';
 import { filterMembers } from './member-filter.js';
 import type { Subscriptions } from './subscriptions.js';
 

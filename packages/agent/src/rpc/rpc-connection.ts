@@ -15,8 +15,8 @@ import { freeBytes } from '@tserf/core/free-bytes';
 import { after, errorText, printable } from '@tserf/core/internal';
 import type { Budget } from '../access/budget.js';
 import type { Action, Rights } from '../access/rights.js';
-import type { Agent } from '../agent.js';
-import type { Log } from '../log-record.js';
+import type { Log } from '../log/log-record.js';
+import type { Agent } from '../node/agent.js';
 import {
   type Answer,
   bodilessCommands,

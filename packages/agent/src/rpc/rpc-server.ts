@@ -3,10 +3,10 @@ import { after, errorText, isLoopback, joinHostPort } from '@tserf/core/internal
 import { Budget } from '../access/budget.js';
 import { displaced } from '../access/displaced.js';
 import type { Rights } from '../access/rights.js';
-import type { Agent } from '../agent.js';
-import type { Log } from '../log-record.js';
-import { limitedLog, RareLog } from '../rare-log.js';
-import { AgentStartError } from '../start-error.js';
+import type { Log } from '../log/log-record.js';
+import { limitedLog, RareLog } from '../log/rare-log.js';
+import type { Agent } from '../node/agent.js';
+import { AgentStartError } from '../system/start-error.js';
 import { RpcConnection } from './rpc-connection.js';
 import type { RpcListener } from './rpc-listener.js';
 import { RpcSocket } from './rpc-socket.js';

@@ -1,7 +1,7 @@
 import type { LogLevel } from '@tserf/core';
 import { errorCode, errorText, pause } from '@tserf/core/internal';
-import type { Log, LogRecord } from '../log-record.js';
-import { AgentStartError } from '../start-error.js';
+import type { Log, LogRecord } from '../log/log-record.js';
+import { AgentStartError } from '../system/start-error.js';
 import { Channel } from './channel.js';
 import { facilities } from './check-settings.js';
 

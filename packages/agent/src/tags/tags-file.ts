@@ -1,7 +1,7 @@
 import { readFile, stat } from 'node:fs/promises';
 import type { Tags } from '@tserf/core';
 import { replaceFile, systemErrorText, withRemedy } from '@tserf/core/internal';
-import { fromDisk } from '../disk.js';
+import { fromDisk } from '../system/disk.js';
 
 /** The tags file cannot be used. The message is Serf's (protocol/agent §5.3, §17). */
 export class TagsFileError extends Error {

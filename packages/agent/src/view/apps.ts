@@ -6,7 +6,7 @@ import {
   type MemberSelector,
   memberSelector,
 } from '@tserf/core/internal';
-import type { Agent } from '../agent.js';
+import type { Agent } from '../node/agent.js';
 import { type EndedRollout, rolloutQuestions } from './questions.js';
 import { endEntry, startEntry } from './release-entries.js';
 import type { RolloutReport } from './rollout-report.js';

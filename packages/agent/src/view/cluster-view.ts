@@ -1,8 +1,8 @@
 import type { App, Entry, Node, Problem } from '@tserf/client/http';
 import type { SerfMember } from '@tserf/core';
 import { downServices, pause, within } from '@tserf/core/internal';
-import type { Agent } from '../agent.js';
 import type { Recorder } from '../history/recorder.js';
+import type { Agent } from '../node/agent.js';
 import { Apps } from './apps.js';
 import { questions } from './questions.js';
 import { Survey } from './survey.js';

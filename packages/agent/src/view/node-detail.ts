@@ -1,6 +1,6 @@
 import type { Detail } from '@tserf/client/http';
 import type { SerfMember } from '@tserf/core';
-import type { Agent } from '../agent.js';
+import type { Agent } from '../node/agent.js';
 import { logOf } from './node-report.js';
 import { questions } from './questions.js';
 import { askNode } from './survey.js';

@@ -1,5 +1,5 @@
 import type { Problem } from '@tserf/client/http';
-import type { Agent } from '../agent.js';
+import type { Agent } from '../node/agent.js';
 
 /** Every agent answers it, for the dashboards of the others: with its problems, or with its log if the payload is `log`. */
 export const nodeQuery = '_serf_tserf_node';

@@ -2,8 +2,8 @@ import { randomUUID } from 'node:crypto';
 import type { Run, SendRequest } from '@tserf/client/http';
 import type { Query } from '@tserf/core';
 import { selectReceivers, targetedEvent } from '@tserf/core/internal';
-import type { Agent } from '../agent.js';
 import type { Recorder } from '../history/recorder.js';
+import type { Agent } from '../node/agent.js';
 
 const limits = { kept: 3, answerCharacters: 16_000, allCharacters: 2_000_000 };
 

@@ -1,5 +1,5 @@
 import { errorText, onlyTserf, readJson } from '@tserf/core/internal';
-import type { Agent } from '../agent.js';
+import type { Agent } from '../node/agent.js';
 import type { Question } from './questions.js';
 
 /** How long a node that is asked directly may take. One without the plugin never answers. */

@@ -1,7 +1,7 @@
 import type { Change, Entry, State } from '@tserf/client/http';
-import type { Agent } from '../agent.js';
 import type { Recorder } from '../history/recorder.js';
 import { newestFirst } from '../history/search.js';
+import type { Agent } from '../node/agent.js';
 import { ClusterView } from './cluster-view.js';
 import type { Runs } from './runs.js';
 

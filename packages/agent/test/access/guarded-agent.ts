@@ -5,7 +5,7 @@ import { Client } from '@tserf/client';
 import { newToken } from '../../src/access/access.js';
 import type { Action } from '../../src/access/rights.js';
 import { handlerConfig } from '../../src/handlers/handler-config.js';
-import { startAgent } from '../../src/start-agent.js';
+import { startAgent } from '../../src/main/start-agent.js';
 
 const plugin = `export default { name: 'power', privileged: true, reads: ['status'], onRequest: () => 'done' };`;
 

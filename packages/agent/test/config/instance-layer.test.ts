@@ -3,7 +3,7 @@ import type { AddressInfo } from 'node:net';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test, vi } from 'vitest';
 import { resolveConfig } from '../../src/config/resolve-config.js';
 import { showConfig } from '../../src/config/show-config.js';
-import type { AgentFlags } from '../../src/flags.js';
+import type { AgentFlags } from '../../src/main/flags.js';
 import { configured } from '../running.js';
 
 const values: Readonly<Record<string, string>> = {

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type AgentConfig, defaultConfig, settingRows } from '../../src/config/agent-config.js';
 import { resolveConfig } from '../../src/config/resolve-config.js';
-import type { AgentFlags } from '../../src/flags.js';
+import type { AgentFlags } from '../../src/main/flags.js';
 
 let dir: string;
 beforeAll(async () => {

@@ -6,7 +6,7 @@ import { parse } from 'yaml';
 import { settingRows } from '../../src/config/agent-config.js';
 import { resolveConfig } from '../../src/config/resolve-config.js';
 import { type ShowOptions, showConfig } from '../../src/config/show-config.js';
-import type { AgentFlags } from '../../src/flags.js';
+import type { AgentFlags } from '../../src/main/flags.js';
 
 let dir: string;
 beforeEach(async () => {

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { defaultConfig } from '../../src/config/agent-config.js';
-import { bannerLines } from '../../src/console/banner.js';
-import { Console } from '../../src/console/console.js';
-import { logRecord } from '../../src/log-record.js';
+import { logRecord } from '../../src/log/log-record.js';
+import { bannerLines } from '../../src/main/console/banner.js';
+import { Console } from '../../src/main/console/console.js';
 
 const noon = new Date(2026, 10, 3, 12, 7, 6);
 

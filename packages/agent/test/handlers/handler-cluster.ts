@@ -3,10 +3,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Tags } from '@tserf/core';
 import { vi } from 'vitest';
-import type { Agent } from '../../src/agent.js';
 import { handlerConfig } from '../../src/handlers/handler-config.js';
 import { handlerSchema } from '../../src/handlers/handler-schema.js';
-import { startAgent } from '../../src/start-agent.js';
+import { startAgent } from '../../src/main/start-agent.js';
+import type { Agent } from '../../src/node/agent.js';
 import { eventually } from '../running.js';
 
 /** Agents with handlers in one cluster, and a folder for what their scripts write. */

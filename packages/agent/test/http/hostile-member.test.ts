@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { Agent } from '../../src/agent.js';
+import type { Agent } from '../../src/node/agent.js';
 import { testMember } from '../../src/testing.js';
 import { Apps } from '../../src/view/apps.js';
 

@@ -6,7 +6,7 @@ import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
 import { onTestFinished } from 'vitest';
 import type { TokenSettings } from '../../src/access/token-schema.js';
-import { type AgentOptions, startAgent } from '../../src/start-agent.js';
+import { type AgentOptions, startAgent } from '../../src/main/start-agent.js';
 
 /** Each token is its own name. */
 export const tokens: TokenSettings[] = [

@@ -2,7 +2,7 @@ import { createSocket } from 'node:dgram';
 import { hostname } from 'node:os';
 import { Client } from '@tserf/client';
 import { expect, test, vi } from 'vitest';
-import { startAgent } from '../../src/start-agent.js';
+import { startAgent } from '../../src/main/start-agent.js';
 import { eventually } from '../running.js';
 import { serfMetrics, unknownToNode } from './serf-metrics.js';
 

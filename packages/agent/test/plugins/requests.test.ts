@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Client } from '@tserf/client';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import type { Agent } from '../../src/agent.js';
 import { handlerConfig } from '../../src/handlers/handler-config.js';
-import { startAgent } from '../../src/start-agent.js';
+import { startAgent } from '../../src/main/start-agent.js';
+import type { Agent } from '../../src/node/agent.js';
 
 vi.setConfig({ testTimeout: 60_000 });
 

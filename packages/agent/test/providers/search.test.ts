@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { Agent } from '../../src/agent.js';
+import type { Agent } from '../../src/node/agent.js';
 import { startSearch } from '../../src/providers/search.js';
 import { eventually } from '../running.js';
 

@@ -3,7 +3,7 @@ import type { Settings } from '../../src/config/agent-config.js';
 import { type AgentConfig, defaultConfig } from '../../src/config/agent-config.js';
 import type { ConfigInUse } from '../../src/config/resolve-config.js';
 import { handlerConfig } from '../../src/handlers/handler-config.js';
-import { changesBetween } from '../../src/reload/changes.js';
+import { changesBetween } from '../../src/main/reload/changes.js';
 
 const inUse = (config: Partial<AgentConfig>, settings: Settings = {}): ConfigInUse => ({
   config: { ...defaultConfig, node: 'a', ...config },

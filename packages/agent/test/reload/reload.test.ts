@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Client } from '@tserf/client';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { freePort } from '../../../../test/harness/ports.js';
-import type { AgentFlags } from '../../src/flags.js';
+import type { AgentFlags } from '../../src/main/flags.js';
 import { eventually, local, RunningAgent, silentListener } from '../running.js';
 
 vi.setConfig({ testTimeout: 60_000 });

@@ -15,10 +15,10 @@ import {
   type Tags,
 } from '@tserf/core';
 import { Access } from '../../src/access/access.js';
-import type { Agent } from '../../src/agent.js';
 import { defaultConfig } from '../../src/config/agent-config.js';
-import { logRecord } from '../../src/log-record.js';
-import { LogRing } from '../../src/log-ring.js';
+import { logRecord } from '../../src/log/log-record.js';
+import { LogRing } from '../../src/log/log-ring.js';
+import type { Agent } from '../../src/node/agent.js';
 import { RpcListener } from '../../src/rpc/rpc-listener.js';
 import { RpcServer, type RpcServerOptions } from '../../src/rpc/rpc-server.js';
 

@@ -4,9 +4,9 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { logRecord } from '../../src/log-record.js';
-import { AgentStartError } from '../../src/start-error.js';
+import { logRecord } from '../../src/log/log-record.js';
 import { Syslog } from '../../src/syslog/syslog.js';
+import { AgentStartError } from '../../src/system/start-error.js';
 import { eventually } from '../running.js';
 
 vi.setConfig({ testTimeout: 60_000 });

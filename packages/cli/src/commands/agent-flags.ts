@@ -1,7 +1,7 @@
 import type { AgentFlags } from '@tserf/agent';
 import type { Setting } from '@tserf/agent/settings';
-import type { CommandContext } from '../command-types.js';
-import { bool, type FlagTable, integer, list, text as textFlag } from '../flags.js';
+import type { CommandContext } from '@tserf/command';
+import { bool, type FlagTable, integer, list, text as textFlag } from '@tserf/command';
 
 // A static import would be loaded at the start of every command, as they are bundled in one file.
 const { flagOf, settings } = await import('@tserf/agent/settings');

@@ -1,4 +1,4 @@
-import { defineCommand } from '../command.js';
+import { defineCommand } from '@tserf/command';
 import { agentFlags, agentFlagTable } from './agent-flags.js';
 
 export const command = defineCommand({

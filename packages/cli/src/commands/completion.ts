@@ -1,8 +1,5 @@
-import { defineCommand } from '../command.js';
-import type { ArgumentKind, Command, CommandWorld } from '../command-types.js';
-import { sortedByName } from '../format/order.js';
-import { printLine } from '../output.js';
-import { rpcTarget } from '../rpc.js';
+import type { ArgumentKind, Command, CommandWorld } from '@tserf/command';
+import { defineCommand, printLine, rpcTarget, sortedByName } from '@tserf/command';
 
 /*
  * The scripts only hand the typed words to this command, in `$TSERF_WORDS`, and show what it prints: first the kind of word, then

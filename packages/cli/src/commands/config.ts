@@ -1,6 +1,12 @@
-import { commandTable, defineCommand, defineCommandGroup } from '../command.js';
-import { bool, choice, text } from '../flags.js';
-import { printLine } from '../output.js';
+import {
+  bool,
+  choice,
+  commandTable,
+  defineCommand,
+  defineCommandGroup,
+  printLine,
+  text,
+} from '@tserf/command';
 import { agentFlags, agentFlagTable } from './agent-flags.js';
 
 const configCheck = defineCommand({

@@ -3,11 +3,17 @@ import { randomBytes } from 'node:crypto';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { Io } from '@tserf/command';
+import {
+  bool,
+  CommandError,
+  defineAgentCommand,
+  duration,
+  printLine,
+  printResult,
+  rpcTarget,
+} from '@tserf/command';
 import { isLoopback, joinHostPort, parsePort, pause, splitHostPort } from '@tserf/core/internal';
-import { bool, duration } from '../flags.js';
-import type { Io } from '../io.js';
-import { CommandError, printLine, printResult } from '../output.js';
-import { defineAgentCommand, rpcTarget } from '../rpc.js';
 
 /** How long a browser may take to start. */
 const browserMs = 10_000;

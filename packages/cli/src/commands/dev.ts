@@ -1,8 +1,7 @@
-import { defineCommand } from '../command.js';
+import { bool, choice, defineCommand, integer, text } from '@tserf/command';
 import { startInProcess } from '../dev/cluster.js';
 import { findPorts } from '../dev/ports.js';
 import { DevSession } from '../dev/session.js';
-import { bool, choice, integer, text } from '../flags.js';
 
 /** One for each of the keys 1 to 9. */
 const MOST_NODES = 9;

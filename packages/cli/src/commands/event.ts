@@ -1,16 +1,25 @@
 import type { EventResult } from '@tserf/client/protocol';
+import type { CommandContext, RpcClient } from '@tserf/command';
+import {
+  agentFlags,
+  bool,
+  defineCommand,
+  eachUpdate,
+  type FlagTable,
+  findReceivers,
+  isSigned,
+  printFailure,
+  printResult,
+  printText,
+  readAnswer,
+  showText,
+  showValue,
+  signFlags,
+  toFlag,
+  withAgent,
+} from '@tserf/command';
 import { onlyTserf, pause, targetedEvent } from '@tserf/core/internal';
-import { defineCommand } from '../command.js';
-import type { CommandContext } from '../command-types.js';
-import { bool, type FlagTable } from '../flags.js';
-import { printFailure, printResult, printText, showText, showValue } from '../output.js';
-import { payloadFlag, readPayload } from '../payload.js';
-import { readAnswer } from '../plugin-answer.js';
-import { eachUpdate } from '../query-updates.js';
-import { findReceivers, toFlag } from '../receivers.js';
-import { agentFlags, withAgent } from '../rpc.js';
-import type { RpcClient } from '../rpc-client.js';
-import { isSigned, signFlags } from '../signing/sign-flags.js';
+import { payloadFlag, readPayload } from './payload.js';
 
 const flags = {
   ...toFlag,
@@ -54,7 +63,7 @@ export const command = defineCommand({
     let payload = await readPayload(argument, flags['payload-file'], io);
     return withAgent(context, 'Error sending event', async (client) => {
       if (isSigned(flags)) {
-        const { signPayload } = await import('../signing/signer.js');
+        const { signPayload } = await import('@tserf/command');
         const order = { action: 'event', item: name, to: flags.to };
         payload = await signPayload(context, client, order, payload);
       }

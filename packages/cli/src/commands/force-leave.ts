@@ -1,6 +1,4 @@
-import { bool } from '../flags.js';
-import { showValue } from '../output.js';
-import { defineAgentCommand } from '../rpc.js';
+import { bool, defineAgentCommand, showValue } from '@tserf/command';
 
 export const command = defineAgentCommand({
   usage: 'force-leave [options] name',

@@ -1,15 +1,17 @@
 import { type HandlerRecord, type Received, readHandlers } from '@tserf/client';
 import { handlersQuery } from '@tserf/client/protocol';
+import type { Io, Outcome, Result, RpcClient } from '@tserf/command';
+import {
+  alignColumns,
+  bool,
+  defineAgentCommand,
+  eachUpdate,
+  failureText,
+  printLine,
+  showValue,
+} from '@tserf/command';
 import { byCodePoint } from '@tserf/core/internal';
-import type { Outcome, Result } from '../command-types.js';
-import { bool } from '../flags.js';
-import { alignColumns } from '../format/columns.js';
 import { handlerJson, handlerLine, handlerText } from '../format/handler-text.js';
-import type { Io } from '../io.js';
-import { printLine, showValue } from '../output.js';
-import { eachUpdate } from '../query-updates.js';
-import { defineAgentCommand, failureText } from '../rpc.js';
-import type { RpcClient } from '../rpc-client.js';
 
 export const command = defineAgentCommand({
   usage: 'handlers [options]',

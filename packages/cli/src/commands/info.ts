@@ -1,7 +1,4 @@
-import { trimSpace } from '../format/columns.js';
-import { sortedEntries } from '../format/order.js';
-import { showValue } from '../output.js';
-import { defineAgentCommand } from '../rpc.js';
+import { defineAgentCommand, showValue, sortedEntries, trimSpace } from '@tserf/command';
 
 type Sections = Readonly<Record<string, Readonly<Record<string, string>>>>;
 

@@ -3,19 +3,26 @@ import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { text as readAll } from 'node:stream/consumers';
 import type { AgentConfig } from '@tserf/agent';
-import { fingerprintOf, parseTrust, readTrustFiles } from '@tserf/agent/orders';
+import type { CommandContext, Result } from '@tserf/command';
+import {
+  bool,
+  CommandError,
+  configFolder,
+  defineCommand,
+  type FlagTable,
+  formatFlag,
+  list,
+  showText,
+  text,
+} from '@tserf/command';
 import { errorText, joinHostPort, shellWord } from '@tserf/core/internal';
-import { defineCommand } from '../command.js';
-import type { CommandContext, Result } from '../command-types.js';
-import { bool, type FlagTable, list, text } from '../flags.js';
-import { configFolder } from '../init/config-folder.js';
+import { fingerprintOf, parseTrust, readTrustFiles } from '@tserf/signing';
 import { firstOperators } from '../init/first-operators.js';
 import { decodeInvitation, encodeInvitation, type Invitation } from '../init/invitation.js';
 import { ownAddress } from '../init/own-address.js';
 import { asUser, serviceUser } from '../init/service-user.js';
 import { signNodeKey } from '../init/sign-node-key.js';
 import { textOf, writeSetup } from '../init/write-setup.js';
-import { CommandError, formatFlag, showText } from '../output.js';
 
 const initFlags = {
   'trust-domain': text(

@@ -1,7 +1,6 @@
+import type { RpcClient } from '@tserf/command';
+import { bool, defineAgentCommand } from '@tserf/command';
 import { joinHostPort } from '@tserf/core/internal';
-import { bool } from '../flags.js';
-import { defineAgentCommand } from '../rpc.js';
-import type { RpcClient } from '../rpc-client.js';
 
 export const command = defineAgentCommand({
   usage: 'join [options] address ...',

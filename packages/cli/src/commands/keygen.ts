@@ -1,6 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { defineCommand } from '../command.js';
-import { printLine } from '../output.js';
+import { defineCommand, printLine } from '@tserf/command';
 
 /** AES-256. */
 const KEY_BYTES = 32;

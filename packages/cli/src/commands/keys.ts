@@ -1,13 +1,21 @@
 import { KeyError, type KeyReport } from '@tserf/client';
-import { defineCommand } from '../command.js';
-import type { Outcome } from '../command-types.js';
-import { bool, type FlagTable, text } from '../flags.js';
-import { formatColumns } from '../format/columns.js';
-import type { JsonValue } from '../format/json.js';
-import { sortedEntries } from '../format/order.js';
-import { printFailure, printLine, printText, showValue } from '../output.js';
-import { type AgentContext, agentFlags, failureText, withAgent } from '../rpc.js';
-import type { RpcClient } from '../rpc-client.js';
+import type { JsonValue, Outcome, RpcClient } from '@tserf/command';
+import {
+  type AgentContext,
+  agentFlags,
+  bool,
+  defineCommand,
+  type FlagTable,
+  failureText,
+  formatColumns,
+  printFailure,
+  printLine,
+  printText,
+  showValue,
+  sortedEntries,
+  text,
+  withAgent,
+} from '@tserf/command';
 
 const flags = {
   install: text('KEY', 'Add a key on all members. They start to use it after -use.', ''),

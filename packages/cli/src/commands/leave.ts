@@ -1,4 +1,4 @@
-import { defineAgentCommand } from '../rpc.js';
+import { defineAgentCommand } from '@tserf/command';
 
 export const command = defineAgentCommand({
   usage: 'leave [options]',

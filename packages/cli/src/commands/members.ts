@@ -1,9 +1,13 @@
-import { bool, pairs, text } from '../flags.js';
-import { formatMembersText } from '../format/members-text.js';
+import {
+  bool,
+  choosePaint,
+  defineAgentCommand,
+  formatMembersText,
+  pairs,
+  printLine,
+  text,
+} from '@tserf/command';
 import { membersJson } from '../format/record-json.js';
-import { printLine } from '../output.js';
-import { defineAgentCommand } from '../rpc.js';
-import { choosePaint } from '../terminal/paint.js';
 
 /** The tag `down=redis,web`, without the tag behind it. */
 const servicesDown = /(?<![\w-])down=[\w.-]+(,[\w.-]+)*(?![\w.=-])/g;

@@ -1,11 +1,17 @@
 import type { EventRecord } from '@tserf/client';
-import { text } from '../flags.js';
+import type { RecordSource } from '@tserf/command';
+import {
+  defineAgentCommand,
+  type FormatContext,
+  failureText,
+  formatJsonLine,
+  printFailure,
+  printLine,
+  showText,
+  text,
+} from '@tserf/command';
 import { formatEvent } from '../format/event-text.js';
-import { formatJsonLine } from '../format/json.js';
 import { eventJson } from '../format/record-json.js';
-import { type FormatContext, printFailure, printLine, showText } from '../output.js';
-import { defineAgentCommand, failureText } from '../rpc.js';
-import type { RecordSource } from '../rpc-client.js';
 
 export const command = defineAgentCommand({
   usage: 'monitor [options]',

@@ -1,12 +1,15 @@
-import { fingerprintOf, parseTrust, roleMistakes } from '@tserf/agent/orders';
+import {
+  askAllOperators,
+  defineAgentCommand,
+  formatTable,
+  groupNodes,
+  isoTime,
+  type NodeReport,
+  showValue,
+  toJson,
+} from '@tserf/command';
 import { errorText } from '@tserf/core/internal';
-import { formatTable } from '../format/columns.js';
-import { toJson } from '../format/json.js';
-import { groupNodes } from '../format/node-groups.js';
-import { isoTime } from '../format/time.js';
-import { showValue } from '../output.js';
-import { defineAgentCommand } from '../rpc.js';
-import { askAllOperators, type NodeReport } from '../signing/operator-reports.js';
+import { fingerprintOf, parseTrust, roleMistakes } from '@tserf/signing';
 
 export const command = defineAgentCommand({
   usage: 'operators [options]',

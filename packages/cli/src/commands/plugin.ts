@@ -1,9 +1,14 @@
 import { existsSync, mkdirSync, realpathSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename, dirname, join, resolve } from 'node:path';
-import { commandTable, defineCommand, defineCommandGroup } from '../command.js';
-import { bool } from '../flags.js';
-import { printLine, showText } from '../output.js';
+import {
+  bool,
+  commandTable,
+  defineCommand,
+  defineCommandGroup,
+  printLine,
+  showText,
+} from '@tserf/command';
 
 const pluginNew = defineCommand({
   usage: 'plugin new [options] name',

@@ -1,16 +1,28 @@
+import type { CommandContext, Io, Outcome, RpcClient } from '@tserf/command';
+import {
+  agentFlags,
+  bool,
+  choice,
+  defineCommand,
+  duration,
+  eachUpdate,
+  type FlagTable,
+  findReceivers,
+  goText,
+  integer,
+  isSigned,
+  list,
+  pairs,
+  printLine,
+  printText,
+  showText,
+  showValue,
+  signFlags,
+  toFlag,
+  withAgent,
+} from '@tserf/command';
 import { onlyTserf } from '@tserf/core/internal';
-import { defineCommand } from '../command.js';
-import type { CommandContext, Outcome } from '../command-types.js';
-import { bool, choice, duration, type FlagTable, integer, list, pairs } from '../flags.js';
-import { goText } from '../format/json.js';
-import type { Io } from '../io.js';
-import { printLine, printText, showText, showValue } from '../output.js';
-import { payloadFlag, readPayload } from '../payload.js';
-import { eachUpdate } from '../query-updates.js';
-import { findReceivers, toFlag } from '../receivers.js';
-import { agentFlags, withAgent } from '../rpc.js';
-import type { RpcClient } from '../rpc-client.js';
-import { isSigned, signFlags } from '../signing/sign-flags.js';
+import { payloadFlag, readPayload } from './payload.js';
 
 const LARGEST_RELAY_FACTOR = 255;
 const NEWLINE = 0x0a;
@@ -82,7 +94,7 @@ export const command = defineCommand({
     return withAgent(context, 'Error sending query', async (client) => {
       const filters = isForSome ? (await findReceivers(client, flags.to)).filters : serfFilters;
       if (isSigned(flags)) {
-        const { signPayload } = await import('../signing/signer.js');
+        const { signPayload } = await import('@tserf/command');
         const order = { action: 'query', item: name, to: flags.to };
         payload = await signPayload(context, client, order, payload);
         filters.filterTags = { ...filters.filterTags, ...onlyTserf };

@@ -1,9 +1,15 @@
 import type { MemberRecord, QueryUpdate } from '@tserf/client';
+import {
+  bool,
+  defineAgentCommand,
+  eachUpdate,
+  failureText,
+  printFailure,
+  printLine,
+  printText,
+  showValue,
+} from '@tserf/command';
 import { byCodePoint } from '@tserf/core/internal';
-import { bool } from '../flags.js';
-import { printFailure, printLine, printText, showValue } from '../output.js';
-import { eachUpdate } from '../query-updates.js';
-import { defineAgentCommand, failureText } from '../rpc.js';
 
 export const command = defineAgentCommand({
   usage: 'reachability [options]',

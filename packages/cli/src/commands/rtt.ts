@@ -1,7 +1,13 @@
 import type { CoordinateRecord } from '@tserf/client';
+import {
+  CommandError,
+  defineAgentCommand,
+  failureText,
+  printFailure,
+  printLine,
+  showValue,
+} from '@tserf/command';
 import { distanceNanoseconds, goQuote } from '@tserf/core/internal';
-import { CommandError, printFailure, printLine, showValue } from '../output.js';
-import { defineAgentCommand, failureText } from '../rpc.js';
 
 export const command = defineAgentCommand({
   usage: 'rtt [options] node1 [node2]',

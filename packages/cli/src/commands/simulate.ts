@@ -1,6 +1,12 @@
-import { defineCommand } from '../command.js';
-import { choice, duration, integer, text } from '../flags.js';
-import { formatFlag, printLine } from '../output.js';
+import {
+  choice,
+  defineCommand,
+  duration,
+  formatFlag,
+  integer,
+  printLine,
+  text,
+} from '@tserf/command';
 import { forecastJson, forecastText, phaseNames } from '../simulate/forecast-text.js';
 
 export const command = defineCommand({

@@ -1,5 +1,4 @@
-import { list, pairs } from '../flags.js';
-import { defineAgentCommand } from '../rpc.js';
+import { defineAgentCommand, list, pairs } from '@tserf/command';
 
 export const command = defineAgentCommand({
   usage: 'tags [options]',

@@ -1,7 +1,13 @@
-import { commandTable, defineCommand, defineCommandGroup } from '../command.js';
-import { duration, list } from '../flags.js';
-import { CommandError, formatFlag } from '../output.js';
-import { defineAgentCommand } from '../rpc.js';
+import {
+  CommandError,
+  commandTable,
+  defineAgentCommand,
+  defineCommand,
+  defineCommandGroup,
+  duration,
+  formatFlag,
+  list,
+} from '@tserf/command';
 
 const permissionsFlag = list(
   'RIGHTS',

@@ -1,6 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { defineCommand } from '../command.js';
-import { formatFlag } from '../output.js';
+import { defineCommand, formatFlag } from '@tserf/command';
 
 /** Versions of the protocol between agents. */
 const PROTOCOL = { max: 5, min: 2 };

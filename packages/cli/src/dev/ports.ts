@@ -1,5 +1,5 @@
 import { createServer } from 'node:net';
-import { CommandError } from '../output.js';
+import { CommandError } from '@tserf/command';
 
 /** The agents listen on this machine only. */
 export const HOST = '127.0.0.1';

@@ -1,13 +1,17 @@
 import type { MemberRecord } from '@tserf/client';
+import type { Io, ScreenSize } from '@tserf/command';
+import {
+  alignCells,
+  type Cell,
+  defaultPort,
+  formatTags,
+  joinCells,
+  type Paint,
+  paintStatus,
+  showValue,
+  sortedByName,
+} from '@tserf/command';
 import { joinHostPort } from '@tserf/core/internal';
-import { formatTags } from '../format/members-text.js';
-import { sortedByName } from '../format/order.js';
-import type { Io } from '../io.js';
-import { showValue } from '../output.js';
-import { defaultPort } from '../rpc-client.js';
-import { alignCells, type Cell, joinCells } from '../terminal/cells.js';
-import { type Paint, paintStatus } from '../terminal/paint.js';
-import type { ScreenSize } from '../terminal/screen.js';
 import type { DevNode } from './cluster.js';
 import { HOST } from './ports.js';
 

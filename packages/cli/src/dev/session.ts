@@ -1,10 +1,16 @@
+import {
+  choosePaint,
+  type Io,
+  onEndSignal,
+  openScreen,
+  type Paint,
+  printLine,
+  type Screen,
+  showValue,
+  sortedByName,
+} from '@tserf/command';
 import type { ClusterEvent } from '@tserf/core';
 import { errorText, pause } from '@tserf/core/internal';
-import { sortedByName } from '../format/order.js';
-import { type Io, onEndSignal } from '../io.js';
-import { printLine, showValue } from '../output.js';
-import { choosePaint, type Paint } from '../terminal/paint.js';
-import { openScreen, type Screen } from '../terminal/screen.js';
 import { DevCluster, type DevOptions, type StartDevAgent } from './cluster.js';
 import { HOST } from './ports.js';
 import {

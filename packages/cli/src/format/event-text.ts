@@ -1,6 +1,6 @@
 import type { EventRecord } from '@tserf/client';
+import { sortedEntries } from '@tserf/command';
 import { goQuote, wireEvent } from '@tserf/core/internal';
-import { sortedEntries } from './order.js';
 
 /**
  * Formats an event as `serf monitor` does: a heading, then the fields of the record, sorted

@@ -1,7 +1,6 @@
 import type { HandlerRecord } from '@tserf/client';
-import { showValue } from '../output.js';
-import type { JsonValue } from './json.js';
-import { isoTime, showDuration } from './time.js';
+import type { JsonValue } from '@tserf/command';
+import { isoTime, showDuration, showValue } from '@tserf/command';
 
 /** A command for the shell can be a long name. */
 const longestName = 40;

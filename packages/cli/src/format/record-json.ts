@@ -1,8 +1,8 @@
 import { isUtf8 } from 'node:buffer';
 import type { EventRecord, MemberRecord } from '@tserf/client';
+import type { JsonValue } from '@tserf/command';
+import { sortedByName } from '@tserf/command';
 import { joinHostPort } from '@tserf/core/internal';
-import type { JsonValue } from './json.js';
-import { sortedByName } from './order.js';
 
 /** A list of members, sorted by name (protocol/command-line §4.7). An empty one is Go's nil list. */
 export function membersJson(members: readonly MemberRecord[]): JsonValue {

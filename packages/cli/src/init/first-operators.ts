@@ -1,9 +1,8 @@
 import { readFile } from 'node:fs/promises';
-import { readKeyLine } from '@tserf/agent/orders';
+import type { Io } from '@tserf/command';
+import { CommandError, findIdentities } from '@tserf/command';
 import { systemErrorText } from '@tserf/core/internal';
-import type { Io } from '../io.js';
-import { CommandError } from '../output.js';
-import { findIdentities } from '../signing/identities.js';
+import { readKeyLine } from '@tserf/signing';
 
 const heading = `# Who may give orders to this node: NAME namespaces="ROLE,ROLE" KEY. A change needs no restart.
 # Roles: deploy.APP@tserf, push.PATH@tserf, event.NAME@tserf, query.NAME@tserf, exec@tserf, audit@tserf, admin@tserf

@@ -1,7 +1,6 @@
 import { deflateSync, inflateSync } from 'node:zlib';
-import type { TrustFiles } from '@tserf/agent/orders';
-import { CommandError } from '../output.js';
-import { readLike } from '../plugin-answer.js';
+import { CommandError, readLike } from '@tserf/command';
+import type { TrustFiles } from '@tserf/signing';
 
 /** All that a machine needs to become a member. */
 export interface Invitation {

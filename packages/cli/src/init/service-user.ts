@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { serviceFolder } from './config-folder.js';
+import { serviceFolder } from '@tserf/command';
 
 export type User = Readonly<Record<'uid' | 'gid', number>>;
 

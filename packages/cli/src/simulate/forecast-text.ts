@@ -1,7 +1,5 @@
+import { alignColumns, type JsonValue, showDuration, toJson } from '@tserf/command';
 import type { Forecast, Phase, Plan, Spread, Traffic } from '@tserf/simulator';
-import { alignColumns } from '../format/columns.js';
-import { type JsonValue, toJson } from '../format/json.js';
-import { showDuration } from '../format/time.js';
 
 export const phaseNames: Readonly<Record<Phase, string>> = {
   idle: 'idle nodes',

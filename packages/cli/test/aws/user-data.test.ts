@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as tools from '@tserf/aws-tools';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { userDataOf } from '../../src/aws/user-data.js';
+import { userDataOf } from '../../../aws-tools/src/commands/common/user-data.js';
 
 let folder: string;
 beforeAll(() => {

@@ -1,7 +1,7 @@
 import { policyCommands } from '@tserf/aws-tools';
 import { expect, test } from 'vitest';
-import type { CommandEntry } from '../../src/command-types.js';
-import { command as aws } from '../../src/commands/aws.js';
+import { command as aws } from '../../../aws-tools/src/commands/index.js';
+import type { CommandEntry } from '../../../command/src/definition/command-types.js';
 import { run } from '../support/terminal.js';
 
 test.each([

@@ -1,7 +1,7 @@
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { main } from '../../src/main.js';
+import { main } from '../../src/main/main.js';
 import { recordIo, run } from '../support/terminal.js';
 
 const servers: ReturnType<typeof createServer>[] = [];

@@ -1,9 +1,9 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fingerprintOf, readKeyLine } from '@tserf/agent/orders';
+import { fingerprintOf, readKeyLine } from '@tserf/signing';
 import { afterAll, expect, test } from 'vitest';
-import { TestKey } from '../../../agent/test/orders/keys.js';
+import { TestKey } from '../../../signing/test/keys.js';
 import { run } from '../support/terminal.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'tserf-verify-'));

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { resolveConfig } from '@tserf/agent';
 import { afterAll, expect, test } from 'vitest';
-import { TestKey } from '../../../agent/test/orders/keys.js';
+import { TestKey } from '../../../signing/test/keys.js';
 import { run } from '../support/terminal.js';
 
 const home = fs.mkdtempSync(join(tmpdir(), 'tserf-init-'));

@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type QueryUpdate, RpcError } from '@tserf/client';
 import { describe, expect, test, vi } from 'vitest';
-import { main } from '../../src/main.js';
+import { main } from '../../src/main/main.js';
 import { type FakeAgent, fakeAgent, member, payload } from '../support/fake-agent.js';
 import { type Recording, recordIo, run, type TerminalOptions } from '../support/terminal.js';
 

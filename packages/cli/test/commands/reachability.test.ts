@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
-import { main } from '../../src/main.js';
+import { main } from '../../src/main/main.js';
 import { fakeAgent, member } from '../support/fake-agent.js';
 import { recordIo, run } from '../support/terminal.js';
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { RpcError } from '@tserf/client';
 import type { HistoryEntry, Progress, StatusReport } from '@tserf/handlers/deploy';
 import { afterAll, expect, test } from 'vitest';
-import { main } from '../../src/main.js';
+import { main } from '../../src/main/main.js';
 import { fakeAgent } from '../support/fake-agent.js';
 import { recordIo, run } from '../support/terminal.js';
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { main } from '../../src/main.js';
+import { main } from '../../src/main/main.js';
 import { fakeAgent, member, payload } from '../support/fake-agent.js';
 import { recordIo, run } from '../support/terminal.js';
 

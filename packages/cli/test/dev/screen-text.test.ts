@@ -1,7 +1,7 @@
 import { stripVTControlCharacters } from 'node:util';
 import { expect, test } from 'vitest';
+import { colours, noColours } from '../../../command/src/terminal/paint.js';
 import { type DevState, renderScreen } from '../../src/dev/screen-text.js';
-import { colours, noColours } from '../../src/terminal/paint.js';
 import { member } from '../support/fake-agent.js';
 
 const state: DevState = {

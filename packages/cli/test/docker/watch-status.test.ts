@@ -1,8 +1,8 @@
 import type { ClusterStatus, NodeStatus } from '@tserf/docker-tools';
 import { expect, test } from 'vitest';
-import { renderStatus } from '../../src/docker/watch-status.js';
-import { noColours } from '../../src/terminal/paint.js';
-import type { View } from '../../src/terminal/watch.js';
+import { noColours } from '../../../command/src/terminal/paint.js';
+import type { View } from '../../../command/src/terminal/watch.js';
+import { renderStatus } from '../../../docker-tools/src/commands/common/watch-status.js';
 
 const size = { columns: 120, rows: 24 };
 

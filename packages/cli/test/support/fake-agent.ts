@@ -9,7 +9,12 @@ import {
   type Received,
   RpcError,
 } from '@tserf/client';
-import type { Connect, RecordSource, RpcClient, RpcTarget } from '../../src/rpc-client.js';
+import type {
+  Connect,
+  RecordSource,
+  RpcClient,
+  RpcTarget,
+} from '../../../command/src/rpc/rpc-client.js';
 
 /** Records that a test pushes. */
 class FakeSource<T> implements RecordSource<T> {

@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream';
-import type { Io, Signal } from '../../src/io.js';
-import { type MainOptions, main } from '../../src/main.js';
+import type { Io, Signal } from '../../../command/src/output/io.js';
+import { type MainOptions, main } from '../../src/main/main.js';
 
 export interface Recording {
   readonly io: Io;

@@ -12,8 +12,7 @@ import {
 import { basename, dirname, join } from 'node:path';
 import { fromDisk, type HandlerContext, runCommand } from '@tserf/agent/plugin';
 import { errorCode, isFolderRefusal } from '@tserf/core/internal';
-import { writingTo } from '../shared/disk-full.js';
-import { sha256Of } from '../shared/transfer/file-ref.js';
+import { sha256Of, writingTo } from '@tserf/rollout';
 import { unlessMissing } from '../shared/unless-missing.js';
 
 export interface NewContent {

@@ -1,6 +1,6 @@
 import { normalize } from 'node:path';
+import { fileRefSchema } from '@tserf/rollout';
 import { z } from 'zod';
-import { fileRefSchema } from '../shared/transfer/file-ref.js';
 
 const command = z.string().min(1).max(1_024);
 

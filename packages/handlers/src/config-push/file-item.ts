@@ -1,12 +1,8 @@
 import { readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { fromDisk, type HandlerContext, runCommand } from '@tserf/agent/plugin';
-import type { Item, StepContext } from '../rollout/item.js';
-import type { Order } from '../rollout/order.js';
-import { healthOf } from '../rollout/service.js';
-import { problemsOf } from '../shared/json.js';
-import { sha256Of } from '../shared/transfer/file-ref.js';
-import type { FileTransfer } from '../shared/transfer/file-transfer.js';
+import type { FileTransfer, Item, Order, StepContext } from '@tserf/rollout';
+import { healthOf, problemsOf, sha256Of } from '@tserf/rollout';
 import { type FileContent, fileContentSchema, pathProblem } from './file-content.js';
 import { ManagedFile } from './managed-file.js';
 import { type Options, type Rule, ruleFor, ruleSchema } from './options.js';

@@ -1,10 +1,8 @@
 import { defineHandler, type HandlerDefinition } from '@tserf/agent/plugin';
 import { servicesQuery } from '@tserf/core/internal';
+import type { Order } from '@tserf/rollout';
+import { commandSchemas, onCommand, orderCommandShape, RolloutPlugin } from '@tserf/rollout';
 import { z } from 'zod';
-import { commandSchemas, orderCommandShape } from '../rollout/commands.js';
-import type { Order } from '../rollout/order.js';
-import { RolloutPlugin } from '../rollout/plugin.js';
-import { onCommand } from '../shared/json.js';
 import { fileContentSchema, pathProblem } from './file-content.js';
 import { fileItem } from './file-item.js';
 import { options, ruleFor } from './options.js';

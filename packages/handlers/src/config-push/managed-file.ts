@@ -4,8 +4,8 @@ import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { fromDisk } from '@tserf/agent/plugin';
 import { readJson, replaceFile } from '@tserf/core/internal';
+import { sha256Of } from '@tserf/rollout';
 import { z } from 'zod';
-import { sha256Of } from '../shared/transfer/file-ref.js';
 import { unlessMissing } from '../shared/unless-missing.js';
 import { Draft, type DraftHost, type NewContent } from './draft.js';
 

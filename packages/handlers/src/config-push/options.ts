@@ -1,6 +1,6 @@
 import { duration } from '@tserf/agent/plugin';
+import { serviceShape } from '@tserf/rollout';
 import { z } from 'zod';
-import { serviceShape } from '../rollout/service.js';
 
 export const ruleSchema = z.strictObject({
   /** An absolute path. `*` stands for any characters except a slash. */

@@ -1,8 +1,8 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { parseTrust, readTrustFiles, type TrustFiles, verifyOrder } from '@tserf/agent/orders';
 import type { HandlerContext } from '@tserf/agent/plugin';
-import type { Order } from '../rollout/order.js';
+import type { Order } from '@tserf/rollout';
+import { parseTrust, readTrustFiles, type TrustFiles, verifyOrder } from '@tserf/signing';
 import type { Options } from './options.js';
 
 type Context = Pick<HandlerContext<Options>, 'options' | 'operators'>;

@@ -1,10 +1,7 @@
 import { runJob } from '@tserf/agent/plugin';
-import type { FetchOptions } from '../shared/transfer/fetch.js';
-import type { FileRef } from '../shared/transfer/file-ref.js';
-import type { Draft } from '../shared/transfer/file-store.js';
-import type { FileTransfer } from '../shared/transfer/file-transfer.js';
-import type { DeployCommand } from './commands.js';
+import type { Draft, FetchOptions, FileRef, FileTransfer } from '@tserf/rollout';
 import type { ArchiveLimits } from './options.js';
+import type { DeployCommand } from './protocol.js';
 import type { unpack } from './unpack.js';
 
 /** So many archives wait for their order at most. */

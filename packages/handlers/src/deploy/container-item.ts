@@ -1,9 +1,7 @@
-import { runCommand } from '@tserf/agent/plugin';
+import { checkSchema, runCommand } from '@tserf/agent/plugin';
+import type { Order, Version } from '@tserf/rollout';
+import { type Health, healthOf, type Item, type StepContext, StepError } from '@tserf/rollout';
 import { z } from 'zod';
-import { type Health, type Item, type StepContext, StepError } from '../rollout/item.js';
-import type { Order, Version } from '../rollout/order.js';
-import { healthOf } from '../rollout/service.js';
-import { checkSchema } from '../shared/checks/check.js';
 import { type ContainerOptions, versionProblem } from './options.js';
 import { ReleaseList } from './release-list.js';
 

@@ -2,22 +2,16 @@ import { join } from 'node:path';
 import { defineHandler, type HandlerDefinition } from '@tserf/agent/plugin';
 import { freeBytes } from '@tserf/core/free-bytes';
 import { servicesQuery } from '@tserf/core/internal';
+import type { Item, Version } from '@tserf/rollout';
+import { onCommand, RolloutPlugin, versionSha256 } from '@tserf/rollout';
 import type { z } from 'zod';
-import type { Item } from '../rollout/item.js';
-import type { Version } from '../rollout/order.js';
-import { RolloutPlugin, sha256Of } from '../rollout/plugin.js';
-import { onCommand } from '../shared/json.js';
 import { Artifacts } from './artifacts.js';
-import { commandSchema } from './commands.js';
 import { ContainerItem } from './container-item.js';
 import { optionsSchema } from './options.js';
+import { commandSchema } from './protocol.js';
 import { ReleaseItem } from './release-item.js';
 
-export type { RolloutCommand, SigningRule, StatusReport } from '../rollout/commands.js';
-export type { Draft } from '../rollout/intake.js';
-export type { HistoryEntry } from '../rollout/messages.js';
-export type { Progress } from '../rollout/rollout.js';
-export type { DeployCommand } from './commands.js';
+export type { DeployCommand } from './protocol.js';
 
 const queryName = '_serf_tserf_deploy';
 
@@ -48,7 +42,7 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
       async needed() {
         const withArchives = [...apps.values()].filter((app) => app instanceof ReleaseItem);
         const kept = (await Promise.all(withArchives.map((app) => app.releases()))).flat();
-        return [...plugin.neededFiles, ...kept.flatMap((release) => sha256Of(release) ?? [])];
+        return [...plugin.neededFiles, ...kept.flatMap((release) => versionSha256(release) ?? [])];
       },
     });
     let apps = appItems(context.options, artifacts, dir);
@@ -96,7 +90,7 @@ export default handler;
 
 /** @throws {Error} when a kept release has another checksum. That of an image is its digest. */
 function withChecksum(found: Version, sha256: string | undefined): Version['content'] {
-  const kept = sha256Of(found);
+  const kept = versionSha256(found);
   if (sha256 === undefined || sha256 === kept) return found.content;
   if (kept === undefined) return { digest: `sha256:${sha256}` };
   throw new Error(`${found.version} has the checksum sha256:${kept}, not sha256:${sha256}`);

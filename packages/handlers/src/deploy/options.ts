@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { duration } from '@tserf/agent/plugin';
+import { serviceShape } from '@tserf/rollout';
 import { z } from 'zod';
-import { serviceShape } from '../rollout/service.js';
 
 /** Names of apps and versions are names of directories, too. */
 export const nameSchema = z

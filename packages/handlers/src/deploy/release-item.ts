@@ -3,12 +3,17 @@ import { access, mkdir, readdir, readlink, rename, rm, symlink } from 'node:fs/p
 import { basename, join, resolve } from 'node:path';
 import { createFolder, fromDisk, removeFolder, runCommand } from '@tserf/agent/plugin';
 import { errorCode } from '@tserf/core/internal';
+import type { Order, Version } from '@tserf/rollout';
+import {
+  fileRefSchema,
+  type Health,
+  healthOf,
+  type Item,
+  type StepContext,
+  StepError,
+  versionSha256,
+} from '@tserf/rollout';
 import { z } from 'zod';
-import { type Health, type Item, type StepContext, StepError } from '../rollout/item.js';
-import type { Order, Version } from '../rollout/order.js';
-import { sha256Of } from '../rollout/plugin.js';
-import { healthOf } from '../rollout/service.js';
-import { fileRefSchema } from '../shared/transfer/file-ref.js';
 import type { Artifacts } from './artifacts.js';
 import { type AppOptions, versionProblem } from './options.js';
 import { ReleaseList } from './release-list.js';
@@ -73,7 +78,7 @@ export class ReleaseItem implements Item {
     if (known === undefined)
       return `${folder} is from no deploy: move it away, or choose a new version`;
     const mayGo = known.state !== 'good' && (await this.#running())?.version !== version;
-    return mayGo || sha256Of(known) === data.file.sha256
+    return mayGo || versionSha256(known) === data.file.sha256
       ? undefined
       : `${version} is here with other content: choose a new version`;
   }
@@ -86,7 +91,7 @@ export class ReleaseItem implements Item {
     const running = (await this.#running())?.version;
     // A power cut may have left empty files in a release that was unpacked just before.
     const isTrusted = known?.state !== 'prepared' || [this.#unpacked, running].includes(version);
-    if (isTrusted && sha256Of(known) === file.sha256 && (await this.#exists(folder))) return;
+    if (isTrusted && versionSha256(known) === file.sha256 && (await this.#exists(folder))) return;
     await this.#createFolder();
     await this.#deleteDrafts();
     // Before the folder exists: one that is not in the list would not be ours.

@@ -2,9 +2,9 @@ import { readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { fromDisk } from '@tserf/agent/plugin';
 import { readJson, replaceFile } from '@tserf/core/internal';
+import type { Version } from '@tserf/rollout';
+import { isDiskFull, writingTo } from '@tserf/rollout';
 import { z } from 'zod';
-import type { Version } from '../rollout/order.js';
-import { isDiskFull, writingTo } from '../shared/disk-full.js';
 import { unlessMissing } from '../shared/unless-missing.js';
 import { nameSchema } from './options.js';
 

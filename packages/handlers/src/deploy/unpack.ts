@@ -1,6 +1,6 @@
 import { mkdirSync } from 'node:fs';
+import { writingTo } from '@tserf/rollout';
 import type { ReadEntry } from 'tar';
-import { writingTo } from '../shared/disk-full.js';
 import { EntryWriter } from './entry-writer.js';
 import type { ArchiveLimits } from './options.js';
 import { readArchive } from './read-archive.js';

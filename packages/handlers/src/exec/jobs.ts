@@ -1,6 +1,6 @@
-import { type OrderFields, readOrderFields, splitOrder, ticketRefusal } from '@tserf/agent/orders';
 import type { HandlerContext } from '@tserf/agent/plugin';
 import { after, type Timer } from '@tserf/core/internal';
+import { type OrderFields, readOrderFields, splitOrder, ticketRefusal } from '@tserf/signing';
 import type { z } from 'zod';
 import { Job } from './job.js';
 import { type ExecAnswer, type ExecRequest, termsSchema } from './messages.js';

@@ -1,6 +1,6 @@
 import { networkInterfaces } from 'node:os';
+import type { Refusal } from '@tserf/agent/plugin';
 import { Networks } from '@tserf/core/internal';
-import type { Refusal } from '../shared/checks/contact.js';
 
 const loopback = new Networks(['127.0.0.0/8', '::1']);
 

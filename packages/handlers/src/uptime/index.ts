@@ -1,9 +1,14 @@
-import { defineHandler, type HandlerDefinition } from '@tserf/agent/plugin';
+import type { Service } from '@tserf/agent/plugin';
+import {
+  checkSchema,
+  defineHandler,
+  type HandlerDefinition,
+  resultOf,
+  runCheck,
+  Services,
+} from '@tserf/agent/plugin';
 import { parseNetwork, serviceName, servicesQuery } from '@tserf/core/internal';
 import { z } from 'zod';
-import { checkSchema, resultOf, runCheck } from '../shared/checks/check.js';
-import { Services } from '../shared/checks/services.js';
-import type { Service } from '../shared/checks/watcher.js';
 import { machine, measures } from './machine.js';
 import { OutsideChecks } from './outside.js';
 

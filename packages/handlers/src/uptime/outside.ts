@@ -1,14 +1,8 @@
 import type { HandlerContext } from '@tserf/agent/plugin';
+import { type Check, type Result, resultOf, runCheck, targetShape } from '@tserf/agent/plugin';
 import type { QueryEvent } from '@tserf/core';
 import { onlyTserf, readJson, servicesQuery } from '@tserf/core/internal';
 import { z } from 'zod';
-import {
-  type Check,
-  type Result,
-  resultOf,
-  runCheck,
-  targetShape,
-} from '../shared/checks/check.js';
 import { refusalFor } from './allowed-addresses.js';
 
 /** A check for another member takes no longer. */

@@ -6,15 +6,15 @@ import { testMember } from '@tserf/agent/testing';
 import type { SerfMember } from '@tserf/core';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { z } from 'zod';
-import { TestKey } from '../../../agent/test/orders/keys.js';
+import { sha256Of } from '../../../rollout/src/content/file-ref.js';
+import type { Item, StepContext } from '../../../rollout/src/engine/item.js';
+import { type Order, writeOrder } from '../../../rollout/src/engine/order.js';
+import { TestKey } from '../../../signing/test/keys.js';
 import type { FileContent } from '../../src/config-push/file-content.js';
 import { fileItem } from '../../src/config-push/file-item.js';
 import { options as optionsSchema } from '../../src/config-push/options.js';
 import { nodeKeyIn } from '../../src/config-push/secret/node-key.js';
 import { TemplateMembers } from '../../src/config-push/template-members.js';
-import type { Item, StepContext } from '../../src/rollout/item.js';
-import { type Order, writeOrder } from '../../src/rollout/order.js';
-import { sha256Of } from '../../src/shared/transfer/file-ref.js';
 
 vi.mock('node:fs/promises', async (original) => {
   const actual = await original<typeof fs>();

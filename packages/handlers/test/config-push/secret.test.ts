@@ -1,7 +1,7 @@
 import { mkdir, mkdtemp, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { signedOrderLimit } from '@tserf/agent/orders';
+import { signedOrderLimit } from '@tserf/signing';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { hostProofIn, saveSignatures } from '../../src/config-push/secret/host-proof.js';
 import {

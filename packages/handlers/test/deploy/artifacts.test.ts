@@ -15,8 +15,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { testMember } from '@tserf/agent/testing';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { FileTransfer } from '../../../rollout/src/content/file-transfer.js';
 import { Artifacts } from '../../src/deploy/artifacts.js';
-import { FileTransfer } from '../../src/shared/transfer/file-transfer.js';
 
 const self = testMember({ name: 'ops-1' });
 const { signal } = new AbortController();

@@ -17,13 +17,13 @@ import { join } from 'node:path';
 import { replaceFile } from '@tserf/core/internal';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { z } from 'zod';
+import type { RolloutHost } from '../../../rollout/src/engine/host.js';
+import type { StepContext } from '../../../rollout/src/engine/item.js';
+import { ItemChanger } from '../../../rollout/src/engine/item-changer.js';
+import { type Order, writeOrder } from '../../../rollout/src/engine/order.js';
 import { optionsSchema } from '../../src/deploy/options.js';
 import { ReleaseItem } from '../../src/deploy/release-item.js';
 import { unpack } from '../../src/deploy/unpack.js';
-import type { RolloutHost } from '../../src/rollout/host.js';
-import type { StepContext } from '../../src/rollout/item.js';
-import { ItemChanger } from '../../src/rollout/item-changer.js';
-import { type Order, writeOrder } from '../../src/rollout/order.js';
 
 vi.mock('@tserf/core/internal', async (original) => {
   const actual = await original<{ replaceFile: typeof replaceFile }>();

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { contact } from '../../src/shared/checks/contact.js';
+import { contact } from '../../../agent/src/health/contact.js';
 import { refusalFor } from '../../src/uptime/allowed-addresses.js';
 
 const refusal = refusalFor('10.0.0.1', ['10.1.0.0/16']);

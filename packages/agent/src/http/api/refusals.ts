@@ -1,6 +1,6 @@
 import type { State } from '@tserf/client/http';
 import { within } from '@tserf/core/internal';
-import type { Agent } from '../../agent.js';
+import type { Agent } from '../../node/agent.js';
 import { rolloutPlugins } from '../../view/questions.js';
 import type { Call } from './route.js';
 

@@ -3,8 +3,8 @@ import type { InTurn } from '@tserf/core/internal';
 import type * as z from 'zod';
 import type { Budget } from '../../access/budget.js';
 import type { Rights } from '../../access/rights.js';
-import type { Agent } from '../../agent.js';
 import type { Recorder } from '../../history/recorder.js';
+import type { Agent } from '../../node/agent.js';
 import type { Runs } from '../../view/runs.js';
 import type { Viewers } from '../../view/viewers.js';
 

@@ -1,6 +1,6 @@
 import type { HandlerContext } from '@tserf/agent/plugin';
 import { memberSelector, onlyTserf } from '@tserf/core/internal';
-import type { Order } from '../../rollout/order.js';
+import type { Order } from '@tserf/rollout';
 
 /** The payload is a path. The answer is `-` if the node does not accept it, or its public key and the `proof`, with spaces between. */
 export const keyQuery = '_serf_tserf_config-push-key';

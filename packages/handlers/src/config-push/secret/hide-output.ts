@@ -1,5 +1,4 @@
-import { type Health, StepError } from '../../rollout/item.js';
-import { stepError } from '../../rollout/service.js';
+import { type Health, StepError, stepError } from '@tserf/rollout';
 
 const hidden = 'The output is hidden, because it may contain a secret.';
 

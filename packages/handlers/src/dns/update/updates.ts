@@ -1,6 +1,6 @@
 import type { HandlerContext, HandlerFunctions } from '@tserf/agent/plugin';
+import { problemText } from '@tserf/agent/plugin';
 import { errorText, pause } from '@tserf/core/internal';
-import { problemText } from '../../shared/problem-text.js';
 import type { Options, UpdateOptions } from '../options.js';
 import { recordsOf, zoneOf } from '../records.js';
 import { DnsConnection } from './connection.js';

@@ -1,6 +1,6 @@
 import type { HandlerContext, HandlerFunctions } from '@tserf/agent/plugin';
+import { problemText } from '@tserf/agent/plugin';
 import { after, memberSelector, type Timer } from '@tserf/core/internal';
-import { problemText } from '../problem-text.js';
 import { BackEndTable } from './back-end-table.js';
 import type { BackEnd, BackEndOptions } from './back-ends.js';
 

@@ -1,0 +1,57 @@
+import { ClusterError } from '@tserf/core';
+import { errorText, formatGoDuration, pause } from '@tserf/core/internal';
+import type { AgentConfig } from '../config/agent-config.js';
+import { type JoiningAgent, joinListed } from '../providers/join-listed.js';
+
+export type RetryJoinEnd = 'joined' | 'gave up' | 'stopped';
+
+/**
+ * The pause before the first retry. It doubles with each retry up to the configured interval, because nodes that start at the
+ * same time are ready within seconds.
+ */
+const firstPauseMs = 1_000;
+
+/**
+ * Tries to join in the background until one address answers (protocol/agent §8.2). The limit counts the retries after a whole
+ * interval.
+ */
+export async function retryJoin(
+  agent: JoiningAgent,
+  config: Pick<AgentConfig, 'retryJoin' | 'retryIntervalMs' | 'retryMaxAttempts' | 'replayOnJoin'>,
+  signal: AbortSignal,
+): Promise<RetryJoinEnd> {
+  const { retryIntervalMs, retryMaxAttempts, replayOnJoin: replay } = config;
+  let pauseMs = firstPauseMs;
+  let retries = 0;
+  while (!signal.aborted) {
+    agent.log('INFO', `agent: Joining cluster...(replay: ${replay})`);
+    try {
+      const count = await joinListed(agent, config.retryJoin, { replay, signal });
+      agent.log('INFO', `agent: Join completed. Synced with ${count} initial agents`);
+      return 'joined';
+    } catch (error) {
+      if (signal.aborted || hasEnded(error)) break;
+      if (retryMaxAttempts > 0 && retries === retryMaxAttempts) {
+        agent.log('ERR', 'agent: maximum retry join attempts made, exiting');
+        return 'gave up';
+      }
+      if (pauseMs >= retryIntervalMs) {
+        pauseMs = retryIntervalMs;
+        retries += 1;
+      }
+      const interval = formatGoDuration(pauseMs);
+      const reason = errorText(error);
+      agent.log('WARN', `agent: Join failed: ${reason}, retrying in ${interval}`);
+      await pause(pauseMs, signal);
+      pauseMs *= 2;
+    }
+  }
+  return 'stopped';
+}
+
+/** Whether a request failed because the agent has ended. */
+export function hasEnded(error: unknown): boolean {
+  return (
+    error instanceof ClusterError && (error.code === 'SHUT_DOWN' || error.code === 'ENGINE_DIED')
+  );
+}

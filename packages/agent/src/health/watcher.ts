@@ -1,0 +1,122 @@
+import { byCodePoint, downTag, pause } from '@tserf/core/internal';
+import type { HandlerContext } from '../plugins/define-handler.js';
+import { reasonOf } from '../plugins/reason-of.js';
+import type { Check, Result } from './check.js';
+import { afterCheck, newService, type ServiceState } from './service-state.js';
+
+/** A service to be watched. */
+export interface Service extends Pick<Check, 'every' | 'failures' | 'recoveries'> {
+  /** Checks once. Undefined if the state of the service cannot be told now. */
+  check(signal: AbortSignal): Promise<Result | undefined>;
+}
+
+interface Watched {
+  service: Service;
+  readonly ending: AbortController;
+}
+
+/** The first checks are spread over this time at most. */
+const firstCheckMs = 5_000;
+
+/** Checks are due at multiples of this time, or of a fifth of a short interval. Several in a row need half the CPU time of as many for which the agent wakes up. */
+const slotMs = 1_000;
+
+/** Checks services for as long as they are configured. Those that are down are in the tag `down` of this node, and all are in its metrics. */
+export class Watcher {
+  /** By name. It may be filled before `watch` with what was known before a restart. */
+  readonly states = new Map<string, ServiceState>();
+  readonly #context: Pick<HandlerContext, 'gauge' | 'log' | 'setTag'>;
+  readonly #onResult: (name: string, result: Result, everyMs: number) => void;
+  readonly #watched = new Map<string, Watched>();
+  #tag = '';
+
+  /** Calls `onResult` after each check, when `states` is up to date. */
+  constructor(
+    context: Pick<HandlerContext, 'gauge' | 'log' | 'setTag'>,
+    onResult: (name: string, result: Result, everyMs: number) => void = () => {},
+  ) {
+    this.#context = context;
+    this.#onResult = onResult;
+  }
+
+  /** Watches these services from now on, and no others. */
+  watch(services: ReadonlyMap<string, Service>): void {
+    for (const [name, { ending }] of this.#watched) {
+      if (services.get(name)?.every === this.#watched.get(name)?.service.every) continue;
+      ending.abort();
+      this.#watched.delete(name);
+    }
+    for (const name of this.states.keys()) {
+      if (services.has(name)) continue;
+      this.states.delete(name);
+      this.#context.gauge('service_up', undefined, { service: name });
+    }
+    for (const [name, service] of services) {
+      const watched = this.#watched.get(name) ?? { service, ending: new AbortController() };
+      watched.service = service;
+      if (this.#watched.has(name)) continue;
+      this.#watched.set(name, watched);
+      void this.#run(name, watched);
+    }
+    this.#updateTag();
+  }
+
+  stop(): void {
+    this.watch(new Map());
+  }
+
+  async #run(name: string, watched: Watched): Promise<void> {
+    const { signal } = watched.ending;
+    const { every } = watched.service;
+    const stepMs = Math.min(slotMs, every / 5);
+    const randomMs = performance.now() + Math.random() * Math.min(every, firstCheckMs);
+    let dueMs = stepMs * Math.floor(randomMs / stepMs);
+    for (;;) {
+      await pause(dueMs - performance.now(), signal);
+      if (signal.aborted) return;
+      const result = await watched.service.check(signal).catch((error) => {
+        this.#context.log.debug(`cannot check ${name}: ${reasonOf(error)}`);
+      });
+      if (signal.aborted) return;
+      if (result) this.#learn(name, result, watched.service);
+      dueMs += every;
+      // Checks that were missed are not made up for. The others keep their place between those of other services.
+      const lateMs = performance.now() - dueMs;
+      if (lateMs > every) dueMs += every * Math.floor(lateMs / every);
+    }
+  }
+
+  #learn(name: string, result: Result, service: Service): void {
+    const before = this.states.get(name) ?? newService;
+    const state = afterCheck(before, result, service);
+    this.states.set(name, state);
+    const { gauge, log } = this.#context;
+    gauge('service_up', Number(!state.isDown), { service: name });
+    if (state.isDown && !before.isDown) log.warn(`${name} is down: ${state.reason}`);
+    if (!state.isDown && before.isDown) log.info(`${name} is up again`);
+    if (state.isFlapping && !before.isFlapping)
+      log.warn(`${name} is flapping: checks fail and succeed in turn (${state.reason})`);
+    this.#onResult(name, result, service.every);
+    if (state.isDown !== before.isDown) this.#updateTag();
+  }
+
+  #updateTag(): void {
+    const down = [...this.states].filter(([, { isDown }]) => isDown).map(([name]) => name);
+    const tag = down.sort(byCodePoint).join(',');
+    if (tag === this.#tag) return;
+    this.#tag = tag;
+    void this.#setTag(down);
+  }
+
+  /** The tags of a node have little room. If not all names fit, the first ones are better than none. */
+  async #setTag(down: readonly string[]): Promise<void> {
+    const { log, setTag } = this.#context;
+    const tag = this.#tag;
+    try {
+      await setTag(downTag, down.join(',') || undefined);
+    } catch (error) {
+      log.error(`cannot name ${down.length} services in the tag ${downTag}: ${reasonOf(error)}`);
+      if (down.length > 1 && tag === this.#tag) await this.#setTag(down.slice(0, down.length / 2));
+    }
+  }
+}

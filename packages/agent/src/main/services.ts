@@ -1,0 +1,38 @@
+import type { AgentConfig } from '../config/agent-config.js';
+import type { Agent } from '../node/agent.js';
+import type { Service } from '../node/service.js';
+import { isProviderAddress } from '../providers/provider-address.js';
+
+interface ServiceEntry {
+  readonly isEnabled: (config: AgentConfig) => boolean;
+  /** Loads the code of the service and returns the function that starts it. */
+  readonly load: () => Promise<(agent: Agent) => Service | Promise<Service>>;
+}
+
+/**
+ * Everything that an agent runs beside its cluster node, in the order of start. To add a service, write a file with its
+ * start function and add an entry here. A start function that throws an AgentStartError ends the agent.
+ */
+export const services: readonly ServiceEntry[] = [
+  {
+    // First, so that it misses no event. A reload may add handlers to an agent that had none.
+    isEnabled: () => true,
+    load: async () => (await import('../handlers/handler-service.js')).startHandlers,
+  },
+  {
+    isEnabled: ({ discover }) => discover !== '',
+    load: async () => (await import('../discovery/discovery.js')).startDiscovery,
+  },
+  {
+    isEnabled: ({ startJoin, retryJoin }) => [...startJoin, ...retryJoin].some(isProviderAddress),
+    load: async () => (await import('../providers/search.js')).startSearch,
+  },
+  {
+    isEnabled: ({ httpAddr }) => httpAddr !== '',
+    load: async () => (await import('../http/http-service.js')).startHttp,
+  },
+  {
+    isEnabled: () => true,
+    load: async () => (await import('../rpc/rpc-server.js')).startRpc,
+  },
+];

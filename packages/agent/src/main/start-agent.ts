@@ -1,0 +1,111 @@
+import { join } from 'node:path';
+import type { Logger } from '@tserf/core';
+import { KeyringFileError, readKeyringFile } from '@tserf/core/internal';
+import { type AgentConfig, defaultConfig } from '../config/agent-config.js';
+import { EventLoop } from '../events/event-loop.js';
+import { type Log, type LogRecord, logRecord } from '../log/log-record.js';
+import { LogRing } from '../log/log-ring.js';
+import { Agent } from '../node/agent.js';
+import { RpcListener } from '../rpc/rpc-listener.js';
+import { dataFolder } from '../system/data-dir.js';
+import { AgentStartError } from '../system/start-error.js';
+import { LocalTags } from '../tags/local-tags.js';
+import { TagsFileError } from '../tags/tags-file.js';
+import { services } from './services.js';
+import { startCluster } from './start-cluster.js';
+
+/** The node's name, and all settings that differ from Serf's defaults. */
+export interface AgentOptions extends Partial<AgentConfig> {
+  readonly node: string;
+}
+
+export interface StartOptions {
+  /** Called for every log record of every level. */
+  readonly onLog?: ((record: LogRecord) => void) | undefined;
+  /** The RPC port, if it is open already. */
+  readonly rpcListener?: RpcListener | undefined;
+}
+
+/**
+ * Starts an agent: a node of the cluster and the services beside it, such as the RPC server. It joins no other node by
+ * itself. Several agents may run in one process.
+ *
+ * ```ts
+ * const agent = await startAgent({ node: 'web-1', bind: { host: '127.0.0.1', port: 7946 } });
+ * await agent.join(['10.0.0.5']);
+ * ```
+ *
+ * @throws {AgentStartError} when an address, a file or a service cannot be used; then nothing stays open
+ */
+export async function startAgent(
+  options: AgentOptions,
+  {
+    onLog,
+    rpcListener = new RpcListener(options.rpcAddr ?? defaultConfig.rpcAddr),
+  }: StartOptions = {},
+): Promise<Agent> {
+  const config: AgentConfig = { ...defaultConfig, ...options };
+  const logs = new LogRing();
+  let hasFailed = false;
+  const log: Log = (level, text) => {
+    const record = logRecord(level, text, new Date());
+    logs.add(record);
+    if (!hasFailed) onLog?.(record);
+  };
+  const events = new EventLoop();
+  let agent: Agent | undefined;
+  try {
+    const tags = await openTags(config, log);
+    const downFile = join(dataFolder(config), '.down');
+    await tags.restoreDown(downFile, (changes) => cluster.updateTags(changes));
+    await logKeyring(config, log);
+    log('INFO', 'agent: Serf agent starting');
+    const [cluster, ...starts] = await Promise.all([
+      startCluster(
+        { ...config, tags: tags.current },
+        { onEvent: (event) => events.take(event), logger: engineLogger(log) },
+      ),
+      // The code of the services is loaded while the engine's thread starts.
+      ...services.filter(({ isEnabled }) => isEnabled(config)).map(({ load }) => load()),
+    ]);
+    agent = new Agent({ config, logs, log, events, tags, cluster, rpcListener });
+    for (const start of starts) agent.addService(await start(agent));
+    return agent;
+  } catch (error) {
+    // The log lines of the shutdown would hide the reason.
+    hasFailed = true;
+    await (agent?.shutdown() ?? rpcListener.close());
+    throw error;
+  }
+}
+
+function engineLogger(log: Log): Logger {
+  return {
+    debug: (text) => log('DEBUG', text),
+    info: (text) => log('INFO', text),
+    warn: (text) => log('WARN', text),
+    error: (text) => log('ERR', text),
+  };
+}
+
+/** The node's tags, from the tags file if there is one. */
+async function openTags(config: AgentConfig, log: Log): Promise<LocalTags> {
+  try {
+    return await LocalTags.open(config, log);
+  } catch (cause) {
+    if (!(cause instanceof TagsFileError)) throw cause;
+    const message = `Failed to setup the Serf agent: ${cause.message}`;
+    throw new AgentStartError('SETUP_FAILED', message, { cause });
+  }
+}
+
+/** Logs the number of keys in the keyring file. The cluster node reads the file itself and reports what is wrong with it. */
+async function logKeyring({ keyringFile, encryptionKey }: AgentConfig, log: Log): Promise<void> {
+  if (keyringFile === undefined || encryptionKey !== undefined) return;
+  try {
+    const { count } = await readKeyringFile(keyringFile);
+    log('INFO', `agent: Restored keyring with ${count} keys from ${keyringFile}`);
+  } catch (error) {
+    if (!(error instanceof KeyringFileError)) throw error;
+  }
+}

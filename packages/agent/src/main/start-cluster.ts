@@ -1,0 +1,64 @@
+import { Cluster, ClusterError, type ClusterOptions } from '@tserf/core';
+import { joinHostPort } from '@tserf/core/internal';
+import type { AgentConfig } from '../config/agent-config.js';
+import { isProviderAddress } from '../providers/provider-address.js';
+import { AgentStartError } from '../system/start-error.js';
+
+/**
+ * Starts the cluster node with the settings of an agent.
+ *
+ * @throws {AgentStartError} with Serf's text
+ */
+export async function startCluster(
+  config: AgentConfig,
+  listeners: Pick<ClusterOptions, 'onEvent' | 'logger'>,
+): Promise<Cluster> {
+  try {
+    return await Cluster.start({
+      ...listeners,
+      node: config.node,
+      bind: joinHostPort(config.bind.host, config.bind.port),
+      tags: config.tags,
+      protocol: config.protocol,
+      profile: config.profile,
+      compression: config.compression,
+      label: config.cluster,
+      ...(config.advertise && {
+        advertise: joinHostPort(config.advertise.host, config.advertise.port),
+      }),
+      ...(config.encryptionKey && { encryptionKey: config.encryptionKey }),
+      ...(config.keyringFile && { keyringFile: config.keyringFile }),
+      // A service of the agent looks the others up again.
+      seeds: [...config.startJoin, ...config.retryJoin].filter((text) => !isProviderAddress(text)),
+      ...(config.snapshotPath && { snapshotFile: config.snapshotPath }),
+      rejoinAfterLeave: config.rejoinAfterLeave,
+      serf: {
+        // The engine may reach a seed before the next attempt of `retry_join` does.
+        replaySeeds: config.replayOnJoin,
+        broadcastTimeoutMs: config.broadcastTimeoutMs,
+        reconnectIntervalMs: config.reconnectIntervalMs,
+        // A short interval, as in tests, makes everything quick that brings back or removes failed members.
+        ...(config.reconnectIntervalMs > 0 && {
+          healIntervalMs: Math.min(30_000, config.reconnectIntervalMs),
+          reapIntervalMs: Math.min(15_000, config.reconnectIntervalMs),
+        }),
+        reconnectTimeoutMs: config.reconnectTimeoutMs,
+        tombstoneTimeoutMs: config.tombstoneTimeoutMs,
+        disableCoordinates: config.disableCoordinates,
+        userEventSizeLimit: config.userEventSizeLimit,
+        querySizeLimit: config.querySizeLimit,
+        queryResponseSizeLimit: config.queryResponseSizeLimit,
+        queryResponseStreamLimit: config.queryResponseStreamLimit,
+        disableNameResolution: config.disableNameResolution,
+      },
+    });
+  } catch (cause) {
+    if (!(cause instanceof ClusterError)) throw cause;
+    // Serf reads the keys before it creates its gossip layer, and words such errors differently.
+    const [code, failed] =
+      cause.code === 'BAD_KEYRING_FILE'
+        ? (['SETUP_FAILED', 'Failed to setup the Serf agent'] as const)
+        : (['GOSSIP_FAILED', 'Failed to start the Serf agent: Error creating Serf'] as const);
+    throw new AgentStartError(code, `${failed}: ${cause.message}`, { cause });
+  }
+}

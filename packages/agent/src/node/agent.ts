@@ -1,0 +1,370 @@
+import { arch, availableParallelism, cpus, platform } from 'node:os';
+import type { HandlerRecord, Stats } from '@tserf/client';
+import { auditQuery, execQuery } from '@tserf/client/protocol';
+import {
+  type Cluster,
+  ClusterError,
+  type ClusterEvent,
+  type Coordinate,
+  JoinError,
+  type KeyReport,
+  type Query,
+  type QueryOptions,
+  type QueryResponder,
+  type SerfMember,
+  type TagChanges,
+} from '@tserf/core';
+import { errorText, goQuote, printable, statsOf } from '@tserf/core/internal';
+import { unwrapPayload } from '@tserf/signing';
+import { Access } from '../access/access.js';
+import { requestAction } from '../access/actions.js';
+import type { Action } from '../access/rights.js';
+import { type AgentConfig, type ReloadableConfig, reloadableOf } from '../config/agent-config.js';
+import type { EventLoop } from '../events/event-loop.js';
+import { eventText } from '../events/event-pattern.js';
+import type { Log } from '../log/log-record.js';
+import type { LogRing } from '../log/log-ring.js';
+import { limitedLog } from '../log/rare-log.js';
+import { Telemetry } from '../metrics/telemetry.js';
+import type { PluginGauge } from '../plugins/plugin-runner.js';
+import { isProviderAddress, maskSecrets } from '../providers/provider-address.js';
+import type { RpcListener } from '../rpc/rpc-listener.js';
+import type { LocalTags } from '../tags/local-tags.js';
+import type { Service } from './service.js';
+
+/** Why an agent has ended: on request, or because its engine failed or lost its name to another member. */
+export type AgentEnd =
+  | { readonly type: 'shutdown' }
+  | { readonly type: 'failed'; readonly error: Error };
+
+export interface AgentParts {
+  readonly config: AgentConfig;
+  readonly logs: LogRing;
+  readonly log: Log;
+  readonly events: EventLoop;
+  readonly tags: LocalTags;
+  readonly cluster: Cluster;
+  readonly rpcListener: RpcListener;
+}
+
+/**
+ * A running agent: one node of the cluster, with the operations that RPC clients, services and the command line call.
+ * Each operation writes the log lines that Serf writes. `startAgent` creates it.
+ */
+export class Agent {
+  /** The latest log records, for monitors. */
+  readonly logs: LogRing;
+  /** Writes a log record. `text` begins with its component: `agent: …`. */
+  readonly log: Log;
+  readonly telemetry: Telemetry;
+  /** The rights of clients. The methods of the agent do not check them: the service that takes a request does. */
+  readonly access: Access;
+  /** The RPC port. The RPC service takes its clients from here. */
+  readonly rpcListener: RpcListener;
+  /** Resolves when the agent has ended, for whatever reason. */
+  readonly closed: Promise<AgentEnd>;
+  #config: AgentConfig;
+  readonly #cluster: Cluster;
+  readonly #tags: LocalTags;
+  readonly #events: EventLoop;
+  /** Clients can cause these lines at will. */
+  readonly #failureLog = limitedLog(
+    (...line) => this.log(...line),
+    60,
+    'agent: Too many requests fail; further ones are not logged for a minute',
+  );
+  readonly #services: Service[] = [];
+  readonly #leaving = new AbortController();
+  #shutdown: Promise<void> | undefined;
+
+  constructor({ config, logs, log, events, tags, cluster, rpcListener }: AgentParts) {
+    this.#config = config;
+    this.access = new Access(config);
+    this.logs = logs;
+    this.log = log;
+    this.rpcListener = rpcListener;
+    this.#events = events;
+    this.#tags = tags;
+    this.#cluster = cluster;
+    this.telemetry = new Telemetry({ config, log, readEngine: () => cluster.metrics() });
+    this.addService(this.telemetry);
+    this.subscribe((event) => log('INFO', `agent: Received event: ${eventText(event)}`));
+    this.closed = cluster.closed.then(
+      () => ({ type: 'shutdown' }),
+      (error: Error) => this.#clusterFailed(error),
+    );
+  }
+
+  /** The settings in use, including what a reload has changed. */
+  get config(): AgentConfig {
+    return this.#config;
+  }
+
+  /** Where RPC listens. The port is the real one, also when 0 was configured. */
+  get rpcAddress(): { readonly host: string; readonly port: number } {
+    return this.rpcListener.address;
+  }
+
+  /** Where gossip listens. The port is the real one, also when 0 was configured. */
+  get bindAddress(): { readonly host: string; readonly port: number } {
+    return this.#cluster.bind;
+  }
+
+  /** This node as the others see it. */
+  get local(): SerfMember {
+    return this.#cluster.local;
+  }
+
+  /** Aborted when this node begins to leave the cluster, or ends without a leave. */
+  get leaving(): AbortSignal {
+    return this.#leaving.signal;
+  }
+
+  members(): readonly SerfMember[] {
+    return this.#cluster.members;
+  }
+
+  /**
+   * Contacts all addresses and resolves to the number of those that answered.
+   *
+   * @throws {JoinError} when none answered
+   */
+  async join(
+    addresses: readonly string[],
+    options: { readonly replay?: boolean } = {},
+  ): Promise<number> {
+    const { replay = false } = options;
+    const shown = printable(maskSecrets(addresses.join(' ')));
+    this.log('INFO', `agent: joining: [${shown}] replay: ${replay}`);
+    if (addresses.some(isProviderAddress)) throw new JoinError([providerRefusal]);
+    const joining = this.#cluster.join(addresses, { replay });
+    const count = await this.#logFailure('error joining', joining);
+    if (count > 0) this.log('INFO', `agent: joined: ${count} nodes`);
+    return count;
+  }
+
+  /** Leaves the cluster. Resolves when the others know, after about a second. The agent still answers until `shutdown`. */
+  leave(): Promise<void> {
+    this.log('INFO', 'agent: requesting graceful leave from Serf');
+    this.#leaving.abort();
+    return this.#cluster.leave();
+  }
+
+  /** Changes a failed member to a member that left. `prune` removes it from the member list at once. */
+  async forceLeave(node: string, options: { readonly prune: boolean }): Promise<void> {
+    const how = options.prune ? ' (prune)' : '';
+    this.log('INFO', `agent: Force leaving node${how}: ${printable(node)}`);
+    await this.#logFailure('failed to remove node', this.#cluster.forceLeave(node, options));
+  }
+
+  /** Changes this node's tags, first in the tags file. Resolves when the change was sent to the cluster. */
+  updateTags(changes: TagChanges): Promise<void> {
+    return this.#tags.update(changes, (changes) => this.#cluster.updateTags(changes));
+  }
+
+  /**
+   * Sets a tag for a plugin; without a value, removes what the plugin has set. A node that leaves keeps its tags: without `drain=true`, it
+   * would get traffic once more.
+   */
+  async setPluginTag(plugin: object, name: string, value: string | undefined): Promise<void> {
+    if (this.#leaving.signal.aborted) return;
+    await this.#tags.setForPlugin(plugin, name, value, async (changes) => {
+      if (!this.#leaving.signal.aborted) await this.#cluster.updateTags(changes);
+    });
+  }
+
+  /** Sends a user event to every member. Resolves when it was sent. */
+  async event(name: string, payload: Uint8Array | undefined, coalesce: boolean): Promise<void> {
+    const text = `${printable(name)}. Coalesced: ${coalesce}. Payload: ${shown(payload)}`;
+    this.log('DEBUG', `agent: Requesting user event send: ${text}`);
+    const sending = this.#cluster.event(name, payload, { coalesce });
+    await this.#logFailure('failed to send user event', sending);
+  }
+
+  /** Sends a query. Resolves when it was sent; the answers come over the returned query. */
+  query(name: string, payload: Uint8Array | undefined, options: QueryOptions): Promise<Query> {
+    // These are for one member, and repeat quickly. Neither the other members nor the log should see them.
+    if (name === execQuery || name === auditQuery)
+      return this.#cluster.query(name, payload, { ...options, isDirect: true });
+    const text = `${printable(name)}. Payload: ${shown(payload)}`;
+    this.log('DEBUG', `agent: Requesting query send: ${text}`);
+    const sending = this.#cluster.query(name, payload, options).catch((error) => {
+      const isTooLarge = errorText(error).includes('query exceeds limit');
+      if (!isTooLarge || unwrapPayload(payload) === undefined) throw error;
+      // With the signature of an RSA key, no query is small enough for gossip.
+      const alive = this.members().flatMap((each) => (each.status === 'alive' ? each.name : []));
+      const filterNodes = options.filterNodes?.length ? options.filterNodes : alive;
+      return this.#cluster.query(name, payload, { ...options, filterNodes, isDirect: true });
+    });
+    return this.#logFailure('failed to start user query', sending);
+  }
+
+  installKey(key: string): Promise<KeyReport> {
+    this.log('INFO', 'agent: Initiating key installation');
+    return this.#cluster.installKey(key);
+  }
+
+  useKey(key: string): Promise<KeyReport> {
+    this.log('INFO', 'agent: Initiating primary key change');
+    return this.#cluster.useKey(key);
+  }
+
+  removeKey(key: string): Promise<KeyReport> {
+    this.log('INFO', 'agent: Initiating key removal');
+    return this.#cluster.removeKey(key);
+  }
+
+  listKeys(): Promise<KeyReport> {
+    this.log('INFO', 'agent: Initiating key listing');
+    return this.#cluster.listKeys();
+  }
+
+  /** The network coordinate of a member; undefined when it is unknown. */
+  coordinate(node: string): Promise<Coordinate | undefined> {
+    return this.#cluster.coordinate(node);
+  }
+
+  /**
+   * Applies those settings of a new configuration that can change while the agent runs. Tags that were set at run time
+   * stay. Rejects when the new tags cannot be set; all other settings are applied in this case, too.
+   */
+  async reload(config: ReloadableConfig): Promise<void> {
+    const before = this.#config;
+    this.#config = { ...before, ...reloadableOf(config) };
+    this.access.configure(this.#config);
+    await Promise.all(this.#services.map((service) => service.reload?.(config)));
+    try {
+      await this.#tags.reload(before.tags, config.tags, (changes) =>
+        this.#cluster.updateTags(changes),
+      );
+    } catch (error) {
+      // The next reload tries again.
+      if (this.#config.tags === config.tags) this.#config = { ...this.#config, tags: before.tags };
+      throw error;
+    }
+  }
+
+  /**
+   * The sections that `serf info` shows (protocol/rpc §8.14). All values are text. Operating system and processor have Go's
+   * names, so that dashboards made for Serf work. `goroutines` counts what keeps the event loop alive.
+   */
+  async stats(): Promise<Stats> {
+    const counters = statsOf(this.telemetry.metrics.read());
+    const own: Stats = {
+      agent: { name: this.config.node, pid: String(process.pid), ...counters },
+      runtime: {
+        os: platform() === 'win32' ? 'windows' : platform(),
+        arch: goArchitectures.get(arch()) ?? arch(),
+        version: `node${process.version}`,
+        max_procs: String(availableParallelism()),
+        goroutines: String(process.getActiveResourcesInfo().length),
+        cpu_count: String(cpus().length),
+      },
+      serf: await this.#cluster.stats(),
+      tags: this.local.tags,
+    };
+    return Object.assign(own, ...this.#services.map((service) => service.stats?.()));
+  }
+
+  /**
+   * Hands a request to the plugin of this agent that runs as handler `handler`, and resolves to its answer. Rejects with the plugin's
+   * message when it refuses, or when there is no such handler.
+   */
+  async request(handler: string, payload: Uint8Array | undefined): Promise<Uint8Array | undefined> {
+    const service = this.#services.find(({ request }) => request !== undefined);
+    return service?.request?.(handler, payload);
+  }
+
+  /** The right that a client needs for this `request`. */
+  requestAction(handler: string, payload: Uint8Array | undefined): Action {
+    const reads = this.#services.flatMap((service) => service.reads?.(handler) ?? []);
+    return requestAction(handler, payload, reads);
+  }
+
+  /** All event handlers with their state. */
+  handlers(): readonly HandlerRecord[] {
+    return this.#services.flatMap((service) => service.handlers?.() ?? []);
+  }
+
+  /** The figures that plugins report at present. */
+  gauges(): readonly PluginGauge[] {
+    return this.#services.flatMap((service) => service.gauges?.() ?? []);
+  }
+
+  /** Sends a query between agents. It is not logged: a dashboard sends so many that they would push out all other records. */
+  askAgents(name: string, payload: string | undefined, options: QueryOptions): Promise<Query> {
+    return this.#cluster.query(name, payload, options);
+  }
+
+  /** Answers queries between agents, which are no events: their names begin with `_serf_tserf_`. */
+  onQuery(name: string, responder: QueryResponder): void {
+    this.#cluster.onQuery(name, responder);
+  }
+
+  /** Calls `listener` for every event, coalesced as in Serf, until the returned function is called. */
+  subscribe(listener: (event: ClusterEvent) => void): () => void {
+    return this.#events.subscribe(listener);
+  }
+
+  /** Adds a service that stops with the agent. */
+  addService(service: Service): void {
+    this.#services.push(service);
+  }
+
+  /** Ends everything. Without a `leave` before, the others see a failure. Safe to call twice. */
+  shutdown(): Promise<void> {
+    this.#shutdown ??= this.#end();
+    return this.#shutdown;
+  }
+
+  async #end(): Promise<void> {
+    this.log('INFO', 'agent: requesting serf shutdown');
+    this.#leaving.abort();
+    this.#events.stop();
+    await Promise.all([
+      ...this.#services.map((service) => service.stop()),
+      this.rpcListener.close(),
+      this.#cluster.shutdown(),
+    ]);
+    this.access.revokeIssued();
+    this.log('INFO', 'agent: shutdown complete');
+  }
+
+  async #clusterFailed(error: Error): Promise<AgentEnd> {
+    if (error instanceof ClusterError && error.code === 'NAME_CONFLICT') {
+      this.log('WARN', 'agent: Serf shutdown detected, quitting');
+      await this.shutdown();
+    }
+    return { type: 'failed', error };
+  }
+
+  async #logFailure<T>(what: string, work: Promise<T>): Promise<T> {
+    try {
+      return await work;
+    } catch (error) {
+      this.#failureLog('WARN', `agent: ${what}: ${errorText(error)}`);
+      throw error;
+    }
+  }
+}
+
+const goArchitectures: ReadonlyMap<string, string> = new Map([
+  ['x64', 'amd64'],
+  ['ia32', '386'],
+]);
+
+/** A provider can be any file, and RPC clients must not choose what code an agent runs. */
+const providerRefusal =
+  'an agent asks providers only for start_join and retry_join (use "tserf join", which asks them itself)';
+
+/**
+ * The log shows at most this much of a payload. It is written before the size is checked, each byte may take four
+ * characters when it is quoted, and a log record has a size limit.
+ */
+const shownBytes = 2_048;
+
+/** A payload for the log, quoted as in Go. */
+function shown(payload: Uint8Array = new Uint8Array()): string {
+  const quoted = goQuote(payload.subarray(0, shownBytes));
+  return payload.length > shownBytes ? `${quoted}… (${payload.length} bytes in all)` : quoted;
+}

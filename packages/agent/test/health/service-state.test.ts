@@ -1,0 +1,35 @@
+import { expect, test } from 'vitest';
+import { afterCheck, newService } from '../../src/health/service-state.js';
+
+const limits = { failures: 3, recoveries: 2 };
+
+/** The state after each result, `+` or `-`: up or down, as a capital letter while the service flaps. */
+function states(results: string, first = newService): string {
+  let state = first;
+  const letters = [...results].map((result) => {
+    state = afterCheck(state, result === '-' ? { problem: 'status 503' } : {}, limits);
+    const letter = state.isDown ? 'd' : 'u';
+    return state.isFlapping ? letter.toUpperCase() : letter;
+  });
+  return letters.join('');
+}
+
+test('a service is down after three failures in a row, and up after two good answers', () => {
+  expect(states('+--+---++')).toBe('uuuuuuddu');
+});
+
+test('the first check after a start decides at once', () => {
+  expect(states('-++')).toBe('ddu');
+  expect(states('+', { ...newService, isDown: true })).toBe('u');
+});
+
+test('a service that flaps stays down until its results are steady', () => {
+  const seen = states(`+${'------++++++'.repeat(5)}${'+'.repeat(50)}`);
+
+  expect(seen).toMatch(/^u(uuddddduuuu.)+/);
+  expect(seen).toMatch(/D{35,}u+$/);
+});
+
+test('a service of which every other check fails flaps, but is not down', () => {
+  expect(states('+-+-+-+-')).toBe('uuuuuuUU');
+});

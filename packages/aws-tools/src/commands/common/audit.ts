@@ -1,0 +1,48 @@
+import type { Result } from '@tserf/command';
+import {
+  bool,
+  exitCodeOf,
+  type FlagTable,
+  type FlagValues,
+  failOnFlag,
+  findingTable,
+  integer,
+  showValue,
+} from '@tserf/command';
+import type { Audit } from '../../index.js';
+import { vpcFlag } from './flags.js';
+
+/** The flags of all audits. */
+export const auditFlags = {
+  ...vpcFlag,
+  'gossip-port': integer('PORT', 'The port of the cluster.', 7946),
+  ...failOnFlag('high'),
+  fix: bool('Show the fewest changes after which nothing as bad as -fail-on is left.', false),
+  apply: bool('Make these changes.', false),
+} satisfies FlagTable;
+
+/** The findings of an audit, and with -fix or -apply the changes. Makes them for -apply. */
+export async function finishAudit(
+  audit: Audit,
+  flags: FlagValues<typeof auditFlags>,
+): Promise<Result> {
+  const limit = flags['fail-on'];
+  const fix = flags.fix || flags.apply ? audit.planFix(limit) : undefined;
+  if (flags.apply) await fix?.apply();
+
+  const changes = fix?.changes.map(showValue) ?? [];
+  const left = flags.apply ? (fix?.findings ?? []) : audit.findings;
+  const exitCode = exitCodeOf(left, limit);
+  const blocks = [findingTable(audit.findings)];
+  if (changes.length > 0) {
+    blocks.push([flags.apply ? 'Changed:' : 'To fix it:', ...changes].join('\n'));
+  } else if (fix !== undefined && exitCode !== 0) {
+    blocks.push('No change of rules would fix this.');
+  }
+  const findings = audit.findings.map(({ severity, text, subjects }) => ({
+    severity,
+    text,
+    subjects,
+  }));
+  return { text: blocks.join('\n\n'), json: { findings, changes, applied: flags.apply }, exitCode };
+}

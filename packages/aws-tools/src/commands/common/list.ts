@@ -1,0 +1,22 @@
+import type { Command, CommandText, FlagTable, FlagValues } from '@tserf/command';
+import { formatTable, toJson, type Value } from '@tserf/command';
+import { type AwsWorld, defineAwsCommand } from './client.js';
+
+interface Listing<T extends FlagTable, Item> extends CommandText {
+  readonly flags?: T;
+  read(world: AwsWorld, flags: FlagValues<T>): Promise<readonly Item[]>;
+  readonly titles: readonly string[];
+  row(item: Item): readonly Value[];
+}
+
+/** Makes a command without arguments that lists things of a region. */
+export function defineList<const T extends FlagTable, Item>(listing: Listing<T, Item>): Command {
+  const { read, titles, row, ...definition } = listing;
+  return defineAwsCommand({
+    ...definition,
+    async run({ flags }, world) {
+      const items = await read(world, flags);
+      return { text: formatTable(titles, items.map(row)), json: toJson(items) };
+    },
+  });
+}

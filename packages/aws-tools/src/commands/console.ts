@@ -1,0 +1,25 @@
+import { showText, showValue } from '@tserf/command';
+import { defineAwsCommand } from './common/client.js';
+import { checkSelection, clusterFlag, selectionOf } from './common/instances.js';
+
+export const command = defineAwsCommand({
+  usage: 'aws console [options] [instance ...]',
+  description:
+    'Shows what instances have printed while they started, the output of their user data included. AWS has it some minutes after the start.',
+  flags: { ...clusterFlag },
+  examples: [['tserf aws console -cluster=lab', 'See why the agents of a cluster do not appear.']],
+  check: checkSelection,
+  async run(context, { tools, aws, signal }) {
+    const outputs = [];
+    for (const instance of await tools.findInstances(aws, selectionOf(context), signal)) {
+      const { id, name = null } = instance;
+      outputs.push({ id, name, output: await tools.consoleOutput(aws, instance, signal) });
+    }
+    const texts = outputs.map(({ id, name, output }) => {
+      const text = showText(output.replaceAll('\r\n', '\n')).trimEnd();
+      const title = outputs.length > 1 ? `==> ${showValue(name ?? id)} <==\n` : '';
+      return `${title}${text || 'There is no output yet.'}`;
+    });
+    return { text: texts.join('\n\n') || 'There are no instances.', json: outputs };
+  },
+});

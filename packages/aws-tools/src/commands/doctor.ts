@@ -1,0 +1,15 @@
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+import { checksResult } from '@tserf/command';
+import { defineAwsCommand } from './common/client.js';
+
+export const command = defineAwsCommand({
+  usage: 'aws doctor [options]',
+  description:
+    'Checks your AWS credentials, the region, the clock of this machine, and the most important permissions. Changes nothing. Exits with 1 if something is wrong.',
+  async run({ io }, { tools, aws, signal }) {
+    const { AWS_SHARED_CREDENTIALS_FILE: file } = io.env;
+    const credentialsFile = file || join(homedir(), '.aws', 'credentials');
+    return checksResult(await tools.checkAws(aws, { signal, credentialsFile }));
+  },
+});

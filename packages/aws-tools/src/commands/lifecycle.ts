@@ -1,0 +1,66 @@
+import type { Command, CommandText } from '@tserf/command';
+import { isConfirmed, showValue, yesFlag } from '@tserf/command';
+import type { InstanceChange } from '../index.js';
+import { defineAwsCommand } from './common/client.js';
+import { dryRunFlag } from './common/flags.js';
+import { checkSelection, clusterFlag, selectionOf } from './common/instances.js';
+
+const done = { start: 'Started', stop: 'Stopped', terminate: 'Terminated' } as const;
+
+/** Instances in these states need no change. */
+const settled: Readonly<Record<InstanceChange, readonly string[]>> = {
+  start: ['pending', 'running'],
+  stop: ['stopping', 'stopped', 'shutting-down', 'terminated'],
+  terminate: ['shutting-down', 'terminated'],
+};
+
+/** Makes the command for a change of the selected instances. */
+function defineChange(change: InstanceChange, help: Omit<CommandText, 'usage'>): Command {
+  const isFinal = change === 'terminate';
+  return defineAwsCommand({
+    usage: `aws ${change} [options] [instance ...]`,
+    ...help,
+    flags: { ...(isFinal && yesFlag), ...clusterFlag, ...dryRunFlag },
+    check: checkSelection,
+    async run(context, { tools, aws, signal }) {
+      const { flags, io } = context;
+      const selection = selectionOf(context);
+      const found = await tools.findInstances(aws, selection, signal);
+      // In a cluster, some may be ending. EC2 would refuse to start them, and the others with them.
+      const isOver = (state: string) => 'cluster' in selection && state === 'shutting-down';
+      const open = found.filter(({ state }) => !settled[change].includes(state) && !isOver(state));
+      if (isFinal) {
+        for (const { id, name, tags } of open)
+          tools.refuseForeign(`the instance "${name ?? id}"`, tags);
+      }
+      const ids = open.map(({ id }) => id);
+      const names = open.map(({ name, id }) => showValue(name ?? id)).join(', ');
+      if (open.length === 0) return { text: 'Nothing to do.', json: { changed: [] } };
+      if (flags['dry-run']) {
+        await tools.changeInstances(aws, change, open, { isDryRun: true });
+        return { text: `AWS would ${change} ${names}.`, json: { would_change: ids } };
+      }
+      if (isFinal && !(await isConfirmed(io, `Terminate ${names}?`, flags.yes === true))) return 1;
+      await tools.changeInstances(aws, change, open);
+      return { text: `${done[change]} ${names}.`, json: { changed: ids } };
+    },
+  });
+}
+
+export const start = defineChange('start', {
+  description:
+    'Starts stopped instances, by ID or name. They get other public addresses than before. "tserf aws wait" tells when they are up.',
+  examples: [['tserf aws start -cluster=lab', 'Start all instances of a cluster.']],
+});
+
+export const stop = defineChange('stop', {
+  description:
+    'Stops instances, by ID or name. Their disks remain, and still cost money; "tserf aws start" starts them again.',
+  examples: [['tserf aws stop lab-001', 'Stop one instance.']],
+});
+
+export const terminate = defineChange('terminate', {
+  description:
+    'Ends instances for good, by ID or name, and deletes their disks. Refuses instances that tserf has not launched.',
+  examples: [['tserf aws terminate lab-003 -yes', 'Terminate an instance in a script.']],
+});

@@ -1,0 +1,24 @@
+import { defineCommand, formatFlag, printLine, runOperation } from '@tserf/command';
+
+export const command = defineCommand({
+  usage: 'aws peers [options] address ...',
+  description:
+    'Prints the addresses that an agent with this address in -retry-join would find, one on each line.',
+  flags: formatFlag,
+  examples: [
+    [
+      "tserf aws peers 'provider=aws tag_key=tserf:cluster tag_value=lab'",
+      'Find the running instances of the cluster lab.',
+    ],
+  ],
+  async run(context) {
+    // Without quotes, the shell splits the address.
+    const address = context.args.join(' ');
+    return runOperation(context, 'nothing is left.', async (signal) => {
+      const { findAddresses } = await import('@tserf/agent');
+      const found = await findAddresses(address, { signal });
+      if (found.length === 0) printLine(context.io.stderr, 'No members found.');
+      return { text: found.join('\n') || undefined, json: found };
+    });
+  },
+});

@@ -1,0 +1,27 @@
+import { alignColumns, showValue, toJson } from '@tserf/command';
+import type { Instance } from '../index.js';
+import { defineAwsCommand } from './common/client.js';
+import { checkSelection, clusterFlag, selectionOf } from './common/instances.js';
+
+export const command = defineAwsCommand({
+  usage: 'aws show [options] [instance ...]',
+  description: 'Shows everything about instances: addresses, network, key, tags.',
+  flags: { ...clusterFlag },
+  examples: [['tserf aws show lab-001', 'Choose an instance by its name.']],
+  check: checkSelection,
+  async run(context, { tools, aws, signal }) {
+    const instances = await tools.findInstances(aws, selectionOf(context), signal);
+    const text = instances.map(details).join('\n\n');
+    return { text: text || 'There are no instances.', json: toJson(instances) };
+  },
+});
+
+function details({ tags, securityGroups, ...instance }: Instance): string {
+  const fields = Object.entries(toJson(instance) ?? {});
+  const rows = [
+    ...fields.map(([field, value]) => [field.replaceAll('_', ' '), `${value ?? ''}`]),
+    ['security groups', securityGroups.join(' ')],
+    ...[...tags].map(([key, value]) => ['tag', `${key}=${value}`]),
+  ];
+  return alignColumns(rows.map(([field = '', value = '']) => [field, showValue(value || '-')]));
+}

@@ -1,0 +1,41 @@
+import { choice, duration, integer, progressFlag, stepPrinter, toJson } from '@tserf/command';
+import { doStep, OperationError } from '@tserf/core/internal';
+import { defineAwsCommand } from './common/client.js';
+import { checkSelection, clusterFlag, instanceTable, selectionOf } from './common/instances.js';
+
+const goals = ['running', 'reachable', 'ssh', 'stopped', 'terminated'] as const;
+
+export const command = defineAwsCommand({
+  usage: 'aws wait [options] [instance ...]',
+  description:
+    'Waits until all instances have reached a state. Exits with 6 if they take too long, and says what was seen last.',
+  flags: {
+    for: choice(
+      'STATE',
+      'running; reachable: both status checks of AWS have passed; ssh: a server answers; stopped; terminated.',
+      goals,
+      'reachable',
+    ),
+    port: integer('PORT', 'The port of ssh.', 22),
+    timeout: duration('DURATION', 'How long to wait. Default: 10m.', 600_000),
+    ...clusterFlag,
+    ...progressFlag,
+  },
+  examples: [['tserf aws wait -cluster=lab -for=ssh', 'Wait until you can log in everywhere.']],
+  check: checkSelection,
+  async run(context, { tools, aws, signal }) {
+    const { args, flags, io } = context;
+    const goal = flags.for;
+    const found = await tools.findInstances(aws, selectionOf(context), signal);
+    // The instances of a cluster may have terminated before.
+    if (found.length === 0 && goal !== 'terminated')
+      throw new OperationError('NOT_FOUND', `there are no instances in "${flags.cluster}"`);
+    const ids = found.map(({ id }) => id);
+    const options = { signal, timeoutMs: flags.timeout, sshPort: flags.port };
+    const onStep = stepPrinter(io, flags.progress);
+    const instances = await doStep({ onStep }, goal, flags.cluster ?? args.join(', '), () =>
+      tools.waitForInstances(aws, ids, goal, options),
+    );
+    return { text: instanceTable(instances), json: toJson(instances) };
+  },
+});

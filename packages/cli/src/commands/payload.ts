@@ -1,0 +1,55 @@
+import { createReadStream } from 'node:fs';
+import type { Io } from '@tserf/command';
+import { CommandError, type FlagTable, showValue, text } from '@tserf/command';
+import { errorText } from '@tserf/core/internal';
+
+/** Far above the limit of any agent. An endless pipe must not fill the memory. */
+const PAYLOAD_LIMIT_BYTES = 1024 * 1024;
+
+export const payloadFlag = {
+  'payload-file': text(
+    'FILE',
+    'Read the payload from a file instead of the command line; "-" is standard input.',
+  ),
+} satisfies FlagTable;
+
+/**
+ * Reads the payload of an event or a query from an argument or a file. No payload is not the same as an empty payload
+ * (protocol/rpc §3.3). Rejects with a `CommandError`.
+ */
+export async function readPayload(
+  argument: string | undefined,
+  file: string | undefined,
+  io: Io,
+): Promise<Uint8Array | undefined> {
+  if (file === undefined) return argument === undefined ? undefined : argumentBytes(argument, io);
+  if (argument !== undefined)
+    throw new CommandError('give either a payload or -payload-file, not both');
+  try {
+    return await readAll(file === '-' ? io.input : createReadStream(file));
+  } catch (error) {
+    if (error instanceof CommandError) throw error;
+    throw new CommandError(`cannot read the payload: ${showValue(errorText(error))}`);
+  }
+}
+
+/** The bytes of the argument as they were typed. It is the last one of the command line. */
+function argumentBytes(argument: string, io: Io): Uint8Array {
+  const encoded = Buffer.from(argument);
+  if (!argument.includes('\ufffd')) return encoded;
+  const typed = io.lastArgument();
+  // The process may have been started in a way that changes the command line, so compare the text.
+  return typed !== undefined && Buffer.from(typed).toString() === argument ? typed : encoded;
+}
+
+async function readAll(source: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = [];
+  let size = 0;
+  for await (const chunk of source) {
+    size += chunk.length;
+    if (size > PAYLOAD_LIMIT_BYTES)
+      throw new CommandError(`the payload is larger than ${PAYLOAD_LIMIT_BYTES} bytes`);
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks);
+}

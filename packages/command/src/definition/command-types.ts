@@ -1,0 +1,110 @@
+import type { Io } from '../output/io.js';
+import type { JsonValue } from '../output/json.js';
+import type { Connect } from '../rpc/rpc-client.js';
+import type { FlagTable, FlagValues, GivenFlag, Syntax } from './flags.js';
+
+/** A row of the command table. The command's code is loaded when the command is called. */
+export interface CommandEntry {
+  readonly name: string;
+  /** One line for the list of commands. */
+  readonly synopsis: string;
+  load(): Promise<Command>;
+}
+
+/** What a command gets from the program that runs it. */
+export interface CommandWorld {
+  readonly io: Io;
+  readonly connect: Connect;
+  /** The whole command table. */
+  readonly commands: readonly CommandEntry[];
+  /** Exit code for a wrong command line. Default: 1. */
+  readonly usageCode?: number | undefined;
+}
+
+/** A command, or a group of commands such as `tserf config`. `defineCommand` and `defineCommandGroup` make them. */
+export interface Command {
+  readonly flags: FlagTable;
+  readonly argument?: ArgumentKind | undefined;
+  /** The commands of a group. */
+  readonly commands?: readonly CommandEntry[];
+  /** Whether another program runs these arguments. It has its own help and version flags. */
+  readonly passesOn?: (args: readonly string[]) => boolean;
+  /** `args` is everything after the command's name; a group finds the command to explain there. */
+  help(args?: readonly string[]): Promise<string>;
+  /** Runs on `args`, everything after the command's name, and returns the exit code. */
+  run(args: readonly string[], world: CommandWorld): Promise<number>;
+}
+
+/** What shells complete as an argument: the name of a member, a file, or one of several words. */
+export type ArgumentKind = 'node' | 'file' | readonly string[];
+
+/** The texts of a command's help. */
+export interface CommandText {
+  /**
+   * What follows `tserf `: `join [options] address ...`. The words behind `[options]` also say how many arguments the command
+   * takes: `name`, `[name]` if it may be missing, and `...` if there may be more.
+   */
+  readonly usage: string;
+  /** A paragraph, or several; the help wraps them. */
+  readonly description: string | readonly string[];
+  /** Command lines, each with its meaning. */
+  readonly examples?: readonly (readonly [command: string, meaning: string])[];
+}
+
+export interface CommandDefinition<T extends FlagTable> extends CommandText, Syntax {
+  readonly flags: T;
+  readonly argument?: ArgumentKind;
+  /** Says what is wrong with the flags and arguments, if anything. Called before `run`. */
+  check?(context: CommandContext<NoInfer<T>>): string | undefined;
+  /** Explains the first argument that is too many, for example with the command that was probably meant. */
+  explainExtra?(context: CommandContext<T>, argument: string): string;
+  run(context: CommandContext<T>): Promise<Outcome>;
+}
+
+/** How a command ends: with a result to print, or only with its exit code. */
+export type Outcome = Result | number;
+
+export interface Result {
+  /** Printed on stdout, unless the command has `-format=json`. */
+  readonly text?: string | undefined;
+  readonly json: JsonValue;
+  /** Printed on stderr after the result, unless it is empty. */
+  readonly note?: string | undefined;
+  /** Default: 0. */
+  readonly exitCode?: number;
+}
+
+/** The definition of a command that shares the flags `Common` with others, and gets a `World` to work with. */
+export interface SharingDefinition<T extends FlagTable, Common extends FlagTable, World>
+  extends Omit<CommandDefinition<FlagTable>, 'flags' | 'check' | 'run'> {
+  /** Besides the common ones. */
+  readonly flags?: T;
+  check?(context: SharingContext<NoInfer<T>, Common>): string | undefined;
+  run(context: SharingContext<T, Common>, world: World): Promise<Outcome>;
+}
+
+export type SharingContext<T extends FlagTable, Common extends FlagTable> = CommandContext<T> &
+  CommandContext<Common>;
+
+/** What a command works with when it runs. */
+export interface CommandContext<T extends FlagTable> extends CommandWorld {
+  readonly flags: FlagValues<T>;
+  /** The flags in the order of the command line. */
+  readonly given: readonly GivenFlag[];
+  /** Everything that is no flag. */
+  readonly args: readonly string[];
+  /** As in the definition. */
+  readonly usage: string;
+}
+
+export interface CommandGroupDefinition {
+  /** The first word of all its commands. */
+  readonly name: string;
+  /** A paragraph, or several; the help wraps them. */
+  readonly description: string | readonly string[];
+  readonly commands: readonly CommandEntry[];
+  /** As in `CommandWorld`. */
+  readonly usageCode?: number;
+  /** The command for any other first word: in `tserf push FILE`, it is a file. */
+  readonly otherwise?: Command;
+}

@@ -1,0 +1,37 @@
+import type { MemberRecord } from '@tserf/client';
+import { joinHostPort } from '@tserf/core/internal';
+import { formatColumns, trimSpace } from './columns.js';
+import { sortedByName, sortedEntries } from './order.js';
+import { showValue } from './output.js';
+
+/** `k=v,k=v`, sorted. */
+export function formatTags(tags: MemberRecord['tags']): string {
+  return sortedEntries(tags)
+    .map(([key, value]) => `${key}=${value}`)
+    .join(',');
+}
+
+/**
+ * Formats members as one line each, in columns and sorted by name, without a newline at the end
+ * (protocol/command-line §4.7).
+ */
+export function formatMembersText(members: readonly MemberRecord[], detailed: boolean): string {
+  const lines = sortedByName(members).map((member) => {
+    const fields = [
+      member.name,
+      joinHostPort(member.address, member.port),
+      member.status,
+      formatTags(member.tags),
+    ];
+    if (detailed) {
+      const { delegateCurrent, delegateMin, delegateMax } = member.versions;
+      fields.push(
+        `Protocol Version: ${delegateCurrent}`,
+        `Available Protocol Range: [${delegateMin}, ${delegateMax}]`,
+      );
+    }
+    // Escape first, so that the width is right.
+    return fields.map(showValue).join('|');
+  });
+  return trimSpace(formatColumns(lines));
+}

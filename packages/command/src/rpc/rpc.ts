@@ -1,0 +1,143 @@
+import { readFileSync } from 'node:fs';
+import { DurationError, parseGoDuration, remedyOf } from '@tserf/core/internal';
+import { defineSharingCommand } from '../definition/command.js';
+import type {
+  Command,
+  CommandContext,
+  Outcome,
+  SharingContext,
+  SharingDefinition,
+} from '../definition/command-types.js';
+import { duration, type FlagTable, type FlagValues, text } from '../definition/flags.js';
+import type { Io } from '../output/io.js';
+import { CommandError, formatFlag, printFailure, printLine } from '../output/output.js';
+import { type RpcClient, type RpcTarget, tokenRemedy } from './rpc-client.js';
+
+/** The flags of every command that talks to an agent (protocol/command-line §1.3). */
+export const rpcFlags = {
+  'rpc-addr': text(
+    'HOST:PORT',
+    "Address of the agent's RPC, or the path of its socket. Default: $TSERF_RPC_ADDR, else $SERF_RPC_ADDR, else /run/tserf/rpc.sock, else 127.0.0.1:7373.",
+  ),
+  'rpc-auth': text(
+    'TOKEN',
+    "The agent's RPC token. Default: $TSERF_RPC_AUTH, else $SERF_RPC_AUTH, else none.",
+  ),
+  'rpc-timeout': duration(
+    'DURATION',
+    'How long to wait for each reply of the agent; 0 waits for ever. Default: $TSERF_RPC_TIMEOUT, else 10s to connect, and no limit for a reply.',
+  ),
+} satisfies FlagTable;
+
+/** Serf's timeout for a connection. Replies have none: a leave or a join takes longer. */
+const defaultTimeouts = { timeoutMs: 10_000, replyTimeoutMs: 0 } as const;
+
+/**
+ * Where to connect. A flag wins over the environment, even an empty flag; an empty variable counts as unset.
+ * `TSERF_…` wins over `SERF_…`, so that one shell can use both programs with an agent each.
+ */
+export function rpcTarget(flags: FlagValues<typeof rpcFlags>, env: Io['env']): RpcTarget {
+  const timeoutMs = givenTimeoutMs(flags['rpc-timeout'], env['TSERF_RPC_TIMEOUT']);
+  return {
+    address: flags['rpc-addr'] ?? (env['TSERF_RPC_ADDR'] || env['SERF_RPC_ADDR'] || undefined),
+    authKey: flags['rpc-auth'] ?? tokenIn(env),
+    timeoutMs: timeoutMs ?? defaultTimeouts.timeoutMs,
+    replyTimeoutMs: timeoutMs ?? defaultTimeouts.replyTimeoutMs,
+  };
+}
+
+/** Containers get secrets as files: everybody who can inspect them sees their variables. */
+function tokenIn(env: Io['env']): string {
+  const token = env['TSERF_RPC_AUTH'] || env['SERF_RPC_AUTH'];
+  const file = env['TSERF_RPC_AUTH_FILE'];
+  if (token || !file) return token || '';
+  try {
+    return readFileSync(file, 'utf8').trim();
+  } catch (error) {
+    throw new CommandError(`$TSERF_RPC_AUTH_FILE: ${(error as Error).message}`);
+  }
+}
+
+function givenTimeoutMs(flag: number | undefined, variable = ''): number | undefined {
+  let timeoutMs = flag;
+  try {
+    if (flag === undefined && variable !== '') timeoutMs = parseGoDuration(variable);
+  } catch (error) {
+    if (!(error instanceof DurationError)) throw error;
+    throw new CommandError(`$TSERF_RPC_TIMEOUT: ${error.message} (example: 10s)`);
+  }
+  if (timeoutMs !== undefined && timeoutMs < 0)
+    throw new CommandError('the RPC timeout cannot be negative');
+  return timeoutMs;
+}
+
+const RPC_ERRORS: ReadonlySet<string> = new Set([
+  'CommandError',
+  'GoRegexError',
+  'KeyError',
+  'OperationError',
+  'RpcError',
+]);
+
+/** The message of an expected error. Any other error is a bug and is thrown again. */
+export function failureText(error: unknown): string {
+  // Compared by name, because this file does not load the client's classes.
+  if (error instanceof Error && RPC_ERRORS.has(error.name)) return error.message;
+  throw error;
+}
+
+/**
+ * Connects, runs `use`, and closes the connection. Prints the error when the connection fails, and, after the prefix
+ * `failure`, when `use` fails.
+ */
+export async function withAgent<T extends Outcome>(
+  { flags, io, connect }: Pick<CommandContext<typeof rpcFlags>, 'flags' | 'io' | 'connect'>,
+  failure: string,
+  use: (client: RpcClient) => Promise<T>,
+): Promise<T | number> {
+  const target = rpcTarget(flags, io.env);
+  const fail = (prefix: string, error: unknown) => {
+    const reason = failureText(error);
+    const code = printFailure(io, prefix, reason);
+    // Only for people: a script reads Serf's text.
+    const remedy = /^(Authentication required|Permission denied: )/.test(reason)
+      ? tokenRemedy
+      : remedyOf(error);
+    if (io.stderr.isTTY === true && remedy !== undefined) printLine(io.stderr, remedy);
+    return code;
+  };
+
+  let client: RpcClient;
+  try {
+    client = await connect(target);
+  } catch (error) {
+    return fail('Error connecting to Serf agent', error);
+  }
+  try {
+    return await use(client);
+  } catch (error) {
+    return fail(failure, error);
+  } finally {
+    await client.close();
+  }
+}
+
+export const agentFlags = { ...formatFlag, ...rpcFlags } satisfies FlagTable;
+
+/** What a command of `defineAgentCommand` works with. */
+export type AgentContext<T extends FlagTable = FlagTable> = SharingContext<T, typeof agentFlags>;
+
+interface AgentDefinition<T extends FlagTable>
+  extends SharingDefinition<T, typeof agentFlags, RpcClient> {
+  /** Stands before the reason when `run` fails. */
+  readonly failure: string;
+}
+
+/** Makes a command that talks to an agent. */
+export function defineAgentCommand<const T extends FlagTable>(
+  definition: AgentDefinition<T>,
+): Command {
+  return defineSharingCommand(definition, agentFlags, (context) =>
+    withAgent(context, definition.failure, (client) => definition.run(context, client)),
+  );
+}

@@ -1,0 +1,39 @@
+import type { Received } from '@tserf/client';
+import { operatorsQuery } from '@tserf/client/protocol';
+import { errorText } from '@tserf/core/internal';
+import type { OperatorsReport } from '@tserf/signing';
+import { sortedByName } from '../output/order.js';
+import { readAnswer } from '../rpc/plugin-answer.js';
+import type { RpcClient } from '../rpc/rpc-client.js';
+
+/** What a member says about its operators. With neither `report` nor `problem`, it does not have the setting. */
+export interface NodeReport {
+  readonly node: string;
+  readonly report?: OperatorsReport;
+  readonly problem?: string;
+}
+
+const files = { operators: '', 'revokedKeys?': '' };
+const sample = { cluster: '', signatures: '', files, 'texts?': files, 'problem?': '' };
+
+/** Asks all members that have not left. The result is sorted by name. */
+export async function askAllOperators(client: RpcClient): Promise<readonly NodeReport[]> {
+  const members = sortedByName(await client.members());
+  const answers = new Map<string, Omit<NodeReport, 'node'>>();
+  const options = { early: true, requestAck: true, timeoutMs: 5_000 };
+  for await (const update of await client.query(operatorsQuery, undefined, options)) {
+    if (update.type === 'response') answers.set(update.from, read(update));
+    else if (!answers.has(update.from)) answers.set(update.from, {});
+  }
+  return members
+    .filter(({ status }) => status === 'alive' || status === 'failed')
+    .map(({ name: node }) => ({ node, ...(answers.get(node) ?? { problem: 'no answer' }) }));
+}
+
+function read(answer: Received): Omit<NodeReport, 'node'> {
+  try {
+    return { report: readAnswer<OperatorsReport>(answer, sample) };
+  } catch (error) {
+    return { problem: errorText(error) };
+  }
+}

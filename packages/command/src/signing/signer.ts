@@ -1,0 +1,159 @@
+import { randomBytes } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import { operatorsQuery } from '@tserf/client/protocol';
+import { errorText } from '@tserf/core/internal';
+import {
+  checkKey,
+  joinOrder,
+  type OperatorsReport,
+  type OrderFields,
+  orderLifeMs,
+  parseTrust,
+  payloadHash,
+  readKeyLine,
+  roleFor,
+  roleMistakes,
+  type Subject,
+  type Trust,
+  type Verdict,
+  wrapPayload,
+} from '@tserf/signing';
+import { CommandError, printLine, showValue } from '../output/output.js';
+import { readAnswer } from '../rpc/plugin-answer.js';
+import type { RpcClient } from '../rpc/rpc-client.js';
+import { findIdentities, type Identity, signWith } from './identities.js';
+import type { SignerContext } from './sign-flags.js';
+
+/** An order without the fields that all have. `atMs` is the present time by default. */
+export type Unsigned = Subject &
+  Pick<OrderFields, 'to'> & { readonly atMs?: number; readonly [field: string]: unknown };
+
+/** None of the keys of the user has the role. */
+export class NoKeyError extends CommandError {}
+
+/**
+ * Finds an SSH key of the user for orders about a subject. The returned function signs one, and resolves to its text. The agent only helps
+ * to find the key and the name of the cluster.
+ *
+ * @throws {CommandError}
+ */
+export async function findSigner(
+  { flags, io }: SignerContext,
+  client: RpcClient,
+  subject: Subject,
+): Promise<(fields: Unsigned) => Promise<string>> {
+  const report = await askOperators(client);
+  const cluster = flags['trust-domain'] || io.env['TSERF_TRUST_DOMAIN'] || report?.cluster;
+  if (cluster === undefined)
+    throw new CommandError(
+      "the agent has no setting 'operators': use another, or give -trust-domain",
+    );
+  const role = roleFor(subject);
+  const path = flags.identity || io.env['TSERF_IDENTITY'];
+  const identity = path
+    ? await keyOrCertificate(path, role, report)
+    : choose(await findIdentities(io), role, trustOf(report));
+  return async (fields) => {
+    printLine(io.stderr, `Signing ${showValue(role)} for the cluster '${showValue(cluster)}'`);
+    const { atMs = Date.now() } = fields;
+    const id = randomBytes(9).toString('base64url');
+    const message = JSON.stringify({ cluster, id, atMs, expiresMs: atMs + orderLifeMs, ...fields });
+    return joinOrder(message, await signWith(identity, { message, role }, io));
+  };
+}
+
+/** Finds a key, and signs one order with it. */
+export async function signOrder(
+  context: SignerContext,
+  client: RpcClient,
+  fields: Unsigned,
+): Promise<string> {
+  return (await findSigner(context, client, fields))(fields);
+}
+
+/** The payload of an event or a query, with the signed order for it. */
+export async function signPayload(
+  context: SignerContext,
+  client: RpcClient,
+  fields: Unsigned,
+  payload: Uint8Array | undefined,
+): Promise<Uint8Array> {
+  const order = await signOrder(context, client, { ...fields, sha256: payloadHash(payload) });
+  return wrapPayload(order, payload);
+}
+
+/** What an admin should know about new operators or revoked keys at a path. None for a file that the nodes will refuse anyway. */
+export async function trustWarnings(client: RpcClient, path: string, text: string) {
+  const usable = ({ signers, revoked }: Trust) =>
+    signers.filter(({ key }) => !revoked.some(({ bytes }) => bytes.equals(key.bytes)));
+  try {
+    const { files, texts = { operators: '' } } = (await askOperators(client)) ?? {};
+    const name = files?.revokedKeys?.endsWith(path) ? 'revokedKeys' : 'operators';
+    const after = usable(parseTrust({ ...texts, [name]: text }));
+    const removed = usable(parseTrust(texts))
+      .filter(({ key }) => !after.some((each) => each.key.bytes.equals(key.bytes)))
+      .map(
+        ({ principals }) =>
+          `releases and files that ${principals} signed last with a removed key no longer reach new nodes (deploy or push them again)`,
+      );
+    return [...roleMistakes(after), ...new Set(removed)];
+  } catch {
+    return [];
+  }
+}
+
+/** Undefined if the agent has no setting `operators`. */
+async function askOperators(client: RpcClient): Promise<OperatorsReport | undefined> {
+  const { agent, orders } = await client.stats();
+  if (orders === undefined) return undefined;
+  const options = { filterNodes: [agent?.['name'] ?? ''], early: true, timeoutMs: 10_000 };
+  for await (const update of await client.query(operatorsQuery, undefined, options))
+    if (update.type === 'response') return readAnswer(update, { cluster: '' });
+  throw new CommandError('the agent did not say who its operators are');
+}
+
+function trustOf(report: OperatorsReport | undefined): Trust | undefined {
+  if (report?.problem !== undefined) throw new CommandError(report.problem);
+  try {
+    return report?.texts && parseTrust(report.texts, report.files);
+  } catch (error) {
+    throw new CommandError(errorText(error));
+  }
+}
+
+/** As for ssh, a key stands for the certificate beside it, too. The certificate signs, unless the key itself is known to have the role. */
+async function keyOrCertificate(path: string, role: string, report: OperatorsReport | undefined) {
+  const certificate = `${path}-cert.pub`;
+  try {
+    const line = (await readFile(certificate, 'utf8')).trim();
+    const { certificate: _, ...key } = readKeyLine(line);
+    const trust = trustOf(report);
+    if (trust === undefined || checkKey(key, role, Date.now(), trust).refusal !== undefined)
+      return { path: certificate, line };
+  } catch {
+    // There is no certificate that nodes can check.
+  }
+  return { path };
+}
+
+function choose(identities: readonly Identity[], role: string, trust: Trust | undefined): Identity {
+  const verdicts = identities.map(({ line }): Verdict => {
+    try {
+      return trust === undefined ? {} : checkKey(readKeyLine(line), role, Date.now(), trust);
+    } catch (error) {
+      return { refusal: `one of your keys cannot sign orders: ${errorText(error)}` };
+    }
+  });
+  const chosen = identities[verdicts.findIndex(({ refusal }) => refusal === undefined)];
+  if (chosen !== undefined) return chosen;
+  const { refusal } =
+    verdicts.find(({ signer }) => signer !== undefined) ??
+    verdicts[identities.findIndex(({ line }) => line.includes('-cert-v01@'))] ??
+    verdicts[0] ??
+    {};
+  throw new NoKeyError(
+    refusal === undefined
+      ? 'the order needs a signature, and neither ssh-agent nor ~/.ssh has a key (name one with -identity)'
+      : `${refusal} (see "tserf operators", or name another key with -identity)`,
+  );
+}

@@ -1,0 +1,55 @@
+import type { Io } from '../output/io.js';
+
+export interface ScreenSize {
+  readonly columns: number;
+  readonly rows: number;
+}
+
+/** The whole terminal, until `close`. */
+export interface Screen {
+  redraw(): void;
+  /** Restores the terminal. Closing twice is harmless. */
+  close(): void;
+}
+
+const SCREEN_ON = '\x1b[?1049h\x1b[?25l';
+const SCREEN_OFF = '\x1b[?25h\x1b[?1049l';
+const HOME = '\x1b[H';
+const CLEAR_REST_OF_LINE = '\x1b[K';
+const CLEAR_BELOW = '\x1b[J';
+
+/** For terminals that do not report their size. */
+const USUAL_SIZE = { columns: 80, rows: 24 };
+
+/**
+ * Opens the terminal's alternate screen. `render` returns all its lines, or nothing while there is nothing to show; it is
+ * called by `redraw` and when the size of the terminal changes.
+ */
+export function openScreen(
+  io: Io,
+  render: (size: ScreenSize) => readonly string[] | undefined,
+): Screen {
+  const { stdout } = io;
+  let isOpen = true;
+  const redraw = () => {
+    if (!isOpen) return;
+    const { columns = USUAL_SIZE.columns, rows = USUAL_SIZE.rows } = stdout;
+    const lines = render({ columns, rows });
+    if (lines === undefined) return;
+    // One write, so that the screen does not flicker.
+    stdout.write(
+      `${HOME}${lines.map((line) => line + CLEAR_REST_OF_LINE).join('\r\n')}${CLEAR_BELOW}`,
+    );
+  };
+  const ignoreResize = io.onSignal('SIGWINCH', redraw);
+  stdout.write(SCREEN_ON);
+  return {
+    redraw,
+    close() {
+      if (!isOpen) return;
+      isOpen = false;
+      ignoreResize();
+      stdout.write(SCREEN_OFF);
+    },
+  };
+}

@@ -1,0 +1,203 @@
+import fc from 'fast-check';
+import { describe, expect, expectTypeOf, test } from 'vitest';
+import {
+  bool,
+  duration,
+  FlagError,
+  integer,
+  list,
+  parseFlags,
+  patterns,
+  text,
+} from '../src/definition/flags.js';
+
+const table = {
+  format: text('FORMAT', 'x', 'text'),
+  name: text('NAME', 'x'),
+  detailed: bool('x', false),
+  replay: bool('x'),
+  'relay-factor': integer('N', 'x', 0),
+  timeout: duration('DURATION', 'x', 0),
+  tag: list('K=V', 'x'),
+  node: list('NAME', 'x'),
+  to: patterns('K=V', 'x'),
+} as const;
+
+function failure(...args: string[]): string {
+  try {
+    parseFlags(table, args);
+  } catch (error) {
+    if (error instanceof FlagError) return error.message;
+    throw error;
+  }
+  throw new Error(`${args.join(' ')} was accepted`);
+}
+
+describe('parseFlags accepts', () => {
+  const forms: [
+    args: string[],
+    flag: 'format' | 'detailed' | 'relay-factor' | 'timeout',
+    value: unknown,
+  ][] = [
+    [['-format=json'], 'format', 'json'],
+    [['-format', 'json'], 'format', 'json'],
+    [['--format=json'], 'format', 'json'],
+    [['--format', 'json'], 'format', 'json'],
+    [['-format='], 'format', ''],
+    [['-format', ''], 'format', ''],
+    [['-format', '-detailed'], 'format', '-detailed'],
+    [['-format=a=b'], 'format', 'a=b'],
+    [['-format=a', '-format=b'], 'format', 'b'],
+    [['-detailed'], 'detailed', true],
+    ...['1', 't', 'T', 'true', 'TRUE', 'True'].map((v): [string[], 'detailed', boolean] => [
+      [`-detailed=${v}`],
+      'detailed',
+      true,
+    ]),
+    ...['0', 'f', 'F', 'false', 'FALSE', 'False'].map((v): [string[], 'detailed', boolean] => [
+      [`--detailed=${v}`],
+      'detailed',
+      false,
+    ]),
+    [['-relay-factor', '-12'], 'relay-factor', -12],
+    [['-timeout=1h30m'], 'timeout', 5_400e3],
+    [['-timeout', '0'], 'timeout', 0],
+  ];
+  test.each(forms)('%j gives -%s the value %j', (args, flag, value) => {
+    expect(parseFlags(table, args).values[flag]).toBe(value);
+  });
+
+  test('no flags: the values are the fallbacks, or undefined', () => {
+    expect(parseFlags(table, []).values).toEqual({
+      format: 'text',
+      name: undefined,
+      detailed: false,
+      replay: undefined,
+      'relay-factor': 0,
+      timeout: 0,
+      tag: [],
+      node: [],
+      to: {},
+    });
+  });
+
+  test('typed flags: the types of the values follow from the declarations', () => {
+    const { values } = parseFlags(table, []);
+
+    expectTypeOf(values.format).toEqualTypeOf<string>();
+    expectTypeOf(values.name).toEqualTypeOf<string | undefined>();
+    expectTypeOf(values.detailed).toEqualTypeOf<boolean>();
+    expectTypeOf(values.replay).toEqualTypeOf<boolean | undefined>();
+    expectTypeOf(values.timeout).toEqualTypeOf<number>();
+    expectTypeOf(values.tag).toEqualTypeOf<readonly string[]>();
+  });
+
+  test('repeated flags, and keeps all values in order, commas included', () => {
+    const args = ['-tag', 'a=1', '-node=x,y', '-tag=b=2', '-node', 'z', '-to=a=1', '-to=b='];
+
+    expect(parseFlags(table, args).values).toMatchObject({
+      tag: ['a=1', 'b=2'],
+      node: ['x,y', 'z'],
+      to: { a: '1', b: '' },
+    });
+    expect(parseFlags(table, []).values.tag).toEqual([]);
+  });
+
+  test('a boolean flag without a value', () => {
+    expect(parseFlags(table, ['-detailed', 'false', 'x'])).toMatchObject({
+      values: { detailed: true },
+      rest: ['false', 'x'],
+    });
+  });
+
+  test('flags in any order, and keeps the order', () => {
+    const { given } = parseFlags(table, ['-node=1', '-tag', '2', '--node', '3', '-detailed']);
+
+    expect(given.map(({ name, value }) => `${name}:${value}`)).toEqual([
+      'node:1',
+      'tag:2',
+      'node:3',
+      'detailed:true',
+    ]);
+  });
+});
+
+describe('parseFlags refuses, with the messages of Go', () => {
+  test.each([
+    [['-bogus'], 'flag provided but not defined: -bogus'],
+    [['--bogus=3'], 'flag provided but not defined: -bogus'],
+    [['-toString'], 'flag provided but not defined: -toString'],
+    [['-__proto__=x'], 'flag provided but not defined: -__proto__'],
+    [['-format'], 'flag needs an argument: -format'],
+    [['---x'], 'bad flag syntax: ---x'],
+    [['-=x'], 'bad flag syntax: -=x'],
+    [['--=x'], 'bad flag syntax: --=x'],
+    [['-detailed=maybe'], 'invalid boolean value "maybe" for -detailed: parse error'],
+    [['-detailed='], 'invalid boolean value "" for -detailed: parse error'],
+    [['-timeout=5'], 'invalid value "5" for flag -timeout: parse error (example: 10s)'],
+    [
+      ['-relay-factor=x"\n'],
+      'invalid value "x\\"\\n" for flag -relay-factor: parse error (example: 3)',
+    ],
+    [
+      ['-relay-factor=99999999999999999999'],
+      'invalid value "99999999999999999999" for flag -relay-factor: value out of range',
+    ],
+    [['-timeout=x', '-bogus'], 'invalid value "x" for flag -timeout: parse error (example: 10s)'],
+    [['-to=a=1', '-to=a=2'], '-to has two patterns for a (write one for both: a=1|2)'],
+    [['-bogus', '-timeout=x'], 'flag provided but not defined: -bogus'],
+  ])('%j: %s', (args, message) => {
+    expect(failure(...args)).toBe(message);
+  });
+
+  test('every other command line, only with a FlagError', () => {
+    const argument = fc.oneof(
+      fc.string(),
+      fc.constantFrom('-format', '-tag=', '--detailed', '-timeout', '-', '--', '-relay-factor=1'),
+    );
+    fc.assert(
+      fc.property(fc.array(argument), (args) => {
+        try {
+          expect(parseFlags(table, args).rest.length).toBeLessThanOrEqual(args.length);
+        } catch (error) {
+          expect(error).toBeInstanceOf(FlagError);
+        }
+      }),
+    );
+  });
+});
+
+test.each(['', '+-1', '0x1', '09', '1_0', '1.0', '1e3', ' 1', '99999999999999999999'])(
+  '%j is no integer',
+  (text) => {
+    expect(failure(`-relay-factor=${text}`)).toMatch(/parse error|out of range/);
+  },
+);
+
+test('flags may stand before, between and behind arguments, up to "--"', () => {
+  const args = ['shop', '-detailed', '1.2.3', '-format=json', '-', '--', '-name'];
+
+  expect(parseFlags(table, args)).toMatchObject({
+    values: { detailed: true, format: 'json' },
+    rest: ['shop', '1.2.3', '-', '-name'],
+  });
+});
+
+test('a payload may look like a flag, but not like one of the command', () => {
+  const read = (...args: string[]) => parseFlags(table, args, { hasPayload: true }).rest;
+
+  expect(read('deploy', '-5', '-detailed')).toEqual(['deploy', '-5']);
+  expect(read('deploy', '--', '-format=json')).toEqual(['deploy', '-format=json']);
+  expect(read('--', 'deploy', '-format=json')).toEqual(['deploy', '-format=json']);
+  expect(() => read('deploy', '-format=json')).toThrow(/^-format is an option, not a payload/);
+});
+
+test('where another program is started, all flags behind its name belong to it', () => {
+  const read = (...args: string[]) => parseFlags(table, args, { startsProgram: true });
+
+  expect(read('web', '-detailed', 'ls', '-name', '--')).toMatchObject({
+    values: { detailed: true },
+    rest: ['web', 'ls', '-name', '--'],
+  });
+  expect(read('web', '--', '-name').rest).toEqual(['web', '-name']);
+});

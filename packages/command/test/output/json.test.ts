@@ -1,0 +1,60 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { formatJson, goText } from '../../src/output/json.js';
+
+test('objects keep their order, maps are sorted by bytes, and both are indented by two blanks', () => {
+  const value = {
+    name: 'n1',
+    tags: new Map([
+      ['10', 'a'],
+      ['9', 'b'],
+      ['\u{1f600}', 'c'],
+      ['\uffee', 'd'],
+    ]),
+    list: ['x', 1],
+    gone: null,
+  };
+
+  expect(formatJson(value)).toBe(
+    '{\n  "name": "n1",\n  "tags": {\n    "10": "a",\n    "9": "b",\n    "\uffee": "d",\n    "\u{1f600}": "c"\n  },\n' +
+      '  "list": [\n    "x",\n    1\n  ],\n  "gone": null\n}',
+  );
+});
+
+test('empty objects and lists have no line breaks', () => {
+  expect(formatJson({ a: {}, b: [], c: new Map() })).toBe(
+    '{\n  "a": {},\n  "b": [],\n  "c": {}\n}',
+  );
+});
+
+test("strings have Go's escapes", () => {
+  expect(formatJson('<a>&"q"\\z/ä')).toBe('"\\u003ca\\u003e\\u0026\\"q\\"\\\\z/ä"');
+  expect(formatJson('\b\f\n\r\t\x01\x7f')).toBe('"\\b\\f\\n\\r\\t\\u0001\x7f"');
+  expect(formatJson('\u2028\u2029\ufffd')).toBe('"\\u2028\\u2029\\ufffd"');
+});
+
+test('JSON.parse reads the value again', () => {
+  fc.assert(
+    fc.property(fc.dictionary(fc.string({ unit: 'grapheme' }), fc.string()), (table) => {
+      const read: unknown = JSON.parse(formatJson(new Map(Object.entries(table))));
+      expect(read).toEqual({ ...table });
+    }),
+  );
+});
+
+test.each([
+  ['text', [0x61, 0xc3, 0xbc, 0xf0, 0x9f, 0x98, 0x80], 'aü😀'],
+  ['no bytes', [], ''],
+  ['an invalid byte', [0x61, 0xff, 0x62], 'a\ufffdb'],
+  ['an incomplete character', [0x61, 0xe2, 0x82, 0x62], 'a\ufffd\ufffdb'],
+  ['an incomplete character at the end', [0xf0, 0x9f, 0x98], '\ufffd\ufffd\ufffd'],
+  ['half of a surrogate pair', [0xed, 0xa0, 0x80], '\ufffd\ufffd\ufffd'],
+  ['a character with too many bytes', [0xc0, 0xaf], '\ufffd\ufffd'],
+  ['a continuation without its first byte', [0xc3, 0xbc, 0xbc], 'ü\ufffd'],
+])('goText decodes %s', (_what, bytes, shown) => {
+  expect(goText(Uint8Array.from(bytes))).toBe(shown);
+});
+
+test('a member cannot send commands to the terminal through JSON', () => {
+  expect(formatJson('\x1b[2J\x9b2J')).toBe('"\\u001b[2J\\u009b2J"');
+});

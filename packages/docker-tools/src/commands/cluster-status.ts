@@ -1,0 +1,30 @@
+import { bool, watch } from '@tserf/command';
+import type { ClusterStatus } from '../index.js';
+import { statusJson, statusTable } from './common/cluster-text.js';
+import { defineEngineCommand } from './common/engine.js';
+import { renderStatus } from './common/watch-status.js';
+
+export const command = defineEngineCommand({
+  usage: 'docker cluster status [options] name',
+  description:
+    'Shows each container of a cluster, the result of its health check, the interface of this machine that leads to it, and how many of the other agents see its member alive. Exits with 1 unless all of them see all members alive.',
+  flags: {
+    watch: bool(
+      'Go on until Ctrl-C: live on a terminal, with the packets that each node sends and receives; otherwise a new table after each change.',
+      false,
+    ),
+  },
+  examples: [['tserf docker cluster status lab -watch', 'See what happens when a node fails.']],
+  async run(context, { tools, engine, signal }) {
+    const { args, flags } = context;
+    const [name = ''] = args;
+    const read = (end: AbortSignal) => tools.clusterStatus(engine, name, { signal: end });
+    const text = ({ nodes }: ClusterStatus) => statusTable(nodes);
+    if (!flags.watch) {
+      const status = await read(signal);
+      return { text: text(status), json: statusJson(status), exitCode: status.isComplete ? 0 : 1 };
+    }
+    await watch(context, signal, { read, render: renderStatus, text, json: statusJson });
+    return 0;
+  },
+});

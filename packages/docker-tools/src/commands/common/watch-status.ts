@@ -1,0 +1,51 @@
+import type { Paint, ScreenSize, View } from '@tserf/command';
+import { type Cell, joinCells } from '@tserf/command';
+import type { ClusterStatus, NodeStatus } from '../../index.js';
+import { type PacketRate, statusTable } from './cluster-text.js';
+
+/** The lines of the whole screen, cut to its size. */
+export function renderStatus(
+  { look, last, clock }: View<ClusterStatus>,
+  { rows, columns }: ScreenSize,
+  paint: Paint,
+): readonly string[] {
+  const { name, nodes, isComplete } = look.status;
+  const [heading = '', ...table] = statusTable(nodes, ratesBetween(last, look)).split('\n');
+  const summary = isComplete ? 'all agents see all members alive' : 'incomplete';
+  const above: Cell[][] = [
+    [[`${name} · ${summary}`, isComplete ? paint.green : paint.red]],
+    [],
+    [[heading, paint.dim]],
+  ];
+  const legend = 'SENT, RECEIVED: packets per second';
+  const below: Cell[][] = [[], [[`${clock}  ${legend}  q quit`, paint.bold]]];
+  const room = Math.max(0, rows - above.length - below.length);
+  const shown = table
+    .slice(0, room)
+    .map((line, at): Cell[] => [[line, colourOf(nodes[at], paint)]]);
+  return [...above, ...shown, ...below].slice(0, rows).map((line) => joinCells(line, columns));
+}
+
+type Look = View<ClusterStatus>['look'];
+
+/** What the interfaces have counted between two looks. */
+function ratesBetween(last: Look | undefined, { status, atMs }: Look) {
+  const rates = new Map<string, PacketRate>();
+  for (const { name, veth, traffic } of status.nodes) {
+    const before = last?.status.nodes.find((node) => node.name === name);
+    // A restarted container has another interface, which counts from zero.
+    if (last === undefined || !traffic || !before?.traffic || before.veth !== veth) continue;
+    const seconds = (atMs - last.atMs) / 1_000;
+    const rate = (now: number, then: number) => Math.round((now - then) / seconds);
+    rates.set(name, {
+      sent: rate(traffic.sentPackets, before.traffic.sentPackets),
+      received: rate(traffic.receivedPackets, before.traffic.receivedPackets),
+    });
+  }
+  return rates;
+}
+
+function colourOf(node: NodeStatus | undefined, paint: Paint): (text: string) => string {
+  if (node === undefined || node.state !== 'running') return paint.red;
+  return node.seenAliveBy < node.askedOthers ? paint.yellow : (text) => text;
+}

@@ -1,0 +1,29 @@
+import { readFile } from 'node:fs/promises';
+import { checksResult, defineCommand, runOperation } from '@tserf/command';
+import { isOperationError } from '@tserf/core/internal';
+import { connect, engineFlags, loadDockerTools } from './common/engine.js';
+
+export const command = defineCommand({
+  usage: 'docker doctor [options]',
+  description:
+    'Checks the Docker Engine, and what the other commands need on this machine. Exits with 1 if something is missing.',
+  flags: engineFlags,
+  async run(context) {
+    const { io } = context;
+    return runOperation(context, 'nothing has changed.', async () => {
+      const tools = await loadDockerTools();
+      const engine = await connect(tools, context)
+        .then(tools.checkEngine)
+        .catch((error) => {
+          if (!isOperationError(error)) throw error;
+          const { message, remedy } = error;
+          return [{ isOk: false, text: message, remedy }];
+        });
+      const machine = await tools.checkMachine({
+        processStatus: await readFile('/proc/self/status', 'utf8').catch(() => ''),
+        path: io.env['PATH'] ?? '',
+      });
+      return checksResult([...engine, ...machine]);
+    });
+  },
+});

@@ -1,0 +1,36 @@
+import { bool, text, toJson } from '@tserf/command';
+import { clusterJson } from './common/cluster-text.js';
+import { defineEngineCommand } from './common/engine.js';
+import { makingFlags, makingOptions, noteUnchanged, planResult } from './common/making.js';
+
+export const command = defineEngineCommand({
+  usage: 'docker init [options] image n',
+  description: [
+    'Creates a cluster of n containers like "tserf docker cluster up", and writes two files: setup.db lists the containers with their addresses and interfaces, and setup.log gets a line for every step.',
+    'The containers run nothing but agents. For other services, such as etcd, use "docker run".',
+    'setup.db is written when all agents see each other. Compare it later with "tserf docker map -check=setup.db".',
+  ],
+  flags: {
+    name: text('NAME', 'Name of the cluster.', 'dc'),
+    dir: text('DIR', 'Where to write the files.', '.'),
+    'ec2-metadata': bool('On an EC2 instance, also write its public name and address.', false),
+    ...makingFlags,
+  },
+  examples: [['tserf docker init my/serf 5', 'Make five containers of an image.']],
+  check: ({ args: [, count = ''] }) =>
+    /^\d+$/.test(count) ? undefined : `invalid number: "${count}"`,
+  async run(context, world) {
+    const { args, flags, io } = context;
+    const [image = '', count = ''] = args;
+    const { tools, engine } = world;
+    const what = [engine, flags.name, Number(count), { image }] as const;
+    if (flags['dry-run']) return planResult(await tools.previewUp(...what));
+    const making = makingOptions(context, world);
+    const options = { ...making, dir: flags.dir, hasEc2Names: flags['ec2-metadata'] };
+    const { cluster, setup } = await tools.initCluster(...what, options);
+    noteUnchanged(io, flags.name, making);
+    const veths = new Map(setup.rows.map(({ node, veth }) => [node, veth]));
+    const nodes = toJson(cluster.nodes.map((node) => ({ ...node, veth: veths.get(node.name) })));
+    return { text: tools.formatSetupDb(setup).trimEnd(), json: { ...clusterJson(cluster), nodes } };
+  },
+});

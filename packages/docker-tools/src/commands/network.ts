@@ -1,0 +1,25 @@
+import { commandTable, defineCommandGroup, formatTable, toJson } from '@tserf/command';
+import { defineEngineCommand } from './common/engine.js';
+
+const ls = defineEngineCommand({
+  usage: 'docker network ls [options]',
+  description:
+    'Lists the networks of an engine. "ICC" says whether the containers of a network may talk to each other, which gossip needs; "INTERFACE" is what connects them on the machine of the engine.',
+  changesNothing: true,
+  async run(_, { tools, engine }) {
+    const networks = await tools.listNetworks(engine);
+    const rows = networks.map(({ name, driver, subnets, interfaceName, allowsTraffic }) => {
+      const icc = interfaceName && (allowsTraffic ? 'on' : 'off');
+      return [name, driver, subnets.join(', '), icc, interfaceName];
+    });
+    const table = formatTable(['NETWORK', 'DRIVER', 'SUBNET', 'ICC', 'INTERFACE'], rows);
+    return { text: table, json: toJson(networks) };
+  },
+});
+
+export const command = defineCommandGroup({
+  name: 'docker network',
+  description:
+    'Shows which networks let their containers gossip. All other commands, such as "create" and "rm", are passed on to "docker network"; "docker network -h" lists them.',
+  commands: commandTable({ ls: ['Lists networks, and what gossip needs', async () => ls] }),
+});

@@ -1,0 +1,117 @@
+import { createHash } from 'node:crypto';
+import { readFile, stat } from 'node:fs/promises';
+import {
+  askPlugin,
+  bool,
+  CommandError,
+  commandTable,
+  defineAgentCommand,
+  defineCommandGroup,
+  showValue,
+  text,
+} from '@tserf/command';
+import { errorText } from '@tserf/core/internal';
+import type { Request } from '@tserf/rollout';
+import { orderFlags, orderOf, pushKind, rolloutCommands, startRollout } from '@tserf/rollout';
+import type { PushCommand } from '../index.js';
+import { receiversFlags } from './secrets/choose-receivers.js';
+import { encrypt, refuseKnownSecret } from './secrets/encrypt.js';
+
+const fileLimitBytes = 16 * 1_024 * 1_024;
+
+const send = defineAgentCommand({
+  usage: 'push [options] file',
+  description: [
+    'Writes a file to the nodes that accept its path, a batch at a time: each validates it, replaces the old file in one step, reloads its service, and checks it. If a node fails, all nodes return to the file that they had. Nodes that are away, or join later, get the file by themselves. Exits with 0 when all living nodes have it.',
+    'The agents need the plugin config-push, whose configuration says which files they accept.',
+  ],
+  flags: {
+    path: text('PATH', 'Where the nodes put the file: an absolute path.'),
+    ...orderFlags,
+    mode: text('MODE', 'Mode of the file, such as 640. Default: that of the old file, or 644.'),
+    owner: text('USER:GROUP', 'Owner of the file. Default: that of the old file.'),
+    validate: text(
+      'COMMAND',
+      'Must succeed before the file replaces the old one; {} is the new file. Default: the command in the configuration of the node.',
+    ),
+    reload: text(
+      'COMMAND',
+      'Runs after the file was replaced. Default: the command in the configuration of the node.',
+    ),
+    template: bool('The file is a Liquid template that contains the members.', false),
+    overwrite: bool('Also replace the file where somebody has changed it by hand.', false),
+    secret: bool(
+      'Encrypt the file for its receivers, whose keys you confirm once. Its default mode is 600.',
+    ),
+    ...receiversFlags,
+  },
+  argument: 'file',
+  examples: [
+    [
+      'tserf push haproxy.cfg -to role=lb -path /etc/haproxy/haproxy.cfg',
+      'Update the load balancers.',
+    ],
+    ['tserf push -secret db.env -to role=db -path /etc/db.env', 'Send a password.'],
+  ],
+  check({ flags: { path, secret, template } }) {
+    if (secret && template) return 'A secret cannot be a template.';
+    return path === undefined ? 'Give the -path on the nodes.' : undefined;
+  },
+  failure: 'Error pushing the file',
+  async run(context, client) {
+    const { flags, args } = context;
+    const { path = '', to, mode, owner, validate, reload, secret } = flags;
+    const { template: isTemplate, overwrite: overwrites } = flags;
+    if (secret === undefined) await refuseKnownSecret(context, path);
+    const plain = await readSmallFile(args[0] ?? '');
+    const request = async (isSigned: boolean): Promise<Request> => {
+      if (secret && !isSigned)
+        throw new CommandError('a secret needs signed orders (see "tserf init")');
+      const encrypted = secret ? await encrypt(context, client, { path, to }, plain) : undefined;
+      const { bytes = plain, hints: secretFor } = encrypted ?? {};
+      const file = { isTemplate, overwrites, mode, owner, validate, reload, secretFor };
+      const sha256 = createHash('sha256').update(bytes).digest('hex');
+      const version = sha256.slice(0, 8);
+      const isPlain = secret === false;
+      const order = { ...orderOf(flags, path), version, file, isPlain } satisfies PushCommand;
+      return {
+        command: order,
+        bytes,
+        content: (offered) => ({ ...file, file: { ...(offered['file'] as object), sha256 } }),
+      };
+    };
+    return startRollout(context, client, pushKind, { item: path, request });
+  },
+});
+
+const showKey = defineAgentCommand({
+  usage: 'push key [options]',
+  description:
+    'Prints the public key with which this agent receives secrets. Run it on the node itself, and compare the key with the one that "tserf push -secret" shows.',
+  examples: [['tserf push key', 'Show the key of this node.']],
+  failure: 'Error asking for the key',
+  async run(_, client) {
+    const key = await askPlugin<string>(client, pushKind.plugin, { type: 'key' }, '');
+    return { text: showValue(key), json: { key } };
+  },
+});
+
+async function readSmallFile(path: string): Promise<Uint8Array> {
+  try {
+    const { size } = await stat(path);
+    if (size <= fileLimitBytes) return await readFile(path);
+  } catch (error) {
+    throw new CommandError(errorText(error));
+  }
+  throw new CommandError(`${path} is larger than 16 MiB`);
+}
+
+export const command = defineCommandGroup({
+  name: 'push',
+  otherwise: send,
+  description: [],
+  commands: commandTable({
+    ...rolloutCommands(pushKind),
+    key: ["Shows this node's key for secrets", async () => showKey],
+  }),
+});

@@ -1,0 +1,160 @@
+import { readFile } from 'node:fs/promises';
+import { isDeepStrictEqual } from 'node:util';
+import type { Io } from '@tserf/command';
+import {
+  CommandError,
+  choice,
+  type FlagTable,
+  type FlagValues,
+  isConfirmed,
+  printLine,
+  showValue,
+  text,
+} from '@tserf/command';
+import { byCodePoint, errorText } from '@tserf/core/internal';
+import { countNodes } from '@tserf/rollout';
+import type { ClaimedKeys } from '../../index.js';
+import { checkHost } from './known-hosts.js';
+import { type Receiver, readReceivers, receiversFile } from './receivers-file.js';
+
+export const receiversFlags = {
+  recipients: text(
+    'FILE',
+    'The keys that you have confirmed for secrets. Default: $TSERF_RECIPIENTS, else ~/.config/tserf/recipients.',
+  ),
+  'new-recipients': choice(
+    'WHAT',
+    'For nodes that are not in this file: "ask", "skip", or "accept", which trusts every member that claims the tags.',
+    ['ask', 'skip', 'accept'],
+  ),
+  'known-hosts': text(
+    'FILE',
+    'The SSH host keys that sign the keys of new receivers. Default: those that ssh knows.',
+  ),
+} satisfies FlagTable;
+
+export interface ReceiversContext {
+  readonly flags: FlagValues<typeof receiversFlags> & {
+    readonly 'trust-domain': string | undefined;
+  };
+  readonly io: Io;
+}
+
+/**
+ * Decides who can read a secret: those in the receivers file, and those that the user adds now. The agent and the members only propose keys.
+ *
+ * @throws {CommandError} when a key has changed or has a false signature, the user does not confirm, or there is no receiver
+ */
+export async function chooseReceivers(
+  context: ReceiversContext,
+  { path, to }: Pick<Receiver, 'path' | 'to'>,
+  claimed: ClaimedKeys,
+): Promise<{ readonly known: readonly Receiver[]; readonly added: readonly Receiver[] }> {
+  const { flags, io } = context;
+  const tell = (line: string) => printLine(io.stderr, showValue(line));
+  const { receiversLimit } = await import('../../secret/index.js');
+  if (claimed.claims.length > receiversLimit)
+    throw new CommandError(
+      `more than ${receiversLimit} nodes have these tags (divide them with -to)`,
+    );
+  if (new Set(claimed.claims.map(({ node }) => node)).size < claimed.claims.length)
+    throw new CommandError('the agent names two keys for one node: do not trust this agent');
+  const file = receiversFile(flags.recipients, io);
+  const all = await readReceivers(file);
+  const cluster = clusterOf(context, all, claimed);
+  // Roles may have different secrets at the same path.
+  const known = all.filter(
+    (each) =>
+      each.cluster === cluster && each.path === path && isDeepStrictEqual(each.to, { ...to }),
+  );
+  const unknown = claimed.claims
+    .filter(({ node, key }) => !known.some((each) => each.node === node && each.key === key))
+    .sort((one, other) => byCodePoint(one.node, other.node));
+  const skips = flags['new-recipients'] === 'skip';
+  for (const { node, key } of unknown) {
+    if (!known.some((each) => each.node === node)) continue;
+    const warning = `THE KEY OF ${node} HAS CHANGED to ${word(key)}. Another member may be using its name.`;
+    const remedy = `If "tserf push key" on that machine prints this key, delete its lines in ${file}. Otherwise, use -new-recipients=skip.`;
+    if (!skips) throw new CommandError(showValue(`${warning} ${remedy}`));
+    tell(warning);
+  }
+  for (const { node } of known)
+    if (!claimed.claims.some((each) => each.node === node))
+      tell(`${node} did not answer, but can read the secret. To end this, delete it in ${file}`);
+  if (unknown.length > 0) {
+    const proofs = skips ? [] : await checkHosts(context, cluster, unknown);
+    const heading = skips ? 'Skipping new' : 'New';
+    tell(`${heading} receivers of ${path} in the cluster '${word(cluster)}':`);
+    for (const [index, { node, key }] of unknown.entries()) {
+      const host = proofs[index];
+      const where = host === undefined || host === node ? '' : ` (${word(host)})`;
+      // The verdict comes first, because a name can imitate it.
+      tell(`  ${host ? 'known host' : 'UNPROVEN  '}  ${word(key)}  ${word(node)}${where}`);
+    }
+    const unsigned = proofs.filter((host) => host === undefined).length;
+    if (flags['new-recipients'] === 'ask') await confirm(io, unknown.length, unsigned);
+  }
+  const added = skips ? [] : unknown.map(({ node, key }) => ({ node, key, path, to, cluster }));
+  const names = [...known, ...added].map(({ node }) => node);
+  if (names.length === 0)
+    throw new CommandError(`no confirmed node has these tags and accepts ${path}`);
+  tell(`Encrypting for ${names.map(word).join(', ')}`);
+  return { known, added };
+}
+
+/** What a member has chosen, without blanks: they could fill a row of the terminal, and begin a false one. */
+function word(text: string): string {
+  const escaped = (each: string) => `\\u${each.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  return showValue(text.slice(0, 128)).replace(/[^!-~]/g, escaped);
+}
+
+/** For each claim, the known host that has signed it, or undefined. */
+async function checkHosts(
+  { flags: { 'known-hosts': file }, io }: ReceiversContext,
+  cluster: string,
+  claims: ClaimedKeys['claims'],
+): Promise<(string | undefined)[]> {
+  if (file)
+    await readFile(file).catch((error) => {
+      throw new CommandError(`cannot read the known hosts: ${errorText(error)}`);
+    });
+  const hosts = [];
+  for (const { node, key, proof } of claims) {
+    const { host, isSigned } = await checkHost({ cluster, node, key, proof }, file, io);
+    if (isSigned === false)
+      throw new CommandError(
+        showValue(
+          `THE KEY OF ${node} IS NOT SIGNED BY THE KNOWN HOST ${host}, or its host key is revoked. Another member may be using its name. If the host key has changed, update ${file || 'known_hosts'}, run "tserf init" on the node, and restart its agent. Otherwise, use -new-recipients=skip.`,
+        ),
+      );
+    hosts.push(isSigned ? host : undefined);
+  }
+  return hosts;
+}
+
+/** An agent that could choose between the clusters in the file would get the secret of one encrypted for the nodes of another. */
+function clusterOf(
+  { flags, io }: ReceiversContext,
+  all: readonly Receiver[],
+  { cluster }: ClaimedKeys,
+) {
+  const named = flags['trust-domain'] || io.env['TSERF_TRUST_DOMAIN'];
+  if (named) return named;
+  if (all.every((each) => each.cluster === cluster)) return cluster;
+  throw new CommandError(
+    'you push secrets to several clusters: name this one with -trust-domain or $TSERF_TRUST_DOMAIN',
+  );
+}
+
+async function confirm(io: Io, count: number, unsigned: number): Promise<void> {
+  const compare = `No known SSH host has signed for ${countNodes(unsigned)}: compare with "tserf push key" there.`;
+  if (unsigned > 0) printLine(io.stderr, compare);
+  printLine(io.stderr, 'Any member can claim tags, so check that each name belongs here.');
+  if (io.onKey && (await isConfirmed(io, `May ${countNodes(count)} read the secret?`, false)))
+    return;
+  throw new CommandError(
+    io.onKey
+      ? 'nothing was sent (with -new-recipients=skip, only the nodes that you have confirmed get it)'
+      : 'nothing was sent: confirm the new receivers in a terminal, or give -new-recipients=skip or -new-recipients=accept',
+  );
+}

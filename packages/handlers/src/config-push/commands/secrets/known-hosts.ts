@@ -1,0 +1,99 @@
+import { execFile } from 'node:child_process';
+import { homedir } from 'node:os';
+import { isAbsolute } from 'node:path';
+import type { Io } from '@tserf/command';
+import { CommandError } from '@tserf/command';
+import { isSignedBy, readKey, readSignature, type SshKey } from '@tserf/signing';
+import type { ClaimedKeys } from '../../index.js';
+
+/**
+ * Checks whether the machine that `ssh NODE` would trust has signed the key of a node. Returns the name of this known host, and no
+ * `isSigned` if nothing is proven either way. `file` replaces the known hosts of `ssh`.
+ */
+export async function checkHost(
+  { cluster, node, key, proof }: ClaimedKeys['claims'][number] & { readonly cluster: string },
+  file: string | undefined,
+  { env }: Pick<Io, 'env'>,
+): Promise<{ readonly host?: string; readonly isSigned?: boolean }> {
+  // The member chooses its name. It must not be an option, a pattern, or USER@HOST.
+  if (proof.length === 0 || !/^[a-z\d][\w.-]{0,252}$/i.test(node)) return {};
+  const config = await outputOf('ssh', ['-G', node], env);
+  const setting = (name: string) => new RegExp(`^${name} (.+)$`, 'm').exec(config)?.[1];
+  const [alias, name, port] = ['hostkeyalias', 'hostname', 'port'].map(setting);
+  if (name === undefined) return {};
+  const host = alias ?? (port === '22' ? name : `[${name}]:${port}`);
+  const usual = ['user', 'global'].flatMap(
+    (whose) => setting(`${whose}knownhostsfile`)?.split(' ') ?? [],
+  );
+  const paths = file
+    ? [file]
+    : usual.filter((path) => path !== 'none').map((path) => path.replace(/^~(?=\/)/, homedir()));
+  // A revoked key may be where it cannot be read: in a binary list, in the output of a command, or at a path with a space.
+  const isPartial = !file && (setting('knownhostscommand') || !paths.every(isAbsolute));
+  if (isPartial || setting('revokedhostkeys')) return {};
+  const found = paths.map((path) => outputOf('ssh-keygen', ['-F', host, '-f', path], env));
+  const text = (await Promise.all(found)).join('\n');
+  const lines = [...text.matchAll(/^[ \t]*(@\S+[ \t]+|)[^\s#@]\S*[ \t]+\S+[ \t]+(\S+)/gm)];
+  const keysWith = (marker: string) =>
+    lines.filter((line) => line[1]?.trim() === marker).map((line) => line[2]);
+  const has = (marker: string, bytes: Buffer) =>
+    keysWith(marker).includes(bytes.toString('base64'));
+
+  const parts = proof.slice(0, 6).map((part) => Buffer.from(part.slice(0, 16_384), 'base64'));
+  const readAll = <T>(read: (part: Buffer) => T | undefined) =>
+    parts.flatMap((part) => {
+      try {
+        return read(part) ?? [];
+      } catch {
+        return [];
+      }
+    });
+  const isAuthority = ({ bytes }: SshKey) =>
+    has('@cert-authority', bytes) && !has('@revoked', bytes);
+  const isKnown = (signer: SshKey) =>
+    has('', signer.bytes) ||
+    readAll((part) =>
+      certifies(readKey(part, 'host'), signer, alias ?? name, isAuthority),
+    ).includes(true);
+  const { keyNamespace, keyStatement } = await import('../../secret/index.js');
+  const statement = keyStatement({ cluster, node, key });
+  const signatures = readAll(readSignature);
+  // A revoked certificate contains its key.
+  const isRevoked = (signer: SshKey) =>
+    keysWith('@revoked').some((each = '') =>
+      Buffer.from(each, 'base64').includes(fieldsOf(signer)),
+    );
+  if (signatures.some((each) => isRevoked(each.key))) return { host, isSigned: false };
+  if (signatures.some((each) => isKnown(each.key) && each.isFor(statement, keyNamespace)))
+    return { host, isSigned: true };
+  // As for ssh, a host that lacks a valid certificate is only unknown.
+  return keysWith('').length > 0 ? { host, isSigned: false } : {};
+}
+
+/** A key without the name of its type. */
+const fieldsOf = ({ bytes, type }: SshKey) => bytes.subarray(4 + type.length);
+
+/** Whether the first argument is a valid certificate of `host` for `key`. */
+function certifies(
+  { bytes, certificate }: SshKey,
+  key: SshKey,
+  host: string,
+  trusts: (key: SshKey) => boolean,
+) {
+  if (certificate === undefined || !bytes.equals(key.bytes)) return false;
+  const { principals, validAfterMs, validBeforeMs, authority, signed, signature } = certificate;
+  const nowMs = Date.now();
+  const isValid = principals.includes(host) && validAfterMs <= nowMs && nowMs < validBeforeMs;
+  return isValid && trusts(authority) && isSignedBy(authority, signed, signature);
+}
+
+/** Also after a failure, so that a damaged line hides no revoked key. Empty if the program is missing. */
+function outputOf(program: string, args: string[], env: Io['env']) {
+  return new Promise<string>((resolve, reject) =>
+    execFile(program, args, { env, timeout: 30_000 }, (error, output) =>
+      error?.killed
+        ? reject(new CommandError(`"${program} ${args.join(' ')}" did not end within 30 s`))
+        : resolve(output),
+    ),
+  );
+}

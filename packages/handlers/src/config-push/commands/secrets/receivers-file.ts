@@ -1,0 +1,54 @@
+import { appendFile, mkdir, readFile } from 'node:fs/promises';
+import { homedir } from 'node:os';
+import { dirname, join } from 'node:path';
+import type { Io, Patterns } from '@tserf/command';
+import { CommandError } from '@tserf/command';
+import { errorCode, errorText } from '@tserf/core/internal';
+
+/** A line of the receivers file: a person has confirmed that this key may read the secrets for a path, a `-to` and a cluster. */
+export interface Receiver {
+  readonly node: string;
+  readonly key: string;
+  readonly path: string;
+  readonly to: Patterns;
+  readonly cluster: string;
+}
+
+/** `given` is the value of the flag `-recipients`. */
+export function receiversFile(given: string | undefined, { env }: Pick<Io, 'env'>): string {
+  const folder = env['XDG_CONFIG_HOME'] || join(env['HOME'] || homedir(), '.config');
+  return given || env['TSERF_RECIPIENTS'] || join(folder, 'tserf', 'recipients');
+}
+
+/** A missing file is empty. */
+export async function readReceivers(file: string): Promise<Receiver[]> {
+  return (await textOf(file)).split('\n').flatMap((line, index) => {
+    if (/^\s*(#|$)/.test(line)) return [];
+    try {
+      const { node, key, path, to, cluster }: Receiver = JSON.parse(line);
+      const texts = [node, key, path, cluster, ...Object.values(to)];
+      if (texts.every((text) => typeof text === 'string')) return { node, key, path, to, cluster };
+    } catch {}
+    const expected = 'expected JSON with node, key, path, to and cluster';
+    throw new CommandError(`${file}, line ${index + 1}: ${expected}`);
+  });
+}
+
+export async function addReceivers(file: string, receivers: readonly Receiver[]): Promise<void> {
+  if (receivers.length === 0) return;
+  const lines = receivers.map((receiver) => `${JSON.stringify(receiver)}\n`);
+  if (/[^\n]$/.test(await textOf(file))) lines.unshift('\n');
+  try {
+    await mkdir(dirname(file), { recursive: true, mode: 0o700 });
+    await appendFile(file, lines.join(''), { mode: 0o600 });
+  } catch (error) {
+    throw new CommandError(`cannot save the receivers: ${errorText(error)}`);
+  }
+}
+
+function textOf(file: string): Promise<string> {
+  return readFile(file, 'utf8').catch((error) => {
+    if (errorCode(error) === 'ENOENT') return '';
+    throw new CommandError(`cannot read the receivers: ${errorText(error)}`);
+  });
+}

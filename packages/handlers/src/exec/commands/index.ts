@@ -1,0 +1,103 @@
+import { execQuery } from '@tserf/client/protocol';
+import {
+  CommandError,
+  defineAgentCommand,
+  duration,
+  type FormatContext,
+  findReceivers,
+  formatJsonLine,
+  groupNodes,
+  nodeAsker,
+  printLine,
+  showValue,
+  signerFlags,
+  signOrder,
+  toFlag,
+  toJson,
+} from '@tserf/command';
+import { memberSelector, shellWord } from '@tserf/core/internal';
+import { countNodes } from '@tserf/rollout';
+import { newTickets } from '@tserf/signing';
+import type { ExecEnd, ExecTerms } from '../index.js';
+import { follow } from './follow.js';
+import { MergedOutput } from './merged-output.js';
+
+export const command = defineAgentCommand({
+  usage: 'exec [options] command ...',
+  description: [
+    'Runs a command on all nodes, or on some, and shows its output live. Equal outputs appear once. Write -- before the command. A single argument is a line for the shell; several are a program and its arguments.',
+    'The nodes need the plugin "@tserf/handlers/exec", and your SSH key needs the role exec@tserf.',
+    'Ctrl-C ends the command everywhere. Exits with 0 if it has succeeded on all selected nodes, with 130 after Ctrl-C, and otherwise with 1.',
+  ],
+  flags: {
+    ...toFlag,
+    timeout: duration(
+      'DURATION',
+      'End the command after this time. Default and maximum: the time_limit of each node.',
+    ),
+    ...signerFlags,
+  },
+  examples: [
+    ['tserf exec -to role=web -- df -h /', 'See how full the disks of the web servers are.'],
+    ["tserf exec -- 'ps ax | wc -l'", 'Use the shell of each node.'],
+  ],
+  isProgram: true,
+  failure: 'Error running the command',
+  check: ({ flags }) => ((flags.timeout ?? 1) > 0 ? undefined : '-timeout must be longer than 0'),
+  async run(context, client) {
+    const { args, flags, io } = context;
+    const { names } = await findReceivers(client, flags.to);
+    const isSelected = await memberSelector(flags.to);
+    const ends = new Map<string, ExecEnd>();
+    for (const member of await client.members())
+      if (member.status === 'failed' && isSelected(member))
+        ends.set(member.name, { result: 'failed', reason: 'the node is down' });
+
+    const item = (args.length === 1 ? args : args.map(shellWord)).join(' ');
+    if (Buffer.byteLength(item) > commandLimitBytes)
+      throw new CommandError(
+        `it has more than ${commandLimitBytes} bytes (send a script with "tserf push")`,
+      );
+    const { ticketKey, ticketFor } = newTickets();
+    const terms: ExecTerms = { timeoutMs: flags.timeout, ticketKey };
+    const order = await signOrder(context, client, {
+      action: 'exec',
+      item,
+      to: flags.to,
+      ...terms,
+    });
+
+    const ending = new AbortController();
+    for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
+      // A second Ctrl-C ends the process.
+      const ignore = io.onSignal(name, () => {
+        ignore();
+        ending.abort();
+      });
+    }
+    const output = new MergedOutput(context, names);
+    const run = { ask: nodeAsker(client, execQuery), order, output, signal: ending.signal };
+    await Promise.all(
+      names.map(async (node) => {
+        ends.set(node, await follow(node, ticketFor(node), run));
+      }),
+    );
+    const code = printEnds(context, ends);
+    return ending.signal.aborted ? 130 : code;
+  },
+});
+
+/** With its escapes and its signature, the order must fit into one query. */
+const commandLimitBytes = 8_000;
+
+/** Returns the exit code. */
+function printEnds({ flags, io }: FormatContext, ends: ReadonlyMap<string, ExecEnd>): number {
+  const succeeded = [...ends.values()].filter(({ result }) => result === 'succeeded').length;
+  for (const { nodes, value } of groupNodes(ends)) {
+    if (flags.format === 'json') printLine(io.stdout, formatJsonLine(toJson({ nodes, ...value })));
+    else if (value.result !== 'succeeded')
+      printLine(io.stderr, showValue(`${nodes.join(', ')}: ${value.result}: ${value.reason}`));
+  }
+  printLine(io.stderr, `Succeeded on ${succeeded} of ${countNodes(ends.size)}`);
+  return succeeded === ends.size ? 0 : 1;
+}

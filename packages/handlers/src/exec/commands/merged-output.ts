@@ -1,0 +1,87 @@
+import {
+  type FormatContext,
+  formatJsonLine,
+  groupNodes,
+  printLine,
+  showText,
+  showValue,
+} from '@tserf/command';
+import { after, type Timer } from '@tserf/core/internal';
+
+/** How long lines wait for equal ones of other nodes. */
+const waitMs = 1_000;
+
+/** More characters of one node do not wait, even if they are a single line. */
+const waitingLimit = 256 * 1_024;
+
+/** A longer list of names stands once above the lines, not before each. */
+const labelLimit = 40;
+
+/** Prints the output of many nodes as it arrives. What several print at about the same time appears once. */
+export class MergedOutput {
+  readonly #context: FormatContext;
+  readonly #running: Set<string>;
+  readonly #waiting = new Map<string, string>();
+  #timer: Timer | undefined;
+
+  constructor(context: FormatContext, nodes: readonly string[]) {
+    this.#context = context;
+    this.#running = new Set(nodes);
+  }
+
+  /** Whether the reader, such as a pager, has fallen behind. */
+  get isBlocked(): boolean {
+    return (this.#context.io.stdout.writableLength ?? 0) > waitingLimit;
+  }
+
+  add(node: string, text: string): void {
+    if (text === '') return;
+    const waiting = (this.#waiting.get(node) ?? '') + text;
+    this.#waiting.set(node, waiting);
+    const isEverywhere = [...this.#running, ...this.#waiting.keys()].every(
+      (each) => this.#waiting.get(each) === waiting,
+    );
+    this.#schedule(isEverywhere || waiting.length > waitingLimit);
+  }
+
+  /** After the last node, everything has been printed. */
+  end(node: string): void {
+    this.#running.delete(node);
+    if (this.#waiting.size > 0) this.#schedule(this.#running.size === 0);
+  }
+
+  #schedule(isDue: boolean): void {
+    if (isDue) this.#flush();
+    else this.#timer ??= after(waitMs, () => this.#flush());
+  }
+
+  #flush(): void {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    const due = new Map<string, string>();
+    for (const [node, text] of this.#waiting) {
+      const linesEnd = text.lastIndexOf('\n') + 1;
+      const mayGoOn = this.#running.has(node) && text.length - linesEnd <= waitingLimit;
+      const end = mayGoOn ? linesEnd : text.length;
+      if (end > 0) due.set(node, text.slice(0, end));
+      if (end < text.length) this.#waiting.set(node, text.slice(end));
+      else this.#waiting.delete(node);
+    }
+    const { flags, io } = this.#context;
+    for (const { nodes, value: output } of groupNodes(due))
+      printLine(
+        io.stdout,
+        flags.format === 'json' ? formatJsonLine({ nodes, output }) : textOf(nodes, output),
+      );
+  }
+}
+
+/** Each line has a label, so that a node cannot print in the name of another. */
+function textOf(nodes: readonly string[], output: string): string {
+  const names = showValue(nodes.join(', '));
+  const isShort = nodes.length === 1 || names.length <= labelLimit;
+  const label = isShort ? names : `${nodes.length} nodes`;
+  const lines = output.replace(/\r?\n$/, '').split(/\r?\n/);
+  const text = lines.map((line) => `${label} | ${showText(line)}`).join('\n');
+  return isShort ? text : `${label}: ${names}\n${text}`;
+}

@@ -1,0 +1,53 @@
+import {
+  agentFlags,
+  choice,
+  defineCommand,
+  duration,
+  printFailure,
+  text,
+  withAgent,
+} from '@tserf/command';
+import { arrange, sortKeys, type TopRow } from './rows.js';
+import { Sampler } from './sampler.js';
+import { pluginHint, tableText } from './screen-text.js';
+import { runTop } from './session.js';
+
+export const command = defineCommand({
+  usage: 'top [options]',
+  description: [
+    'Shows the whole cluster live: status, load, memory, disk, uptime and round trip time of each member. Keys sort and filter the list.',
+    'Members report these figures if their agents have the handler "@tserf/handlers/uptime". In a pipe, or with -format=json, the list is printed once.',
+  ],
+  flags: {
+    sort: choice('COLUMN', `What to sort by: ${sortKeys.join(', ')}.`, sortKeys, 'load'),
+    filter: text('TEXT', 'Show only members with this text in their name, status or tags.', ''),
+    interval: duration('DURATION', 'Time between two updates, at least 500ms.', 2_000),
+    ...agentFlags,
+  },
+  examples: [
+    ['tserf top -filter=role=web', 'Watch the web servers.'],
+    ['tserf top -sort=disk | head -4', 'Print the three members with the fullest disks.'],
+  ],
+  async run(context) {
+    const { flags, io } = context;
+    const { interval: intervalMs, filter, sort } = flags;
+    if (intervalMs < 500) return printFailure(io, 'Error', '-interval must be at least 500ms');
+
+    return withAgent(context, 'Error reading the cluster', async (client) => {
+      if (io.stdout.isTTY === true && io.onKey !== undefined && flags.format === 'text') {
+        await runTop({ intervalMs, sort, filter }, client, io);
+        return 0;
+      }
+      const sampler = new Sampler(client, () => undefined);
+      await sampler.sampleOnce();
+      const rows = arrange(sampler.rows, sort, filter);
+      const note = sampler.isPluginMissing ? pluginHint : undefined;
+      return { text: tableText(rows, sort), json: { members: rows.map(jsonOf) }, note };
+    });
+  },
+});
+
+function jsonOf({ member, machine, rttMs }: TopRow) {
+  const { name, status, tags } = member;
+  return { name, status, tags, rtt_ms: rttMs ?? null, machine: machine ? { ...machine } : null };
+}

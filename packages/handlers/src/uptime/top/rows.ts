@@ -1,0 +1,93 @@
+import type { MemberRecord } from '@tserf/client';
+import { formatTags, showDuration, showValue } from '@tserf/command';
+import { byCodePoint, downServices } from '@tserf/core/internal';
+
+/** What a member reports about its machine: the answer of the plugin `uptime` to the query `machine`. */
+export interface Machine {
+  /** In seconds. */
+  readonly uptime: number;
+  /** The load of the last minute. */
+  readonly load: number;
+  readonly cores: number;
+  readonly memory: Usage;
+  /** Undefined when the disk does not answer. */
+  readonly disk?: Usage;
+}
+
+/** In bytes. */
+type Usage = { readonly used: number; readonly total: number };
+
+/** One member, with everything that is known about it. */
+export interface TopRow {
+  readonly member: MemberRecord;
+  /** Undefined when the member does not answer the query. */
+  readonly machine: Machine | undefined;
+  /** Between the agent and the member. */
+  readonly rttMs: number | undefined;
+}
+
+type Figure = (row: TopRow) => number | undefined;
+
+/** The columns with figures: what they show, and what they are sorted by. The highest comes first. */
+const figures = {
+  load: ({ machine }) => machine && machine.load / machine.cores,
+  memory: ({ machine }) => machine && machine.memory.used / machine.memory.total,
+  disk: ({ machine }) => machine?.disk && machine.disk.used / machine.disk.total,
+  uptime: ({ machine }) => machine?.uptime,
+  rtt: ({ rttMs }) => rttMs,
+} satisfies Record<string, Figure>;
+
+export const sortKeys = ['name', 'status', 'load', 'memory', 'disk', 'uptime', 'rtt'] as const;
+export type SortKey = (typeof sortKeys)[number];
+
+const serviceDown = 'with services down';
+
+/** Members that need attention come first. */
+const statusOrder = ['failed', serviceDown, 'leaving', 'left', 'alive'];
+
+/** The status of a member, or that it lives while a service on it does not. */
+export function healthOf({ status, tags }: MemberRecord): string {
+  return status === 'alive' && downServices(tags).length > 0 ? serviceDown : status;
+}
+
+/** The rows that contain `filter` in name, status or tags, in order. Members without a figure come last. */
+export function arrange(rows: readonly TopRow[], sort: SortKey, filter: string): TopRow[] {
+  const wanted = filter.toLowerCase();
+  const compare = comparisonBy(sort);
+  return rows
+    .filter((row) => searchText(row).includes(wanted))
+    .sort((a, b) => compare(a, b) || byCodePoint(a.member.name, b.member.name));
+}
+
+function comparisonBy(sort: SortKey): (a: TopRow, b: TopRow) => number {
+  if (sort === 'name') return () => 0;
+  if (sort === 'status') {
+    const place = ({ member }: TopRow) => statusOrder.indexOf(healthOf(member));
+    return (a, b) => place(a) - place(b);
+  }
+  const figure: Figure = figures[sort];
+  return (a, b) => (figure(b) ?? -1) - (figure(a) ?? -1);
+}
+
+function searchText({ member }: TopRow): string {
+  return [member.name, member.status, formatTags(member.tags)].join('\t').toLowerCase();
+}
+
+/** The texts of a row, by column. */
+export function textsOf(row: TopRow): readonly string[] {
+  const { member, machine, rttMs } = row;
+  const percent = (share: number | undefined) =>
+    share === undefined ? '-' : `${Math.round(share * 100)} %`;
+  return [
+    showValue(member.name),
+    healthOf(member) === serviceDown ? `${downServices(member.tags)} down` : member.status,
+    machine === undefined ? '-' : `${machine.load.toFixed(2)} of ${machine.cores}`,
+    percent(figures.memory(row)),
+    percent(figures.disk(row)),
+    machine === undefined ? '-' : showDuration(machine.uptime * 1_000),
+    rttMs === undefined ? '-' : `${rttMs.toFixed(1)} ms`,
+    showValue(formatTags(member.tags)),
+  ];
+}
+
+export const headings = ['NAME', 'STATUS', 'LOAD', 'MEMORY', 'DISK', 'UPTIME', 'RTT', 'TAGS'];

@@ -1,0 +1,93 @@
+import { appendFile, mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { recordIo } from '../../../../cli/test/support/terminal.js';
+import {
+  chooseReceivers,
+  type ReceiversContext,
+} from '../../../src/config-push/commands/secrets/choose-receivers.js';
+import {
+  addReceivers,
+  type Receiver,
+} from '../../../src/config-push/commands/secrets/receivers-file.js';
+
+const db: Receiver = {
+  node: 'db-1',
+  key: 'age1db',
+  path: '/env',
+  to: { role: 'db' },
+  cluster: 'prod',
+};
+
+let recipients: string;
+beforeEach(async () => {
+  recipients = join(await mkdtemp(join(tmpdir(), 'tserf-recipients-')), 'recipients');
+  await addReceivers(recipients, [db]);
+});
+afterEach(() => rm(join(recipients, '..'), { recursive: true }));
+
+function choose(
+  changes: Partial<Receiver>,
+  given: Partial<ReceiversContext['flags']> = {},
+  { io } = recordIo(),
+  others: readonly Receiver[] = [],
+) {
+  const claim = { ...db, ...changes, proof: [] };
+  const flags = {
+    recipients,
+    'new-recipients': 'ask',
+    'trust-domain': undefined,
+    'known-hosts': undefined,
+    ...given,
+  } as const;
+  const claims = [claim, ...others.map((other) => ({ ...other, proof: [] }))];
+  return chooseReceivers({ flags, io }, claim, { cluster: claim.cluster, claims });
+}
+
+test('a confirmation holds for one path, one selection of nodes and one cluster', async () => {
+  expect(await choose({})).toEqual({ known: [db], added: [] });
+  await expect(choose({ path: '/other' })).rejects.toThrow('nothing was sent');
+  await expect(choose({ to: { role: 'bank' } })).rejects.toThrow('nothing was sent');
+  await expect(choose({}, { 'trust-domain': 'test' })).rejects.toThrow('nothing was sent');
+});
+
+test('the agent cannot choose between the clusters of the user', async () => {
+  await addReceivers(recipients, [{ ...db, cluster: 'test' }]);
+  await expect(choose({ cluster: 'test' })).rejects.toThrow('-trust-domain');
+});
+
+test('no flag accepts a changed key', async () => {
+  const key = 'age1mallory';
+  await expect(choose({ key }, { 'new-recipients': 'accept' })).rejects.toThrow('db-1 HAS CHANGED');
+  expect(await choose({ key }, { 'new-recipients': 'skip' })).toEqual({ known: [db], added: [] });
+});
+
+test.each(['y', 'n'])('shows a new receiver, and obeys the answer %s', async (answer) => {
+  const terminal = recordIo({ size: { columns: 80, rows: 24 } });
+  const chosen = choose({ node: 'db-2\x1b[2K x', key: 'age1new' }, {}, terminal);
+  await vi.waitFor(() => expect(terminal.stderr()).toContain('[y/N]'), 10_000);
+  terminal.press(answer);
+
+  if (answer === 'y') expect((await chosen).added).toMatchObject([{ key: 'age1new' }]);
+  else await expect(chosen).rejects.toThrow('nothing was sent');
+  expect(terminal.stderr()).toContain('age1new  db-2\\x1b[2K\\u0020x');
+  expect(terminal.stderr()).toContain('db-1 did not answer');
+});
+
+test('a second key cannot hide behind the name of a new node', async () => {
+  const own = { node: 'db-2' };
+  const other = { ...db, node: 'db-2', key: 'age1mallory' };
+  const chosen = choose(own, { 'new-recipients': 'accept' }, recordIo(), [other]);
+  await expect(chosen).rejects.toThrow('two keys for one node');
+});
+
+test('a wrong path of the known hosts does not turn their check off', async () => {
+  const flags = { 'new-recipients': 'accept', 'known-hosts': '/none' } as const;
+  await expect(choose({ node: 'db-2' }, flags)).rejects.toThrow('cannot read the known hosts');
+});
+
+test('a damaged line is an error, so that a changed key does not pass as a new one', async () => {
+  await appendFile(recipients, '# a comment\n{"node":');
+  await expect(choose({})).rejects.toThrow('line 3');
+});

@@ -1,0 +1,140 @@
+import { stripVTControlCharacters } from 'node:util';
+import { RpcError } from '@tserf/client';
+import { expect, test, vi } from 'vitest';
+import { main } from '../../../../cli/src/main/main.js';
+import { fakeAgent, member, payload } from '../../../../cli/test/support/fake-agent.js';
+import { recordIo, run } from '../../../../cli/test/support/terminal.js';
+import type { Connect } from '../../../../command/src/rpc/rpc-client.js';
+import { pressed } from '../../../src/uptime/top/session.js';
+
+const gibibyte = 2 ** 30;
+
+/** A member's answer: its load, and its used share of memory and disk. */
+function answer(from: string, load: number, memory: number, disk: number) {
+  const usage = (share: number) => ({ used: share * gibibyte, total: gibibyte });
+  const figures = { uptime: 90_000, load: [load, 0, 0], cores: 2 };
+  const text = JSON.stringify({ ...figures, memory: usage(memory), disk: usage(disk) });
+  return { type: 'response' as const, from, ...payload(text) };
+}
+
+const members = [
+  member({ name: 'web-1', tags: { role: 'web' } }),
+  member({ name: 'web-2', tags: { role: 'web' } }),
+  member({ name: 'db-1', tags: { role: 'db' } }),
+  member({ name: 'old', status: 'failed' }),
+];
+
+function cluster() {
+  const agent = fakeAgent({ members });
+  agent.updates.push(answer('web-1', 0.5, 0.9, 0.1), answer('web-2', 1.5, 0.2, 0.2), {
+    type: 'response',
+    from: 'db-1',
+    ...payload('{"load":"high"}'),
+  });
+  agent.updates.end();
+  return agent;
+}
+
+const names = (text: string) => text.match(/web-\d|db-1|old/g);
+
+test('a pipe gets the list once, with the busiest member first', async () => {
+  const { code, stdout } = await run(['top'], cluster());
+
+  expect(code).toBe(0);
+  expect(stdout).toMatch(/^NAME +STATUS +LOAD +MEMORY +DISK +UPTIME +RTT +TAGS\n/);
+  expect(stdout).toMatch(/^web-2 +alive +1\.50 of 2 +20 % +20 % +25 h .* role=web$/m);
+  expect(names(stdout)).toEqual(['web-2', 'web-1', 'db-1', 'old']);
+});
+
+test.each([
+  ['-sort=memory', ['web-1', 'web-2', 'db-1', 'old']],
+  ['-sort=name', ['db-1', 'old', 'web-1', 'web-2']],
+  ['-sort=status', ['old', 'db-1', 'web-1', 'web-2']],
+  ['-filter=ROLE=w', ['web-2', 'web-1']],
+])('%s', async (flag, expected) => {
+  expect(names((await run(['top', flag], cluster())).stdout)).toEqual(expected);
+});
+
+test('a member whose service is down comes after those that have failed', async () => {
+  const down = member({ name: 'db-2', tags: { down: 'redis' } });
+  const agent = fakeAgent({ members: [...members, down] });
+  agent.updates.end();
+
+  const { stdout } = await run(['top', '-sort=status'], agent);
+
+  expect(stdout).toMatch(/STATUS.*\nold +failed .*\ndb-2 +redis down .*\ndb-1 +alive /);
+});
+
+test('JSON has the figures, and null for members that do not report them', async () => {
+  const { stdout } = await run(['top', '-format=json', '-filter=1'], cluster());
+
+  const { members: shown } = JSON.parse(stdout);
+  expect(shown).toMatchObject([
+    { name: 'web-1', machine: { load: 0.5, cores: 2, memory: { total: gibibyte } } },
+    { name: 'db-1', machine: null },
+  ]);
+});
+
+test('the question is not logged by the members, except when an agent of Serf sends it', async () => {
+  const agent = cluster();
+  await run(['top'], agent);
+  const names = agent.calls.filter(([request]) => request === 'query').map(([, name]) => name);
+  expect(names).toEqual(['_serf_tserf_machine']);
+
+  const serf = cluster();
+  const connect: Connect = async (target) => {
+    const client = await serf.connect(target);
+    const refusal = new RpcError('REFUSED', "Queries cannot contain the '_serf_' prefix");
+    return {
+      ...client,
+      query: (name, ...rest) =>
+        name.startsWith('_serf_') ? Promise.reject(refusal) : client.query(name, ...rest),
+    };
+  };
+  expect((await run(['top'], { ...serf, connect })).stdout).toContain('1.50 of 2');
+});
+
+test('without the plugin, a message says what to add', async () => {
+  const agent = fakeAgent({ members });
+  agent.updates.end();
+
+  expect((await run(['top'], agent)).stderr).toContain('@tserf/handlers/uptime');
+});
+
+test.each([['-interval=1ms', '-interval must be at least 500ms']])(
+  '%s is refused',
+  async (argument, message) => {
+    const { code, stdout, stderr } = await run(['top', argument], cluster());
+
+    expect(code).toBe(1);
+    expect(stdout + stderr).toContain(message);
+  },
+);
+
+test('on a terminal, keys sort and filter, and q restores the terminal', async () => {
+  const terminal = recordIo({ size: { columns: 80, rows: 20 } });
+  const running = main(['top'], terminal.io, cluster());
+  const screen = () => stripVTControlCharacters(terminal.stdout().split('\x1b[H').at(-1) ?? '');
+  await vi.waitFor(() => expect(screen()).toContain('1.50 of 2'));
+  expect(screen()).toMatch(/^ tserf top · 4 members: 3 alive, 1 failed/);
+
+  terminal.press('m');
+  expect(names(screen())).toEqual(['web-1', 'web-2', 'db-1', 'old']);
+  for (const key of ['/', 'd', 'b', 'q']) terminal.press(key);
+  expect(screen()).toContain('Filter: dbq');
+  for (const key of ['\x7f', '\r']) terminal.press(key);
+  expect(names(screen())).toEqual(['db-1']);
+  terminal.press('q');
+
+  expect(await running).toBe(0);
+  expect(terminal.stdout().endsWith('\x1b[?25h\x1b[?1049l')).toBe(true);
+});
+
+test('the list scrolls by rows and pages, and stops at its ends', () => {
+  const size = { columns: 80, rows: 15 };
+  const press = (first: number, key: string) =>
+    pressed({ sort: 'load', filter: '', isTyping: false, first }, key, 25, size).first;
+
+  expect([press(0, '\x1b[B'), press(0, '\x1b[6~'), press(12, '\x1b[6~')]).toEqual([1, 10, 15]);
+  expect([press(0, '\x1b[A'), press(12, '\x1b[5~')]).toEqual([0, 2]);
+});

@@ -1,0 +1,97 @@
+import { readLike } from '@tserf/command';
+import { systemErrorText } from '@tserf/core/internal';
+import { type AuditRecord, recordedItem, type Trust, verifyOrder } from '@tserf/signing';
+
+/** What records are compared with. Nothing of it comes from a member. */
+export interface Rules {
+  readonly trust: Trust;
+  readonly cluster: string | undefined;
+  /** Earlier records are skipped. */
+  readonly sinceMs: number;
+}
+
+/** The result for one audit log. The numbers count records. */
+export interface LogReport {
+  /** The name of the node or of the file. */
+  readonly source: string;
+  valid: number;
+  /** The node did not carry out these orders, so they need no valid signature. */
+  refused: number;
+  invalid: number;
+  /** The first invalid records. Without a line: why the log was not read to its end. */
+  readonly problems: { readonly line: number | undefined; readonly problem: string }[];
+}
+
+const problemLimit = 100;
+
+/** More characters than any record has. The rest of a line is dropped. */
+const lineLimit = 1_024 * 1_024;
+
+/** Checks an audit log, which may contain anything. Never rejects. */
+export async function checkLog(
+  source: string,
+  chunks: AsyncIterable<Uint8Array>,
+  rules: Rules,
+): Promise<LogReport> {
+  const report: LogReport = { source, valid: 0, refused: 0, invalid: 0, problems: [] };
+  let line = 0;
+  try {
+    for await (const text of linesOf(chunks)) {
+      line += 1;
+      if (text === '') continue;
+      const record = readLike<AuditRecord>(text, sample);
+      if (record !== undefined && Date.parse(record.time) < rules.sinceMs) continue;
+      const problem = record ? problemOf(record, rules) : 'the line is no audit record';
+      report[problem ? 'invalid' : record?.result === 'refused' ? 'refused' : 'valid'] += 1;
+      if (problem && report.invalid <= problemLimit)
+        report.problems.push({ line, problem: problem.slice(0, 500) });
+    }
+  } catch (error) {
+    report.problems.push({ line: undefined, problem: systemErrorText(error) });
+  }
+  return report;
+}
+
+async function* linesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
+  const decoder = new TextDecoder();
+  let rest = '';
+  for await (const chunk of chunks) {
+    const lines = (rest + decoder.decode(chunk, { stream: true })).split('\n');
+    rest = lines.pop()?.slice(0, lineLimit) ?? '';
+    yield* lines;
+  }
+  yield rest;
+}
+
+const sample = {
+  time: '',
+  action: '',
+  item: '',
+  result: '',
+  order: '',
+  signature: '',
+  'signer?': '',
+  'key?': '',
+  'reason?': '',
+};
+
+function problemOf(record: AuditRecord, { trust, cluster }: Rules): string | undefined {
+  const isRefused = record.result === 'refused';
+  if (isRefused && record.signer === undefined) return undefined;
+  if (record.result === 'tolerated') return `carried out although ${record.reason}`;
+  // Further lines would not be covered by the signature.
+  if (record.order.includes('\n')) return 'the order has several lines';
+  const { order, signer, key, refusal } = verifyOrder(
+    `${record.order}\n${record.signature}`,
+    trust,
+  );
+  if (order === undefined || (refusal !== undefined && !isRefused)) return refusal;
+  const signed = { signer, key, action: order.action, item: recordedItem(order.item) };
+  // An order may have been refused because it is for something else.
+  const fields = ['signer', 'key', ...(isRefused ? [] : (['action', 'item'] as const))] as const;
+  const wrong = fields.find((field) => record[field] !== signed[field]);
+  if (wrong !== undefined)
+    return `the ${wrong} is '${record[wrong] ?? ''}' in the record, and '${signed[wrong]}' in the signed order`;
+  if (isRefused || (cluster ?? order.cluster) === order.cluster) return undefined;
+  return `the order is for the cluster '${order.cluster}'`;
+}

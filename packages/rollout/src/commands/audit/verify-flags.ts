@@ -1,0 +1,18 @@
+import { bool, type FlagTable, signerFlags, text } from '@tserf/command';
+
+export const verifyFlags = {
+  verify: bool(
+    'Check the signatures in the audit logs of all members, or in the given files.',
+    false,
+  ),
+  operators: text(
+    'FILE',
+    'For -verify: the operators whom you trust. Default: the file that "tserf init" has written on this machine.',
+  ),
+  'revoked-keys': text(
+    'FILE',
+    'For -verify: all orders of these keys are invalid, whatever their time.',
+  ),
+  identity: signerFlags.identity,
+  'trust-domain': text('NAME', 'For -verify: your cluster. Orders for others are invalid.'),
+} satisfies FlagTable;

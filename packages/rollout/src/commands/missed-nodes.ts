@@ -1,0 +1,49 @@
+import type { RpcClient } from '@tserf/command';
+import { askAllOperators } from '@tserf/command';
+import { memberSelector } from '@tserf/core/internal';
+import { readOrderFields, splitOrder } from '@tserf/signing';
+import type { Progress } from '../engine/rollout.js';
+
+/**
+ * Adds the nodes that keep their old file to a push of operators or revoked keys. The rollout does not know of nodes without the plugin or
+ * with another path, and a lost key would go on working there.
+ */
+export async function withMissedNodes(client: RpcClient, progress: Progress): Promise<Progress> {
+  const { order, end, item } = progress;
+  const signed = readOrderFields(splitOrder(order?.text ?? '').json);
+  if (signed?.action !== 'admin' || end?.result !== 'succeeded') return progress;
+  const isSelected = await memberSelector(signed.to);
+  const members = (await client.members()).filter(isSelected);
+  const nodes = new Map(progress.nodes.map((node) => [node.name, node]));
+  let { isRefused } = progress;
+  const isDone = (name: string) => ['done', 'unchanged'].includes(nodes.get(name)?.state ?? '');
+  const reports = await askAllOperators(client);
+  const pushed = reports.find(({ node, report }) => isDone(node) && report?.texts)?.report;
+  const file = pushed?.files.revokedKeys?.endsWith(item) ? 'revokedKeys' : 'operators';
+  for (const { node: name, report, problem } of reports) {
+    const member = members.find((each) => each.name === name);
+    const known = nodes.get(name);
+    const hasIt =
+      pushed && report?.texts && rulesOf(report.texts[file]) === rulesOf(pushed.texts?.[file]);
+    if (!member || isDone(name) || hasIt || progress.away.includes(name) || !(report ?? problem))
+      continue;
+    if (member.status === 'alive') isRefused = true;
+    const reason =
+      member.status === 'alive'
+        ? (problem ?? whyMissed(item, Object.values(report?.files ?? {})))
+        : away;
+    nodes.set(name, known ?? { name, state: 'absent', phase: '', reason, output: undefined });
+  }
+  return { ...progress, nodes: [...nodes.values()], ...(isRefused && { isRefused }) };
+}
+
+const away = 'it is away (see "tserf operators" when it has returned)';
+
+/** Without comments: each push adds one with its time. */
+const rulesOf = (text = '') => text.replace(/^#.*\n?/gm, '').trim();
+
+function whyMissed(path: string, own: readonly string[]): string {
+  return own.includes(path)
+    ? 'the plugin config-push does not answer there'
+    : `it has ${own.join(' and ')} instead (push to that path, through its agent)`;
+}

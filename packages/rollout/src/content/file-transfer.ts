@@ -1,0 +1,166 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { QueryEvent, SerfMember } from '@tserf/core';
+import { freeBytes } from '@tserf/core/free-bytes';
+import { abortable, oneAtATime, readJson } from '@tserf/core/internal';
+import { isDiskFull, writingTo } from './disk-full.js';
+import {
+  Fetch,
+  type FetchOptions,
+  type FileRequest,
+  later,
+  listIndex,
+  requestSchema,
+  type TransferHost,
+} from './fetch.js';
+import { chunkBytes, type FileRef, fileRefSchema } from './file-ref.js';
+import { Draft, FileStore, sizeError } from './file-store.js';
+
+export interface TransferOptions {
+  /** Where the files are kept: a folder of their own, such as `join(context.dir, 'files')`. */
+  readonly folder: string;
+  /** The name of the queries between the members, such as `_serf_tserf_deploy-file`. The plugin must pass them to `answer`. */
+  readonly queryName: string;
+  /** Larger files are refused. */
+  readonly limitBytes: number;
+  /** Whether a member may have a file. Others get the same answer as for a file that is not here. */
+  readonly mayRead: (sha256: string, member: SerfMember) => boolean | Promise<boolean>;
+}
+
+/**
+ * Distributes files between the members of a cluster: each member keeps files by their SHA-256, fetches missing ones from others, and
+ * passes them on at the same time.
+ *
+ * ```ts
+ * const files = await FileTransfer.open(context, { folder, queryName, limitBytes, mayRead });
+ * const ref = await files.add([bytes]);                  // on one member; `ref` travels in a query
+ * const path = await files.fetch(ref, { from, signal }); // on the others
+ * // onQuery(query) { if (query.name === queryName) return files.answer(query); }
+ * ```
+ *
+ * Don't await a fetch in `onUser` or `onQuery`: while they run, the plugin gets no other queries, and cannot pass the file on.
+ *
+ * A query names its sender itself. The answer is sent only if its address is that of the member with this name, so other members cannot
+ * use the name. There is no protection from a member that announces a false address for another one to the cluster, from programs with
+ * access to the RPC of a member that may read the file, and, without encryption, from anybody who can read the traffic.
+ */
+export class FileTransfer {
+  readonly #host: TransferHost;
+  readonly #options: TransferOptions;
+  readonly #store: FileStore;
+  /** By SHA-256. */
+  readonly #running = new Map<string, Promise<void>>();
+  /** The files that were added since the last cleaning: their owner may not have said yet that it wants them. */
+  #added = new Set<string>();
+  /** The file that was added last. Its first fetch need not hash it again. */
+  #fresh: FileRef | undefined;
+  /** A cleaning would delete a file that is just getting its name. */
+  readonly #inTurn = oneAtATime();
+
+  /** Call it in `setup`. Creates the folder if it does not exist. */
+  static async open(host: TransferHost, options: TransferOptions): Promise<FileTransfer> {
+    return new FileTransfer(host, options, await FileStore.open(options.folder));
+  }
+
+  private constructor(host: TransferHost, options: TransferOptions, store: FileStore) {
+    this.#host = host;
+    this.#options = options;
+    this.#store = store;
+  }
+
+  /**
+   * Keeps a file, given in pieces of any size: `[bytes]`, or `createReadStream(path)`.
+   *
+   * @throws {Error} when it is larger than `limitBytes`
+   */
+  async add(content: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<FileRef> {
+    const draft = this.begin();
+    try {
+      for await (const piece of content) await draft.write(piece);
+    } catch (error) {
+      await draft.discard();
+      throw error;
+    }
+    return this.keep(draft);
+  }
+
+  /** Begins a file whose parts arrive over some time. Pass it to `keep` when it is complete, or discard it. */
+  begin(): Draft {
+    return new Draft(this.#store, this.#options.limitBytes);
+  }
+
+  keep(draft: Draft): Promise<FileRef> {
+    return this.#inTurn(async () => {
+      const ref = await draft.finish();
+      this.#added.add(ref.sha256);
+      this.#fresh = ref;
+      return ref;
+    });
+  }
+
+  /**
+   * Resolves to the path of the complete, verified file. Do not change that file: copy it.
+   *
+   * @throws {Error} when the file is larger than `limitBytes`, when its content does not match, when no member has sent any of it for a
+   * minute, and when `signal` is aborted
+   */
+  async fetch(ref: FileRef, options: FetchOptions): Promise<string> {
+    const checked = fileRefSchema.parse(ref);
+    const { folder, limitBytes, queryName } = this.#options;
+    if (checked.sizeBytes > limitBytes) throw sizeError(limitBytes);
+    const { sha256 } = checked;
+    const isFresh = isDeepStrictEqual(checked, this.#fresh);
+    this.#fresh = undefined;
+    if (isFresh) return this.#store.path(sha256);
+    // Another fetch of the same file. What it leaves here is used.
+    for (let other = this.#running.get(sha256); other; other = this.#running.get(sha256)) {
+      await abortable(options.signal, () => other?.catch(() => undefined));
+    }
+    const parts = { ref: checked, store: this.#store, host: this.#host, queryName };
+    const work = new Fetch({ ...parts, ...options }).run().catch(async (error) => {
+      // What is here already would keep the disk full, also for smaller files.
+      if (isDiskFull(error)) await this.#store.delete(sha256);
+      throw error;
+    });
+    const running = writingTo(folder, work).finally(() => this.#running.delete(sha256));
+    this.#running.set(sha256, running);
+    await running;
+    return this.#store.path(sha256);
+  }
+
+  /** Responds to a query with the name `queryName`. */
+  async answer(query: QueryEvent): Promise<undefined> {
+    const request = readJson(requestSchema, query.text);
+    if (request === undefined) return;
+    const part = await this.#read(request, query.from);
+    // If it is too late, the member asks again.
+    await query.respond(part ?? '').catch(() => undefined);
+    freeBytes(part);
+  }
+
+  async #read(
+    { sha256, index, bytes }: FileRequest,
+    from: string,
+  ): Promise<Uint8Array | undefined> {
+    const member = this.#host.members().find(({ name }) => name === from);
+    if (member === undefined || !(await this.#options.mayRead(sha256, member))) return undefined;
+    const part =
+      index === listIndex
+        ? await this.#store.readList(sha256)
+        : await this.#store.read(sha256, index * chunkBytes, bytes);
+    if (part !== undefined && index !== listIndex) this.#host.count('sent_chunks');
+    return part ?? (this.#running.has(sha256) ? later : undefined);
+  }
+
+  /**
+   * Deletes all files except these, given by their SHA-256. Files that are being fetched, and those that were added since the last call,
+   * stay.
+   */
+  keepOnly(sha256s: Iterable<string>): Promise<void> {
+    return this.#inTurn(() => {
+      const wanted = new Set([...sha256s, ...this.#added]);
+      this.#added = new Set();
+      if (!wanted.has(this.#fresh?.sha256 ?? '')) this.#fresh = undefined;
+      return this.#store.deleteUnless((sha256) => this.#running.has(sha256) || wanted.has(sha256));
+    });
+  }
+}

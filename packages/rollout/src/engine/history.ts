@@ -1,0 +1,31 @@
+import { readJson } from '@tserf/core/internal';
+import { z } from 'zod';
+import { type RolloutHost, tryToWrite } from './host.js';
+import { fitting } from './json.js';
+import { entrySchema, type HistoryEntry } from './messages.js';
+
+const fileName = 'history';
+
+const entriesLimit = 500;
+
+/** The rollouts in which this node took part, as coordinator or receiver. */
+export class History {
+  readonly #host: RolloutHost;
+  /** The latest comes last. */
+  #entries: readonly HistoryEntry[];
+
+  constructor(host: RolloutHost) {
+    this.#host = host;
+    this.#entries = readJson(z.array(entrySchema), host.saved.get(fileName) ?? '[]') ?? [];
+  }
+
+  since(ms: number): readonly HistoryEntry[] {
+    return this.#entries.filter(({ endedMs }) => endedMs >= ms);
+  }
+
+  async add(entry: HistoryEntry): Promise<void> {
+    if (this.#entries.some(({ id }) => id === entry.id)) return;
+    this.#entries = fitting([...this.#entries, entry].slice(-entriesLimit).reverse()).reverse();
+    await tryToWrite(this.#host, fileName, JSON.stringify(this.#entries));
+  }
+}

@@ -1,0 +1,62 @@
+import type { HandlerLog } from '@tserf/agent/plugin';
+import { reasonOf } from '@tserf/agent/plugin';
+import type { SerfMember } from '@tserf/core';
+import type { Operators } from '@tserf/signing';
+import type { Item } from './item.js';
+import type { Answer, HistoryEntry, Message } from './messages.js';
+
+export type Member = Pick<SerfMember, 'name' | 'tags' | 'status'>;
+
+/** Everything that the engine needs of the world, so that whole clusters of it run in virtual time. */
+export interface RolloutHost {
+  readonly log: HandlerLog;
+  readonly self: Member;
+  /** Undefined if orders need no signature. */
+  readonly operators: Operators | undefined;
+  /** What the signed orders for an item must name as their action, such as `deploy`. */
+  action(item: string): string;
+  /** All members of any status, this node included. */
+  members(): readonly Member[];
+  /** The items that the configuration of this node names. There may be others. */
+  items(): readonly string[];
+  /** An item of this node, or the reason why it has none of this name. */
+  item(name: string): Item | string;
+  /** Undefined when the member does not answer in time. This node can ask itself. */
+  ask(member: string, message: Message): Promise<Answer | undefined>;
+  /** Sends a message to all members, and expects no answers. */
+  tellAll(message: Message): void;
+  /** An order or a rollback that this node coordinated is over. */
+  ended(entry: HistoryEntry): void;
+  /** Why items of this node are not what they should be. */
+  report(problems: readonly string[]): void;
+  /** Why the service of an item is down; undefined when it is not. */
+  failure(item: string): string | undefined;
+  /** The clock of this node, in milliseconds since the epoch. It may be wrong. */
+  clockMs(): number;
+  /** Milliseconds since some moment. Never jumps. */
+  nowMs(): number;
+  /** Rejects when the plugin stops. */
+  pause(ms: number): Promise<void>;
+  /** Aborted when the plugin stops. */
+  readonly signal: AbortSignal;
+  /** From 0 to 1. */
+  random(): number;
+  newId(): string;
+  /** What `write` has written before the last start of this node, by name. */
+  readonly saved: ReadonlyMap<string, string>;
+  /** Resolves when the text would survive a power cut. Without a text, deletes it. */
+  write(name: string, text: string | undefined): Promise<void>;
+  /** Takes this node out of the load balancers, or back, as far as this item is concerned. */
+  drain(item: string, isDraining: boolean): Promise<void>;
+}
+
+/** Writes, and only logs a failure. A node with a full disk must still answer, coordinate, and go back to the version before. */
+export function tryToWrite(
+  host: RolloutHost,
+  name: string,
+  text: string | undefined,
+): Promise<void> {
+  return host
+    .write(name, text)
+    .catch((error) => host.log.error(`cannot save the state of rollouts: ${reasonOf(error)}`));
+}

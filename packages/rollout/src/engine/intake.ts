@@ -1,0 +1,106 @@
+import { memberSelector } from '@tserf/core/internal';
+import { orderLifeMs } from '@tserf/signing';
+import type { SigningRule } from './commands.js';
+import type { Guard } from './guard.js';
+import type { RolloutHost } from './host.js';
+import {
+  type Order,
+  readOrder,
+  splitReceipt,
+  type Version,
+  versionBefore,
+  withoutBasis,
+} from './order.js';
+import type { OrderBook } from './order-book.js';
+import type { Wish } from './rollout.js';
+
+/** What the command line must know to sign an order. It takes from here only what it cannot know itself. */
+export interface Draft extends Version, Pick<Order, 'to' | 'before'> {
+  /** The lowest number, and so the earliest time, that the order can have. */
+  readonly number: number;
+  /** Earlier signed orders, which confirm the content and the receivers. */
+  readonly basis: readonly string[];
+}
+
+/** Turns what an operator asks of this node into wishes for new orders. Its errors are for the operator. */
+export class Intake {
+  readonly #host: RolloutHost;
+  readonly #book: OrderBook;
+  readonly #guard: Guard;
+
+  constructor(host: RolloutHost, book: OrderBook, guard: Guard) {
+    this.#host = host;
+    this.#book = book;
+    this.#guard = guard;
+  }
+
+  /** Undefined if orders need no signature. */
+  rule(item: string): SigningRule | undefined {
+    const signatures = this.#host.operators?.policy.signatures;
+    return signatures && { signatures, action: this.#host.action(item) };
+  }
+
+  /** Goes back from the newest order to the version before it. A second rollback changes nothing. */
+  rollback({ item, by, plan }: Pick<Order, 'item' | 'by' | 'plan'>): Wish {
+    const newest = this.#newest(item);
+    const target = newest.isRollback ? newest : newest.before;
+    if (target === undefined) throw new Error(`${item} had no version before ${newest.version}`);
+    const { version, content } = target;
+    const fetchContent = async () => content;
+    return { item, by, plan, to: newest.to, version, isRollback: true, fetchContent };
+  }
+
+  /** An order without content for each set of receivers. */
+  forget({ item, by }: Pick<Order, 'item' | 'by'>): Wish[] {
+    this.#newest(item);
+    const orders = this.#book.of(item).filter(({ content }) => content !== undefined);
+    return orders.map(({ to, plan, version }) => ({ item, by, plan, to, version }));
+  }
+
+  /** `askOthers` resolves to the orders that other members have for this version, and is undefined if the signer has the content. */
+  async draft(wish: Wish, askOthers?: () => Promise<readonly string[]>): Promise<Draft> {
+    const { item, to, version, isRollback } = wish;
+    const content = await wish.fetchContent?.();
+    const receivers = this.#host.members().filter(await memberSelector(to));
+    const wanted = receivers.flatMap((member) => this.#book.wantedBy(member, item) ?? []);
+    const before = content && !isRollback ? versionBefore({ version, content }, wanted) : undefined;
+    const originalIn = (texts: readonly string[] = []) =>
+      this.#guard.originalOf(
+        item,
+        { version, content },
+        texts.flatMap((text) => readOrder(text) ?? []),
+      );
+    const original =
+      (await originalIn(this.#guard.originals(item, version))) ??
+      (await originalIn(await askOthers?.()));
+    const newest = this.#book.newest(item);
+    const basis = [original, isRollback ? newest : undefined];
+    return {
+      to,
+      version,
+      content,
+      before,
+      number: (newest?.number ?? 0) + 1,
+      basis: basis.flatMap((order) => (order === undefined ? [] : withoutBasis(order))),
+    };
+  }
+
+  /** Each receiver checks the order again. This check keeps a bad one from taking their locks. */
+  async signed(text: string): Promise<Wish & { readonly signed: Order }> {
+    const given = readOrder(text);
+    if (given === undefined) throw new Error('the order cannot be read');
+    const { order, receipt } = splitReceipt(given);
+    const { refusal, signer = order.by } = await this.#guard.check(order);
+    if (refusal !== undefined) throw new Error(refusal);
+    if (this.#host.clockMs() - order.atMs > orderLifeMs)
+      throw new Error('the order has expired (is the clock of the agent or of the signer wrong?)');
+    return { ...order, by: signer, signed: order, receipt };
+  }
+
+  /** @throws {Error} when there is no order: probably, the name is misspelt */
+  #newest(item: string): Order {
+    const newest = this.#book.newest(item);
+    if (newest === undefined) throw new Error(`${item} has no version yet`);
+    return newest;
+  }
+}

@@ -1,0 +1,161 @@
+import { signedOrderLimit } from '@tserf/signing';
+import { z } from 'zod';
+import { versionSchema } from './order.js';
+
+const idSchema = z.string().min(1).max(64);
+const itemSchema = z.string().min(1).max(4_096);
+/** The name of a member or a person. */
+const nameSchema = z.string().max(256);
+const textSchema = z.string().max(10_000);
+
+/** The `text` of an order. */
+const orderTextSchema = z.string().max(signedOrderLimit);
+
+const lockSchema = z.object({
+  item: itemSchema,
+  rollout: idSchema,
+  /** The member that runs the rollout. */
+  coordinator: nameSchema,
+  /** The version that it brings. */
+  version: versionSchema.shape.version.optional(),
+  /** Brings nodes to what is wanted already. */
+  isCatchUp: z.boolean(),
+  /** Rises with each message of a rollout. */
+  seq: z.int().nonnegative(),
+  /** The one in the node's last answer. */
+  token: z.string().max(64),
+});
+
+const stepNameSchema = z.enum(['prepare', 'apply', 'check', 'undo']);
+
+export type StepName = z.output<typeof stepNameSchema>;
+
+/** The end of a rollout, for `tserf history`. */
+export const entrySchema = z.object({
+  /** The rollout. */
+  id: idSchema,
+  item: itemSchema,
+  action: z.enum(['update', 'rollback', 'reconcile']),
+  version: z.string().max(64),
+  by: nameSchema,
+  coordinator: nameSchema,
+  beganMs: z.number(),
+  endedMs: z.number(),
+  result: z.enum(['succeeded', 'failed', 'interrupted']),
+  reason: textSchema.optional(),
+  /** The nodes that have the version now; after a failure, those where it failed. */
+  nodes: z.array(nameSchema).max(10_000),
+});
+
+export type HistoryEntry = Readonly<z.output<typeof entrySchema>>;
+
+/**
+ * What one member asks another. Each says what shall be, so it can be repeated until it is answered. Members with different versions of
+ * tserf understand each other as long as new fields are optional, here and in the answers.
+ */
+export const messageSchema = z.discriminatedUnion('type', [
+  /** Takes or renews the lock, and starts the step unless it has begun. */
+  lockSchema.extend({
+    type: z.literal('work'),
+    order: orderTextSchema.optional(),
+    step: stepNameSchema.optional(),
+    /** The members that have the content, or are getting it too. */
+    sources: z.array(nameSchema).max(10_000).optional(),
+  }),
+  /** Frees the lock. */
+  lockSchema.extend({
+    type: z.literal('end'),
+    /** Only an order that has succeeded. The node stores it. */
+    order: orderTextSchema.optional(),
+    entry: entrySchema.optional(),
+  }),
+  /** Frees the lock of any rollout, which does not get it again. */
+  z.object({ type: z.literal('unlock'), item: itemSchema }),
+  /** "I lack what this order wants." */
+  z.object({ type: z.literal('behind'), item: itemSchema, order: orderTextSchema }),
+  /** Tells what the sender knows. It goes to all, and needs no answer. */
+  z.object({ type: z.literal('news'), from: nameSchema, digest: z.string().max(64) }),
+  /** Asks for all orders that have succeeded, from the `offset`-th. */
+  z.object({ type: z.literal('orders'), offset: z.int().nonnegative() }),
+  /** Asks for the content of a version that the operator has not sent, and for the orders in which it was signed. */
+  z.object({ type: z.literal('find'), item: itemSchema, version: versionSchema.shape.version }),
+  /** Asks for the order of a rollout that this member has coordinated. */
+  z.object({ type: z.literal('tried'), item: itemSchema, rollout: idSchema }),
+  z.object({ type: z.literal('status'), item: itemSchema.optional() }),
+  z.object({ type: z.literal('history'), sinceMs: z.number() }),
+]);
+
+export type Message = Readonly<z.output<typeof messageSchema>>;
+
+export type News = Extract<Message, { type: 'news' }>;
+
+export type WorkMessage = Extract<Message, { type: 'work' }>;
+
+export type LockMessage = Extract<Message, { type: 'work' | 'end' }>;
+
+const stepSchema = z.object({
+  /** The rollout and the step, such as `2f1c apply`. */
+  key: textSchema,
+  /** What it does now, such as `fetching 40 %`. */
+  phase: textSchema,
+  result: z.enum(['running', 'done', 'failed']),
+  reason: textSchema.optional(),
+  /** The last lines that a command or the service printed. */
+  output: textSchema.optional(),
+});
+
+export type StepReport = Readonly<z.output<typeof stepSchema>>;
+
+/** What a node says about an item. */
+const reportSchema = z.object({
+  /** The rollout that has the lock. */
+  owner: lockSchema
+    .pick({ rollout: true, isCatchUp: true, coordinator: true, version: true })
+    .optional(),
+  token: z.string().max(64),
+  /** The order that this node has carried out. */
+  has: orderTextSchema.optional(),
+  /** The newest order for this node that has succeeded. */
+  wanted: orderTextSchema.optional(),
+  step: stepSchema.optional(),
+  /** The service is out of use, for whatever rollout. */
+  isOut: z.boolean(),
+  /** The wanted version has just failed here, and is tried again later. */
+  isLater: z.boolean(),
+  /** Why the node does not accept the item. */
+  refuses: textSchema.optional(),
+  /** Why the node has not what is wanted, or not what it should have. */
+  problem: textSchema.optional(),
+});
+
+export type Report = Readonly<z.output<typeof reportSchema>>;
+
+const itemStateSchema = z.object({
+  item: itemSchema,
+  /** The version that was carried out last. */
+  version: z.string().max(64).optional(),
+  desired: z.string().max(64).optional(),
+  /** Whether the node has what is wanted. */
+  isCurrent: z.boolean(),
+  /** What it does now. */
+  phase: textSchema.optional(),
+  /** The member whose rollout it obeys. */
+  coordinator: nameSchema.optional(),
+  problem: textSchema.optional(),
+});
+
+/** An item on one node, for the operator. */
+export type ItemState = Readonly<z.output<typeof itemStateSchema>>;
+
+/** The answer to each message. Only the fields that the message asks for are there. */
+export const answerSchema = z.object({
+  reports: z.record(itemSchema, reportSchema).optional(),
+  orders: z.array(orderTextSchema).max(10_000).optional(),
+  items: z.array(itemStateSchema).max(100_000).optional(),
+  /** With `items`: stands for the orders that the member knows, as in `news`. */
+  digest: z.string().max(64).optional(),
+  content: versionSchema.shape.content,
+  history: z.array(entrySchema).max(1_000).optional(),
+});
+
+export type Answer = Readonly<z.output<typeof answerSchema>>;

@@ -1,0 +1,153 @@
+import { isDeepStrictEqual } from 'node:util';
+import { readJson } from '@tserf/core/internal';
+import { payloadHash, signedOrderLimit } from '@tserf/signing';
+import { z } from 'zod';
+import { jsonBytes } from './json.js';
+
+/** So many orders of one item, for different receivers, are stored: the newest. */
+export const ordersLimit = 100;
+
+export const versionSchema = z.object({
+  version: z.string().min(1).max(64),
+  /** What the version consists of. Only the kind of item knows its form. Missing when the item is no longer managed. */
+  content: z.record(z.string(), z.unknown()).optional(),
+});
+
+/** A version of an item. */
+export type Version = Readonly<z.output<typeof versionSchema>>;
+
+const planSchema = z.object({
+  /** How many nodes go first. The others start when all of these have succeeded. */
+  canary: z.int().nonnegative('must be 0 or more'),
+  /** At most this many nodes are out of use at the same time: a number, or a percentage of the receivers. */
+  batch: z
+    .string()
+    .regex(/^[1-9]\d{0,5}%?$/, 'must be a number of nodes or a percentage: 3 or 25%'),
+  /** The rollout goes on with this many failed nodes. */
+  maxFailures: z.int().nonnegative('must be 0 or more'),
+});
+
+export const orderSchema = versionSchema.extend({
+  id: z.string().min(1).max(64),
+  /** One more than the highest number that its coordinator knew for this item. In a signed order, the same as `atMs`. */
+  number: z.int().positive(),
+  /** The clock of the signer or of the coordinator, in milliseconds since the epoch. */
+  atMs: z.number(),
+  item: z.string().min(1).max(4_096),
+  /** Selects the receivers: see `memberSelector`. */
+  to: z
+    .record(z.string(), z.string())
+    .refine((to) => Object.keys(to).length <= 20, 'has too many patterns'),
+  /** Who gave it, such as `ada@laptop`. */
+  by: z.string().max(256),
+  plan: planSchema,
+  /** Where a rollback leads. A rollback has none, so that a second one changes nothing. */
+  before: versionSchema.optional(),
+  isRollback: z.boolean().optional(),
+  /** The signer did not have the content, and took its hash from the cluster. */
+  isKept: z.boolean().optional(),
+  /** The hash of the receipt: a random word that only the coordinator gets from the signer. It publishes the word after a success. */
+  receiptSha256: z.string().optional(),
+});
+
+/** "The members with these tags shall have this version of this item." */
+export type Order = Readonly<z.output<typeof orderSchema>> & {
+  /**
+   * The order as a line of JSON. A line with its signature may follow, and then the earlier signed orders that it is based on. After a
+   * success, the last line is the receipt. Members store and pass on these characters, so unknown fields survive.
+   */
+  readonly text: string;
+};
+
+/** Everything of an order that its coordinator decides. */
+export type OrderFields = z.input<typeof orderSchema>;
+
+export function writeOrder(fields: OrderFields): Order {
+  return { ...orderSchema.parse(fields), text: JSON.stringify(fields) };
+}
+
+/** Undefined if the text, which may come from another member, is no order, or if there is none. */
+export function readOrder(text: string | undefined): Order | undefined {
+  if (text === undefined || jsonBytes(text) > signedOrderLimit) return undefined;
+  const fields = readJson(orderSchema, jsonOf({ text }));
+  return fields && { ...fields, text };
+}
+
+/** The line that was signed. Any member can change the lines behind the signature. */
+export function jsonOf({ text }: Pick<Order, 'text'>): string {
+  return text.split('\n', 1).join();
+}
+
+/** The earlier orders that come with this one: two at most. Their signatures are not checked. */
+export function basisOf({ text }: Order): readonly Order[] {
+  const lines = text.split('\n', 6);
+  return [2, 4].flatMap((start) => readOrder(lines.slice(start, start + 2).join('\n')) ?? []);
+}
+
+export function withoutBasis({ text }: Order): string {
+  const [json, signature = ''] = text.split('\n', 2);
+  return `${json}\n${signature}`;
+}
+
+/** Separates the receipt from an order. It is undefined if the last line is not the one that the order names. */
+export function splitReceipt(order: Order): { readonly order: Order; readonly receipt?: string } {
+  const end = order.text.lastIndexOf('\n');
+  const receipt = order.text.slice(end + 1);
+  if (payloadHash(Buffer.from(receipt)) !== order.receiptSha256) return { order };
+  return { order: { ...order, text: order.text.slice(0, end) }, receipt };
+}
+
+/** Positive if `one` is newer. The clock decides only between orders of the same number, which did not know of each other. */
+export function compare(one: Order, other: Order): number {
+  return (
+    one.number - other.number ||
+    one.atMs - other.atMs ||
+    (one.id < other.id ? -1 : Number(one.id > other.id))
+  );
+}
+
+/** Whether two orders lead to the same version with the same content. */
+export function isSame(one: Version | undefined, other: Version | undefined): boolean {
+  return one?.version === other?.version && isDeepStrictEqual(one?.content, other?.content);
+}
+
+/** Where a rollback from `next` will lead, if its receivers want these orders now. To order a version again does not change that. */
+export function versionBefore(next: Version, wanted: readonly Order[]): Version | undefined {
+  const newest = [...wanted].sort(compare).at(-1);
+  return newest && (isSame(newest, next) ? newest.before : versionSchema.parse(newest));
+}
+
+/** Adds an order that has succeeded. Of those for the same receivers, the newest is kept. */
+export function remember(orders: readonly Order[], order: Order): readonly Order[] {
+  const known = orders.find((each) => hasSameReceivers(each, order));
+  if (known !== undefined && compare(known, order) >= 0) return orders;
+  const others = orders.filter((each) => each !== known);
+  const newest = [...others, order].sort(compare).slice(-ordersLimit);
+  return newest.includes(order) ? newest : orders;
+}
+
+export function hasSameReceivers(one: Order, other: Order): boolean {
+  return canonical(one.to) === canonical(other.to);
+}
+
+function canonical(tags: Order['to']): string {
+  return JSON.stringify(Object.entries(tags).sort(([one], [other]) => (one < other ? -1 : 1)));
+}
+
+/** What one message adds to the highest number at most. */
+const numberLimit = 1_000_000;
+
+/**
+ * Whether a number is possible. An absurd one is ignored, but a member that was away for a long time catches up in the end. Signed orders
+ * have their time as their number, so all up to `clockMs` are possible.
+ */
+export function admit(
+  highest: number,
+  number: number,
+  clockMs = 0,
+): { readonly isAdmitted: boolean; readonly highest: number } {
+  const limit = Math.max(highest, Math.floor(clockMs)) + numberLimit;
+  return number <= limit
+    ? { isAdmitted: true, highest: Math.max(highest, number) }
+    : { isAdmitted: false, highest: limit };
+}

@@ -1,0 +1,408 @@
+import { randomUUID } from 'node:crypto';
+import { basename, join } from 'node:path';
+import type { Service } from '@tserf/agent/plugin';
+import {
+  type HandlerContext,
+  newService,
+  problemText,
+  reasonOf,
+  Services,
+} from '@tserf/agent/plugin';
+import type { Payload, QueryEvent, SerfMember } from '@tserf/core';
+import {
+  byCodePoint,
+  memberSelector,
+  onlyTserf,
+  pause,
+  readJson,
+  servicesQuery,
+  within,
+} from '@tserf/core/internal';
+import { z } from 'zod';
+import { writingTo } from '../content/disk-full.js';
+import { FileTransfer } from '../content/file-transfer.js';
+import { startMs } from './catch-up.js';
+import type { OrderCommand, RolloutCommand, StatusReport } from './commands.js';
+import type { RolloutHost } from './host.js';
+import type { Draft } from './intake.js';
+import {
+  type Answer,
+  answerSchema,
+  type HistoryEntry,
+  type ItemState,
+  type Message,
+  messageSchema,
+} from './messages.js';
+import { type Order, readOrder, type Version } from './order.js';
+import { itemsLimit } from './order-book.js';
+import type { Progress, Wish } from './rollout.js';
+import { Rollouts } from './rollouts.js';
+import { Store } from './store.js';
+import { viewOf } from './view.js';
+
+/** How often the list of services to be watched is updated. */
+const servicesMs = 1_000;
+
+/** What the tag `down` calls the service of an app or a file. */
+const serviceName = (item: string) =>
+  basename(item)
+    .replace(/[^\w.-]/g, '-')
+    .slice(0, 64);
+
+/** Nodes without the plugin never answer. */
+const answerLimitMs = 3_000;
+
+/** Asks living members, by default all, this one included. Resolves to the answers that came in time. */
+type Ask = (message: Message, name?: string) => Promise<ReadonlyMap<string, Answer>>;
+
+interface Options {
+  /** The name of the plugin, such as `deploy`. It begins the names of its events. */
+  readonly name: string;
+  /**
+   * The name of the queries between the members. Those for files have `-file` behind it. The plugin must pass both to `answer`,
+   * and `servicesQuery`, too.
+   */
+  readonly queryName: string;
+  /** The name of the folder for sent files, and the size of the largest one. */
+  readonly files: { readonly folder: string; readonly limitBytes: number };
+  /** Default: the name of the plugin. */
+  readonly action?: RolloutHost['action'];
+  readonly item: RolloutHost['item'];
+  readonly items?: RolloutHost['items'];
+}
+
+/** Connects the engine with the agent, for a plugin whose items are changed by rollouts. */
+export class RolloutPlugin {
+  readonly rollouts: Rollouts;
+  /** What orders refer to, sent between the members. */
+  readonly files: FileTransfer;
+  readonly #context: HandlerContext;
+  readonly #ask: Ask;
+  readonly #openedMs = performance.now();
+  readonly #services: Services;
+
+  /** Call `rollouts.start()` when the items are available. */
+  static async open(
+    context: HandlerContext<{ readonly unsigned: boolean }>,
+    options: Options,
+  ): Promise<RolloutPlugin> {
+    const folder = join(context.dir, 'rollouts');
+    const store = await Store.open(folder);
+    /** The items that keep this node out of the load balancers. */
+    const draining = new Set<string>();
+    /** Why the availability of the services cannot be saved. */
+    let unsaved: string | undefined;
+    const problem = (text: string | undefined) => {
+      unsaved = text;
+    };
+    const watcher = new Services({ ...context, problem });
+    await watcher.restore();
+    const ask = askerOf(context, options.queryName, (message) => rollouts.answer(message));
+    const { log, signal } = context;
+    const { item, items = () => [], action = () => options.name } = options;
+    // A reload that removes the setting must not open this node before the plugin has stopped.
+    let operators = context.operators;
+    const currentOperators = () => {
+      operators ??= context.operators;
+      if (context.options.unsigned) return undefined;
+      if (operators !== undefined) return operators;
+      throw new Error("the agent needs the setting 'operators', or this plugin 'unsigned: true'");
+    };
+    currentOperators();
+    const rollouts = await Rollouts.open({
+      log,
+      signal,
+      item,
+      items,
+      action,
+      saved: store.saved,
+      get operators() {
+        return currentOperators();
+      },
+      get self() {
+        return context.self;
+      },
+      members: () => context.members(),
+      async ask(name, message) {
+        try {
+          return (await ask(message, name)).get(name);
+        } catch (error) {
+          // A rollout must come to its end, even if a message cannot be sent.
+          signal.throwIfAborted();
+          return void log.warn(`cannot ask ${name}: ${reasonOf(error)}`);
+        }
+      },
+      tellAll(message) {
+        const receivers = { filterTags: onlyTserf, timeoutMs: answerLimitMs };
+        context
+          .query(options.queryName, JSON.stringify(message), receivers)
+          .then((query) => query.close())
+          .catch((error) => log.debug(`cannot tell the others: ${reasonOf(error)}`));
+      },
+      ended: (entry) => announce(context, options.name, entry),
+      report: (problems) => context.problem(problemText(problems) ?? unsaved),
+      failure(name) {
+        const service = watcher.states.get(serviceName(name));
+        return service?.isDown ? `its service is down: ${service.reason}` : undefined;
+      },
+      clockMs: () => Date.now(),
+      nowMs: () => performance.now(),
+      async pause(ms) {
+        await pause(ms, signal);
+        signal.throwIfAborted();
+      },
+      random: () => Math.random(),
+      newId: () => randomUUID(),
+      write: (name, text) => writingTo(folder, store.write(name, text)),
+      drain(name, isDraining) {
+        draining[isDraining ? 'add' : 'delete'](name);
+        return context.setTag('drain', draining.size > 0 ? 'true' : undefined);
+      },
+    });
+    let isStart = true;
+    const watch = setInterval(() => {
+      const services = new Map<string, Service>();
+      for (const [item, service] of rollouts.services) {
+        const name = serviceName(item);
+        services.set(name, service);
+        // What has just been installed was healthy. After a start of the agent, the first check decides.
+        if (!watcher.states.has(name))
+          watcher.states.set(name, isStart ? newService : { ...newService, wasBad: false });
+      }
+      isStart = false;
+      watcher.watch(services);
+    }, servicesMs);
+    signal.addEventListener('abort', () => clearInterval(watch));
+    const files = await FileTransfer.open(context, {
+      folder: join(context.dir, options.files.folder),
+      queryName: `${options.queryName}-file`,
+      limitBytes: options.files.limitBytes,
+      mayRead: (sha256, member) => mayRead(rollouts.orders, sha256, member),
+    });
+    return new RolloutPlugin(context, rollouts, files, ask, watcher);
+  }
+
+  private constructor(
+    context: HandlerContext,
+    rollouts: Rollouts,
+    files: FileTransfer,
+    ask: Ask,
+    services: Services,
+  ) {
+    this.#services = services;
+    this.rollouts = rollouts;
+    this.files = files;
+    this.#context = context;
+    this.#ask = ask;
+  }
+
+  /** Resolves when no step runs, and the availability of the services is saved. */
+  async stop(): Promise<void> {
+    await Promise.all([this.#services.stop(), this.rollouts.idle()]);
+  }
+
+  /** Answers a query of another member, which may be anything. */
+  async answer(query: QueryEvent): Promise<Payload> {
+    if (query.name === servicesQuery)
+      return query.text === '' ? this.#services.answer() : undefined;
+    if (query.name.endsWith('-file')) return this.files.answer(query);
+    if (query.text === 'view') return JSON.stringify(await viewOf(this.rollouts));
+    const message = readJson(messageSchema, query.text);
+    if (message === undefined) return undefined;
+    const answer = await this.rollouts.answer(message);
+    return message.type === 'news' ? undefined : JSON.stringify(answer);
+  }
+
+  /** The SHA-256 of the files that orders, or a rollback of them, need. */
+  get neededFiles(): readonly string[] {
+    const versions = this.rollouts.orders.flatMap((order) => [order, order.before]);
+    return versions.flatMap((version) => versionSha256(version) ?? []);
+  }
+
+  /** Begins a rollout to a new version, which continues in the background, or drafts its order. `isKept`: the operator lacks the content. */
+  order(
+    { item, to, by, plan, version, isDraft }: OrderCommand,
+    fetchContent: () => Promise<Order['content']>,
+    isKept = false,
+  ): Promise<Progress | Draft[]> {
+    return this.#give({ item, to, by, plan, version, fetchContent }, { isDraft, isKept });
+  }
+
+  /** The content of a version, if some node has it. */
+  async find(item: string, version: string): Promise<Order['content']> {
+    const answers = await this.#ask({ type: 'find', item, version });
+    return [...answers.values()].find(({ content }) => content !== undefined)?.content;
+  }
+
+  /**
+   * Carries out a command of the command line. Resolves to the answer, which becomes JSON.
+   *
+   * @throws {Error} with a message for the operator
+   */
+  async run(command: RolloutCommand): Promise<unknown> {
+    const { intake } = this.rollouts;
+    switch (command.type) {
+      case 'signing':
+        return intake.rule(command.item);
+      case 'signed': {
+        const wishes = await Promise.all(command.orders.map((text) => intake.signed(text)));
+        const change = wishes.find(({ signed }) => signed.content !== undefined);
+        return change ? this.rollouts.begin(change).progress : this.rollouts.forget(wishes);
+      }
+      case 'rollback':
+        return this.#give(intake.rollback(command), { isDraft: command.isDraft, isKept: true });
+      case 'restart':
+        return this.#restart(command);
+      case 'progress':
+        return this.rollouts.last(command.item)?.progress;
+      case 'status':
+        await this.#awaitMembers();
+        return this.status(command.item);
+      case 'unlock': {
+        const before = await this.status(command.item);
+        await this.#ask({ type: 'unlock', item: command.item });
+        return before;
+      }
+      case 'forget': {
+        const wishes = intake.forget(command);
+        return command.isDraft
+          ? Promise.all(wishes.map((wish) => intake.draft(wish)))
+          : this.rollouts.forget(wishes);
+      }
+      case 'history': {
+        const answers = [...(await this.#ask(command)).values()];
+        const entries = answers.flatMap(({ history = [] }) => history);
+        const byId = new Map(entries.map((entry) => [entry.id, entry]));
+        return [...byId.values()].sort((one, other) => one.endedMs - other.endedMs);
+      }
+    }
+  }
+
+  /** An agent that has just started is alone, or takes the members of its snapshot for failed ones. */
+  async #awaitMembers(): Promise<void> {
+    const { members, signal } = this.#context;
+    const isAlone = () => members().filter(({ status }) => status === 'alive').length < 2;
+    while (performance.now() - this.#openedMs < startMs && isAlone() && !signal.aborted)
+      await pause(100, signal);
+  }
+
+  async #give(wish: Wish, { isDraft, isKept }: { isDraft: boolean | undefined; isKept: boolean }) {
+    if (!isDraft) return this.rollouts.begin(wish).progress;
+    const askOthers = async () => {
+      const answers = await this.#ask({ type: 'find', item: wish.item, version: wish.version });
+      return [...answers.values()].flatMap(({ orders = [] }) => orders);
+    };
+    return [await this.rollouts.intake.draft(wish, isKept ? askOthers : undefined)];
+  }
+
+  async #restart(command: Extract<RolloutCommand, { type: 'restart' }>): Promise<Progress> {
+    const { item, by, rollout, coordinator } = command;
+    const answers = await this.#ask({ type: 'tried', item, rollout }, coordinator);
+    const tried = readOrder(answers.get(coordinator)?.orders?.[0]);
+    if (tried === undefined)
+      throw new Error(`${coordinator} does not have this order: give it again in a terminal`);
+    const { to, plan, version, content, isRollback } = tried;
+    const fetchContent = async () => content;
+    return this.rollouts.begin({ item, to, by, plan, version, isRollback, fetchContent }).progress;
+  }
+
+  /**
+   * The state of one item, or of all items, on each node. Items without any deploy are included. What a member should have is what this node
+   * knows: one that has failed does not answer, and one that has just returned may not know it.
+   */
+  async status(item?: string): Promise<StatusReport> {
+    let answers = await this.#ask({ type: 'status', item });
+    // This node may be the one that has just returned. A member that hands out orders without end must not hold up the status.
+    if (await within(answerLimitMs, this.rollouts.learnFrom(answers), false))
+      answers = await this.#ask({ type: 'status', item });
+    const refusals = new Map<Order | undefined, string | undefined>();
+    for (const order of this.rollouts.orders)
+      if (order.item === (item ?? order.item))
+        refusals.set(order, (await this.rollouts.guard.verify(order)).refusal);
+    const states = new Map<string, Map<string, ItemState>>();
+    for (const [node, { items = [] }] of answers)
+      for (const state of items)
+        if (states.size < itemsLimit || states.has(state.item))
+          states.set(state.item, (states.get(state.item) ?? new Map()).set(node, state));
+    const stateOf = (name: string, member: SerfMember): StatusReport[number]['nodes'] => {
+      const order = this.rollouts.wantedBy(member, name);
+      const desired = order?.content && order.version;
+      const answer = states.get(name)?.get(member.name);
+      if (answer === undefined)
+        return member.status === 'failed' && desired !== undefined
+          ? [{ name: member.name, desired, isCurrent: false, problem: 'this member has failed' }]
+          : [];
+      const { item: _, ...state } = answer;
+      const isCurrent = state.isCurrent && (desired ?? state.version) === state.version;
+      const problem = state.problem ?? (isCurrent ? undefined : refusals.get(order));
+      return [
+        { name: member.name, ...state, desired: desired ?? state.desired, isCurrent, problem },
+      ];
+    };
+    const members = this.#context.members().toSorted((a, b) => byCodePoint(a.name, b.name));
+    return [...states.keys()].sort(byCodePoint).map((name) => ({
+      item: name,
+      nodes: members.flatMap((member) => stateOf(name, member)),
+    }));
+  }
+}
+
+/** Whether a member may have a file: it must be a receiver of an order with this SHA-256. */
+async function mayRead(orders: readonly Order[], sha256: string, member: SerfMember) {
+  for (const order of orders)
+    if (versionSha256(order) === sha256 && (await memberSelector(order.to))(member)) return true;
+  return false;
+}
+
+/** Versions that tserf 0.1 has installed have no complete reference to their file. */
+const fileSchema = z.object({ content: z.object({ file: z.object({ sha256: z.string() }) }) });
+
+/** The SHA-256 of the file of a version. */
+export function versionSha256(version: Version | undefined): string | undefined {
+  return fileSchema.safeParse(version).data?.content.file.sha256;
+}
+
+function askerOf(
+  { query, log, self, members }: HandlerContext,
+  queryName: string,
+  answerSelf: (message: Message) => Promise<Answer>,
+): Ask {
+  return async (message, name) => {
+    const isAsked = (member: SerfMember) =>
+      member.status === 'alive' && (name === undefined || name === member.name);
+    const names = members()
+      .filter(isAsked)
+      .map((member) => member.name);
+    const answers = new Map<string, Answer>();
+    if (names.includes(self.name)) answers.set(self.name, await answerSelf(message));
+    const others = names.filter((each) => each !== self.name);
+    if (others.length === 0) return answers;
+    const receivers = { filterNodes: others, filterTags: onlyTserf, isDirect: true };
+    const options = { ...receivers, timeoutMs: answerLimitMs };
+    const asked = await query(queryName, JSON.stringify(message), options);
+    for await (const { from, text } of asked.responses()) {
+      const answer = readJson(answerSchema, text);
+      if (answer === undefined)
+        log.warn(`cannot read the answer of ${from}: it runs another version of tserf`);
+      answers.set(from, answer ?? {});
+    }
+    return answers;
+  };
+}
+
+/** Writes the result into the log, and tells the cluster by an event, such as `deploy-succeeded`. */
+function announce(context: HandlerContext, name: string, entry: HistoryEntry): void {
+  const { log, event } = context;
+  const { action, item, version, result, reason, nodes, by } = entry;
+  const what = action === 'rollback' ? `rollback of ${item} to ${version}` : `${item} ${version}`;
+  const count = nodes.length === 1 ? nodes[0] : `${nodes.length} nodes`;
+  const where = nodes.length === 0 ? '' : ` on ${count}`;
+  const text = `${what} ${result}${where} (${by})${reason === undefined ? '' : `: ${reason}`}`;
+  log[result === 'succeeded' ? 'info' : 'error'](text);
+  const outcome = result === 'succeeded' ? 'succeeded' : 'failed';
+  context.count(outcome);
+  // An event has little room.
+  event(`${name}-${outcome}`, text.slice(0, 300)).catch((error) =>
+    log.warn(`cannot send the event ${name}-${outcome}: ${reasonOf(error)}`),
+  );
+}

@@ -1,0 +1,86 @@
+import {
+  CommandError,
+  type CommandOptions,
+  checkSchema,
+  duration,
+  reasonOf,
+  runCheck,
+  runCommand,
+} from '@tserf/agent/plugin';
+import { z } from 'zod';
+import { type Health, StepError } from './item.js';
+
+const shownLines = 20;
+const shownCharacters = 4_000;
+
+/** The settings of a service that uses an item, such as an app or a file. */
+export const serviceShape = {
+  /** Takes the node out of the load balancers first, with the tag `drain=true`, and waits this long for open requests. */
+  drain: duration().optional(),
+  /** Whether the service is healthy. It is also checked while nothing changes. */
+  health: checkSchema
+    .refine(({ from }) => from === undefined, "'from' is only for the checks of the plugin uptime")
+    .optional(),
+  /** How long the service may take until `health` succeeds, counted from the end of the command that starts it. */
+  health_timeout: duration('30s'),
+  /** How long `health` must succeed then, before the next nodes change. */
+  healthy_for: duration('10s'),
+  /** A command that prints the last output of the service. It is shown when the service does not become healthy. */
+  log: z.string().min(1).optional(),
+  /** The time limit of each command. */
+  command_timeout: duration('5m'),
+};
+
+type ServiceSettings = z.output<z.ZodObject<typeof serviceShape>>;
+
+/**
+ * The health check of a service; undefined if there is none.
+ *
+ * @param where is asked before each command, and never for other checks
+ * @param printed the output of the command that started the service. It is shown if there is no option `log`
+ */
+export function healthOf(
+  settings: ServiceSettings,
+  where?: () => Promise<Pick<CommandOptions, 'file' | 'folder' | 'environment'>>,
+  printed = '',
+): Health | undefined {
+  const { health } = settings;
+  if (health === undefined) return undefined;
+  return {
+    timeoutMs: settings.health_timeout,
+    healthyForMs: settings.healthy_for,
+    watch: health,
+    async check(signal) {
+      const options = health.command === undefined ? {} : await where?.();
+      try {
+        await runCheck(health, { ...options, signal });
+      } catch (error) {
+        if (error instanceof CommandError) throw stepError(error);
+        // Reasons reach chats and phones. The login and the query may be secrets.
+        const { protocol, host, pathname } = new URL(health.http ?? health.tcp ?? '');
+        throw new StepError(`${protocol}//${host}${pathname}: ${reasonOf(error)}`);
+      }
+    },
+    /** What the service printed. */
+    async output(signal) {
+      if (settings.log === undefined)
+        return lastLines(printed) || "To see here what the service printed, set its option 'log'.";
+      const options = await where?.();
+      const timeoutMs = settings.command_timeout;
+      return lastLines(
+        await runCommand(settings.log, { ...options, signal, timeoutMs }).catch(reasonOf),
+      );
+    },
+  };
+}
+
+/** Keeps the end of what a failed command printed. */
+export function stepError(error: unknown): StepError {
+  if (error instanceof StepError) return error;
+  if (error instanceof CommandError) return new StepError(error.summary, lastLines(error.output));
+  return new StepError(reasonOf(error));
+}
+
+function lastLines(output: string): string {
+  return output.trimEnd().split('\n').slice(-shownLines).join('\n').slice(-shownCharacters);
+}

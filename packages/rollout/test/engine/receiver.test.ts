@@ -1,0 +1,130 @@
+import { expect, test, vi } from 'vitest';
+import type { RolloutHost } from '../../src/engine/host.js';
+import type { Health, Item } from '../../src/engine/item.js';
+import { writeOrder } from '../../src/engine/order.js';
+import { Receiver } from '../../src/engine/receiver.js';
+
+const order = writeOrder({
+  id: 'id',
+  number: 1,
+  atMs: 0,
+  item: 'shop',
+  version: '1',
+  to: {},
+  by: 'ada',
+  content: {},
+  plan: { canary: 1, batch: '1', maxFailures: 0 },
+});
+
+const message = {
+  ...({ type: 'work', item: 'shop', rollout: 'r', coordinator: 'ops', isCatchUp: false } as const),
+  ...({ seq: 1, token: 'token', order: order.text, step: 'apply' } as const),
+};
+
+const log = { debug() {}, info() {}, warn() {}, error() {} };
+
+/** A node after a start of its agent. */
+function start(saved: Map<string, string>, parts: Partial<Item>, agent: Partial<RolloutHost> = {}) {
+  const item: Partial<Item> = {
+    refuses: async () => undefined,
+    prepare: async () => undefined,
+    place: async () => undefined,
+    tidy: async () => undefined,
+    ...parts,
+  };
+  const host: Partial<RolloutHost> = {
+    saved,
+    signal: new AbortController().signal,
+    log,
+    nowMs: () => 0,
+    newId: () => 'token',
+    item: () => item as Item,
+    failure: () => undefined,
+    drain: async () => undefined,
+    write: async (name, text = '') => void saved.set(name, text),
+    ...agent,
+  };
+  return new Receiver('shop', host as RolloutHost, () => order);
+}
+
+test('a step that was completed by a restart of the agent is not repeated when the coordinator asks again', async () => {
+  const saved = new Map<string, string>();
+  const command = vi.fn(async () => undefined);
+
+  for (const _ of ['first start', 'second start']) {
+    const receiver = start(saved, { start: command });
+    expect(receiver.take(message)).toBe(true);
+    await receiver.idle();
+    expect((await receiver.report(order)).step).toMatchObject({ result: 'done' });
+  }
+
+  expect(command).toHaveBeenCalledTimes(1);
+});
+
+test.each([
+  ['is healthy', true],
+  ['fails, too', false],
+])(
+  'a bad version that restarts the agent is tried once by each rollout, if the state before %s',
+  async (_, wasHealthy) => {
+    const saved = new Map<string, string>();
+    const started: (string | undefined)[] = [];
+    const health: Partial<Health> = {
+      output: async () => 'no such table',
+      async check() {
+        if (started.at(-1) === '1' || !wasHealthy) throw new Error('it is sick');
+      },
+    };
+    let nowMs = 0;
+    let agent = new AbortController();
+    const command: Item['start'] = async (order) => {
+      started.push(order?.version);
+      agent.abort();
+      agent.signal.throwIfAborted();
+    };
+    const startAgent = () => {
+      agent = new AbortController();
+      const host = { signal: agent.signal, nowMs: () => nowMs };
+      return start(saved, { start: command, health: health as Health }, host);
+    };
+    let receiver = startAgent();
+
+    for (const minutes of [1, 2, 4]) {
+      const rollout = `rollout-${minutes}`;
+      for (let seq = 1; seq < 10; seq += 1) {
+        receiver.take({ ...message, rollout, seq });
+        await receiver.idle();
+        if (agent.signal.aborted) receiver = startAgent();
+      }
+
+      expect(started.splice(0)).toEqual(['1', undefined]);
+      expect((await receiver.report()).step).toMatchObject({
+        key: `${rollout} apply`,
+        result: 'failed',
+        output: 'no such table',
+        reason: expect.stringContaining('it is sick ('),
+      });
+      nowMs += minutes * 60_000 - 1;
+      expect(receiver.isLater).toBe(true);
+      receiver.take({ ...message, rollout, seq: 10, step: 'prepare' });
+      receiver.take({ ...message, rollout, seq: 11 });
+      await receiver.idle();
+      expect(started).toEqual([]);
+      receiver.unlock();
+      nowMs += 1;
+    }
+  },
+);
+
+test('a command that is repeated after a crash waits for open requests, too', async () => {
+  const saved = new Map<string, string>();
+  await new Promise<void>((crash) => {
+    start(saved, { start: () => new Promise(() => crash()) }).take(message);
+  });
+  const steps: string[] = [];
+  const item = { drainMs: 3_000, start: async () => void steps.push('start') };
+
+  await start(saved, item, { pause: async (ms) => void steps.push(`pause ${ms}`) }).idle();
+
+  expect(steps).toEqual(['pause 3000', 'start']);
+});

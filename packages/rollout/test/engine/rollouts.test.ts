@@ -1,0 +1,230 @@
+import { expect, test } from 'vitest';
+import { type Order, writeOrder } from '../../src/engine/order.js';
+import type { Rollout } from '../../src/engine/rollout.js';
+import type { Rollouts } from '../../src/engine/rollouts.js';
+import { simulate } from './simulate.js';
+import { item, minute, type SimulatedNode, second, World } from './world.js';
+
+const seeds = Array.from({ length: 30 }, (_, index) => index + 1);
+
+test.each(seeds)(
+  'rollouts keep their promises, whatever goes wrong (seed %i)',
+  async (seed) => {
+    const counts = await simulate(seed, { minutes: 30 });
+    expect([...counts].filter(([what]) => what.startsWith('BROKEN'))).toEqual([]);
+  },
+  120_000,
+);
+
+const plan = { canary: 1, batch: '1', maxFailures: 0 };
+
+/** Begins a rollout that changes one node after another. */
+function order(
+  coordinator: SimulatedNode | undefined,
+  version: string,
+  to: Order['to'] = { role: 'web' },
+) {
+  const about = { item, to, by: 'ada', plan, version };
+  return coordinator?.rollouts?.begin({ ...about, fetchContent: async () => ({}) });
+}
+
+/** Web servers that run version 1, and a coordinator. Nothing goes wrong by chance. */
+async function runningCluster(size: number) {
+  const { clock, nodes } = new World(1, size);
+  const ops = nodes.at(-1);
+  clock.chance = () => false;
+  for (const node of nodes) node.start();
+  await clock.runUntil(minute);
+  order(ops, '1');
+  await clock.runUntil(5 * minute);
+  const until = async (holds: () => unknown) => {
+    const endMs = clock.nowMs + 10 * minute;
+    while (!holds() && clock.nowMs < endMs) await clock.runUntil(clock.nowMs + 2);
+    expect(holds()).toBeTruthy();
+  };
+  return { clock, nodes, ops, until };
+}
+
+test('a rollout begins without a node that has just died', async () => {
+  const { clock, nodes } = new World(1, 2);
+  const [first, dying, ops] = nodes;
+  for (const node of nodes) node.start();
+  await clock.runUntil(minute);
+  dying?.crash(60 * minute);
+  clock.after(5 * second, () => ops?.sees.delete(dying?.name ?? ''));
+
+  order(ops, '1');
+  await clock.runUntil(5 * minute);
+
+  expect(first?.running?.version).toBe('1');
+});
+
+test('when half of the nodes die before their turn, the others return to what is wanted', async () => {
+  const { clock, nodes, ops } = await runningCluster(2);
+  const [first, dying] = nodes;
+
+  const rollout = order(ops, '2');
+  while (first?.running?.version !== '2') await clock.runUntil(clock.nowMs + second);
+  dying?.crash(60 * minute);
+  await clock.runUntil(clock.nowMs + 5 * minute);
+
+  expect(rollout?.progress.end).toMatchObject({ result: 'interrupted' });
+  expect(first?.running?.version).toBe('1');
+});
+
+test.each([
+  [20, '2'],
+  [120, '1'],
+])('after %i s without its coordinator, a rollout ends at version %s', async (seconds, version) => {
+  const { clock, nodes, ops } = await runningCluster(3);
+
+  order(ops, '2');
+  while (!ops?.disk.has(`rollout ${item}`)) await clock.runUntil(clock.nowMs + 100);
+  ops?.crash(seconds * second);
+  await clock.runUntil(clock.nowMs + 10 * minute);
+
+  expect(nodes.slice(0, 3).map(({ running }) => running?.version)).toEqual([
+    version,
+    version,
+    version,
+  ]);
+});
+
+test('a node that is on the way to another version gets the ordered one, and is no canary', async () => {
+  const { nodes, ops, until } = await runningCluster(2);
+  const stopped = order(ops, '2');
+  await until(() => !nodes[0]?.isServing);
+  stopped?.stop();
+  await until(() => stopped?.progress.end);
+
+  const rollout = order(ops, '1');
+  await until(() => rollout?.progress.end);
+
+  expect(rollout?.progress.nodes).toMatchObject([
+    { name: 'n1', state: 'unchanged' },
+    { name: 'n0', state: 'done' },
+  ]);
+  expect(nodes[0]?.running?.version).toBe('1');
+});
+
+test('agents that restart just before the end store the order all the same', async () => {
+  const { nodes, ops, until } = await runningCluster(3);
+  const restarted = nodes.slice(0, 2);
+  const rollout = order(ops, '2');
+  await until(() => rollout?.progress.nodes[2]?.phase === 'healthy for 9 of 10 s');
+
+  for (const node of restarted) node.crash(50);
+  await until(() => restarted.every(({ rollouts }) => rollouts));
+  // Only the coordinator's last message may tell them.
+  for (const { rollouts } of nodes) if (rollouts) dropNews(rollouts);
+  await until(() => rollout?.progress.end);
+
+  const wanted = restarted.map(({ name, tags, rollouts }) =>
+    rollouts?.wantedBy({ name, tags, status: 'alive' }, item),
+  );
+  expect(wanted).toMatchObject([{ version: '2' }, { version: '2' }]);
+});
+
+function dropNews(rollouts: Rollouts): void {
+  const answer = rollouts.answer.bind(rollouts);
+  rollouts.answer = async (message) => (message.type === 'news' ? {} : answer(message));
+}
+
+test('an order repairs a node whose agent restarts just before its turn', async () => {
+  const { nodes, ops, until } = await runningCluster(3);
+  for (const node of nodes.slice(0, 2)) node.isChangedByHand = true;
+  const rollout = order(ops, '1');
+  await until(() => rollout?.progress.nodes[0]?.state === 'checking');
+
+  nodes[1]?.crash(50);
+  await until(() => rollout?.progress.end);
+
+  expect(nodes[1]?.isChangedByHand).toBe(false);
+});
+
+test('a version that fills the disk is taken back', async () => {
+  const { nodes, ops, until } = await runningCluster(2);
+  const [canary] = nodes as [SimulatedNode];
+  const rollout = order(ops, '2');
+  await until(() => canary.running?.version === '2');
+
+  canary.isDiskFull = true;
+  await until(() => rollout?.progress.end);
+
+  expect(rollout?.progress.end?.reason).toBe('no space left (1 runs again)');
+  expect(canary).toMatchObject({ running: { version: '1' }, isServing: true });
+});
+
+test('a node with a full disk can coordinate, and fails without a change as a receiver', async () => {
+  const { nodes, ops, until } = await runningCluster(2);
+  const [canary] = nodes as [SimulatedNode];
+  Object.assign(ops ?? {}, { isDiskFull: true });
+  const second = order(ops, '2');
+  await until(() => second?.progress.end);
+  expect(second?.progress.end?.result).toBe('succeeded');
+
+  canary.isDiskFull = true;
+  const third = order(ops, '3');
+  await until(() => third?.progress.end || !canary.isServing);
+
+  expect(third?.progress.end?.reason).toBe('no space left');
+});
+
+test.each([
+  [1, 'succeeded', '2'],
+  [2, 'failed', '1'],
+])('an order that is in the future for %i of 3 nodes has %s', async (count, result, version) => {
+  const { nodes, ops, until } = await runningCluster(3);
+  for (const node of nodes.slice(0, count))
+    node.refusal =
+      'the order is 1h0m0s in the future (is the clock of this node or of the signer wrong?)';
+
+  const rollout = order(ops, '2');
+  await until(() => rollout?.progress.end);
+
+  expect([rollout?.progress.end?.result, nodes[2]?.running?.version]).toEqual([result, version]);
+});
+
+test('a restarted coordinator still names the signer, not the user that the order claims', async () => {
+  const { ops, until } = await runningCluster(2);
+  const about = { item, to: { role: 'web' }, plan, version: '2' };
+  const signed = writeOrder({ ...about, id: 'id', number: 2, atMs: 0, content: {}, by: 'root' });
+  ops?.rollouts?.begin({ ...about, by: 'ada', signed });
+  await until(() => ops?.disk.has(`rollout ${item}`));
+
+  ops?.crash(second);
+  await until(() => ops?.rollouts?.last(item));
+
+  expect(ops?.rollouts?.last(item)?.progress.by).toBe('ada');
+});
+
+test('a node that dies during its step has failed as soon as the cluster knows', async () => {
+  const { clock, nodes, ops, until } = await runningCluster(3);
+  const [dying] = nodes as [SimulatedNode];
+  const rollout = order(ops, '2');
+  await until(() => !dying.isServing);
+
+  dying.crash(60 * minute);
+  await clock.runUntil(clock.nowMs + 2 * second);
+  expect(rollout?.progress.nodes[0]?.state).toBe('working');
+  ops?.sees.delete(dying.name);
+  await clock.runUntil(clock.nowMs + 3 * second);
+
+  expect(rollout?.progress.nodes[0]?.state).toBe('failed');
+});
+
+test('a rollback undoes the last order, also if an earlier one came from a clock that is an hour ahead', async () => {
+  const { nodes, ops, until } = await runningCluster(3);
+  const ahead = nodes[3] as SimulatedNode;
+  const versionsAfter = async (rollout: Rollout | undefined) => {
+    await until(() => rollout?.progress.end);
+    return nodes.slice(0, 3).map(({ running }) => running?.version);
+  };
+  ahead.clockErrorMs = 60 * minute;
+  await versionsAfter(order(ahead, '2'));
+  expect(await versionsAfter(order(ops, '3', { zone: 'b' }))).toEqual(['2', '3', '3']);
+
+  const rollback = ops?.rollouts?.begin(ops.rollouts.intake.rollback({ item, by: 'ada', plan }));
+
+  expect(await versionsAfter(rollback)).toEqual(['2', '2', '2']);
+});

@@ -1,0 +1,45 @@
+import { expect, test } from 'vitest';
+import { z } from 'zod';
+import { healthOf, serviceShape } from '../../src/engine/service.js';
+
+const { signal } = new AbortController();
+
+function open(settings: object, printed = '') {
+  const health = healthOf(z.strictObject(serviceShape).parse(settings), undefined, printed);
+  if (health === undefined) throw new Error('no health check');
+  return health;
+}
+
+test('the reason of a failure names the address', async () => {
+  await expect(open({ health: 'tcp://127.0.0.1:1' }).check(signal)).rejects.toThrow(
+    'tcp://127.0.0.1:1: connection refused',
+  );
+});
+
+test('a failed command shows what it printed', async () => {
+  const { check } = open({ health: 'echo no database; exit 3' });
+
+  await expect(check(signal)).rejects.toMatchObject({
+    message: expect.stringContaining('exit status 3'),
+    output: 'no database',
+  });
+});
+
+test('the output of a service comes from its log, or from the command that started it', async () => {
+  const health = 'false';
+
+  expect(await open({ health, log: 'echo from the log' }, 'started').output(signal)).toBe(
+    'from the log',
+  );
+  expect(await open({ health }, 'started\n').output(signal)).toBe('started');
+  expect(await open({ health }).output(signal)).toContain("set its option 'log'");
+});
+
+test('the reason has neither the login nor the query of the address', async () => {
+  const health = 'http://ada:secret@127.0.0.1:1/health?key=secret';
+  const service = healthOf(z.strictObject(serviceShape).parse({ health }));
+
+  await expect(service?.check(new AbortController().signal)).rejects.toThrow(
+    'http://127.0.0.1:1/health: connection refused',
+  );
+});

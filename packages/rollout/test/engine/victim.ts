@@ -1,0 +1,81 @@
+import type { AuditEntry, Operators, OrderPolicy } from '@tserf/signing';
+import type { RolloutHost } from '../../src/engine/host.js';
+import type { Item } from '../../src/engine/item.js';
+import type { Message, StepName } from '../../src/engine/messages.js';
+import { jsonOf } from '../../src/engine/order.js';
+import { Rollouts } from '../../src/engine/rollouts.js';
+
+export const plan = { canary: 0, batch: '1', maxFailures: 0 };
+
+/** An order whose version is its number. The signature is only a word: the tests of the agent check real ones. */
+export function signed(number: number, fields: object = {}): string {
+  const about = { id: `id-${number}`, number, atMs: number, item: 'shop', version: `${number}` };
+  return `${JSON.stringify({ ...about, to: {}, by: 'ada', content: {}, plan, ...fields })}\nada`;
+}
+
+/** Takes each order of `signed`, once. */
+export function fakeOperators(audit: AuditEntry[], used = new Set<string>()): Operators {
+  const operators: Pick<Operators, keyof Operators> = {
+    policy: { signatures: 'require' } as OrderPolicy,
+    record: async (entry) => void audit.push(entry),
+    verify: async (text, { check }) => ({
+      refusal: text.includes('\nada') ? await check?.(JSON.parse(jsonOf({ text }))) : 'not signed',
+    }),
+    async accept(text, expected) {
+      if (used.has(jsonOf({ text }))) return { refusal: 'used before' };
+      used.add(jsonOf({ text }));
+      return operators.verify(text, expected);
+    },
+  };
+  return operators as Operators;
+}
+
+/** A node that accepts any item, and functions with which a member plays its coordinator. */
+export async function startVictim(parts: Partial<RolloutHost> = {}) {
+  const audit: AuditEntry[] = [];
+  const started: number[] = [];
+  const item: Partial<Item> = {
+    refuses: async () => undefined,
+    prepare: async () => undefined,
+    place: async () => undefined,
+    tidy: async () => undefined,
+    start: async (order) => void started.push(order?.number ?? 0),
+  };
+  const host: Partial<RolloutHost> = {
+    self: { name: 'web-1', status: 'alive', tags: {} },
+    log: { debug() {}, info() {}, warn() {}, error() {} },
+    operators: fakeOperators(audit),
+    saved: new Map(),
+    signal: new AbortController().signal,
+    members: () => [],
+    nowMs: () => 0,
+    clockMs: () => 0,
+    newId: () => 'token',
+    action: () => 'deploy',
+    item: () => item as Item,
+    items: () => [],
+    failure: () => undefined,
+    pause: () => new Promise(() => {}),
+    drain: async () => undefined,
+    write: async () => undefined,
+    ...parts,
+  };
+  const rollouts = await Rollouts.open(host as RolloutHost);
+  let seq = 0;
+  async function send(fields: object) {
+    seq += 1;
+    const lock = { item: 'shop', rollout: 'r', coordinator: 'evil', isCatchUp: false, seq };
+    const message = { type: 'work', token: 'token', ...lock, ...fields };
+    const answer = await rollouts.answer(message as Message);
+    await new Promise(setImmediate);
+    return answer;
+  }
+  async function steps(order: string, names: readonly StepName[], fields: object = {}) {
+    for (const step of names) await send({ order, step, ...fields });
+  }
+  async function deploy(order: string) {
+    await steps(order, ['prepare', 'apply']);
+    await send({ type: 'end', order });
+  }
+  return { rollouts, audit, started, item, send, steps, deploy };
+}

@@ -1,0 +1,93 @@
+import {
+  type OrderFields,
+  readOrderFields,
+  roleFor,
+  signedOrderLimit,
+  splitOrder,
+} from '../commands/signed-order.js';
+import { type AllowedSigner, matchesPatterns, principalOf } from '../ssh/allowed-signers.js';
+import { fingerprintOf, type SshKey } from '../ssh/key.js';
+import { SshFormatError } from '../ssh/reader.js';
+import { readSignature } from '../ssh/signature.js';
+
+/** Who may sign what: the content of the files `operators` and `revoked_keys`. */
+export interface Trust {
+  readonly signers: readonly AllowedSigner[];
+  readonly revoked: readonly SshKey[];
+}
+
+/** The result of checking an order. */
+export interface Verdict {
+  /** Why the order must not be carried out; undefined if it may. */
+  readonly refusal?: string | undefined;
+  /** What the order says, and the name of the person. Both are present only if an operator has really signed it. */
+  readonly order?: OrderFields | undefined;
+  readonly signer?: string | undefined;
+  /** The fingerprint of the key in the signature. */
+  readonly key?: string | undefined;
+}
+
+/**
+ * Checks that an operator has signed an order, and had the role for it at the time that the order names. The text may be anything. The
+ * result does not depend on the node or its clock: `Operators` checks the rest.
+ */
+export function verifyOrder(text: string, trust: Trust): Verdict {
+  if (text.length > signedOrderLimit) return { refusal: 'the order is too long' };
+  const { json, signature: bytes } = splitOrder(text);
+  if (bytes.length === 0) return { refusal: 'the order is not signed' };
+  const order = readOrderFields(json);
+  if (order === undefined) return { refusal: 'the order cannot be read' };
+  try {
+    const signature = readSignature(bytes);
+    const key = fingerprintOf(signature.key);
+    // First, so that a stranger cannot choose an expensive key for this node to compute with.
+    if (linesFor(signature.key, trust).length === 0)
+      return { key, refusal: unknownKey(signature.key) };
+    if (!signature.isFor(json, roleFor(order)))
+      return { key, refusal: 'the signature does not match the order' };
+    return { order, ...checkKey(signature.key, roleFor(order), order.atMs, trust) };
+  } catch (error) {
+    if (!(error instanceof SshFormatError)) throw error;
+    return { refusal: `invalid signature: ${error.message}` };
+  }
+}
+
+/** Whether a key has a role at a time, in milliseconds since the epoch. */
+export function checkKey(sshKey: SshKey, role: string, atMs: number, trust: Trust): Verdict {
+  const { certificate } = sshKey;
+  const key = fingerprintOf(sshKey);
+  const lines = linesFor(sshKey, trust);
+  const signer = lines[0]?.name;
+  const refuse = (refusal: string) => ({ key, signer, refusal });
+  if (signer === undefined) return refuse(unknownKey(sshKey));
+  const isRevoked = (each: SshKey) => trust.revoked.some(({ bytes }) => bytes.equals(each.bytes));
+  if (isRevoked(sshKey) || isRevoked(certificate?.authority ?? sshKey))
+    return refuse(`the key of ${signer} is revoked`);
+  const lapse = certificate && lapseOf(certificate, atMs);
+  if (lapse !== undefined) return refuse(`the certificate of ${signer} ${lapse}`);
+  const withRole = lines.filter(({ namespaces }) => matchesPatterns(namespaces, role));
+  if (withRole[0] === undefined) return refuse(`${signer} does not have the role ${role}`);
+  const valid = withRole.find((line) => lapseOf(line, atMs) === undefined);
+  if (valid === undefined) return refuse(`the key of ${signer} ${lapseOf(withRole[0], atMs)}`);
+  return { key, signer: valid.name };
+}
+
+function unknownKey(key: SshKey): string {
+  const what = key.certificate ? 'the authority or the principal of the certificate' : 'the key';
+  return `${what} ${fingerprintOf(key)} is not in the operators file`;
+}
+
+function linesFor(key: SshKey, { signers }: Trust) {
+  return signers.flatMap((signer) => {
+    const name = principalOf(signer, key);
+    return name === undefined ? [] : { ...signer, name };
+  });
+}
+
+function lapseOf(
+  { validAfterMs, validBeforeMs }: Pick<AllowedSigner, 'validAfterMs' | 'validBeforeMs'>,
+  atMs: number,
+): string | undefined {
+  if (atMs < validAfterMs) return 'is not valid yet';
+  return atMs < validBeforeMs ? undefined : `expired at ${new Date(validBeforeMs).toISOString()}`;
+}

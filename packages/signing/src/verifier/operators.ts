@@ -1,0 +1,135 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { SerfMember } from '@tserf/core';
+import { errorText, formatGoDuration, memberMismatch } from '@tserf/core/internal';
+import {
+  type OrderFields,
+  orderLifeMs,
+  type Subject,
+  splitOrder,
+} from '../commands/signed-order.js';
+import { parseTrust, readTrustFiles, type TrustFiles } from '../trust/trust-files.js';
+import { type Trust, type Verdict, verifyOrder } from '../trust/verify-order.js';
+import type { AuditEntry } from './audit.js';
+
+/** The settings of a node about signed orders. */
+export interface OrderPolicy {
+  /** The name of the cluster that orders must be for. */
+  readonly cluster: string;
+  /** With `log`, orders without a valid signature are carried out, too. */
+  readonly signatures: 'require' | 'log';
+  /** Absolute paths. */
+  readonly files: TrustFiles;
+}
+
+/** The answer of a node to `operatorsQuery`. */
+export interface OperatorsReport extends OrderPolicy {
+  /** The contents of the files, or why they cannot be read. */
+  readonly texts?: TrustFiles;
+  readonly problem?: string;
+}
+
+/** What the caller knows about an order, and what the signed text must therefore say. */
+export interface Expected extends Subject {
+  /** Checks the further fields of an order whose signature is valid. Returns the reason to refuse it. */
+  check?(order: OrderFields): string | undefined | Promise<string | undefined>;
+  /** Needs a valid signature with `signatures: log`, too. */
+  readonly isStrict?: boolean;
+}
+
+export interface OperatorsHost {
+  policy(): OrderPolicy;
+  self(): Pick<SerfMember, 'name' | 'tags'>;
+  readonly used: { add(atMs: number, json: string, signer: string): Promise<string | undefined> };
+  readonly audit: { write(entry: AuditEntry): Promise<void> };
+}
+
+/** The files are read again after this time, so a change needs no reload. */
+const rereadMs = 200;
+
+/** Decides for one node which signed orders it carries out. The text of an order may be anything; no function rejects because of it. */
+export class Operators {
+  readonly #host: OperatorsHost;
+  #last: { atMs: number; files: TrustFiles; trust: Promise<Trust> } | undefined;
+
+  constructor(host: OperatorsHost) {
+    this.#host = host;
+  }
+
+  get policy(): OrderPolicy {
+    return this.#host.policy();
+  }
+
+  /** Checks signature, role and cluster of an order of any age, for any node. Records nothing. */
+  async verify(text: string, expected: Expected): Promise<Verdict> {
+    const trust = await this.#trust().catch(errorText);
+    if (typeof trust === 'string') return { refusal: trust };
+    const verdict = verifyOrder(text, trust);
+    const { order, refusal } = verdict;
+    if (order === undefined || refusal !== undefined) return verdict;
+    return { ...verdict, refusal: await this.#mismatch(order, expected).catch(errorText) };
+  }
+
+  /**
+   * Decides whether this node begins to carry out an order now, and writes that into the audit log. Beyond `verify`, the order must be for
+   * this node, must not have expired, and must not have been accepted before. Call `record` with the result afterwards.
+   */
+  async accept(text: string, expected: Expected): Promise<Verdict> {
+    let verdict = await this.verify(text, expected);
+    const { order, signer = '' } = verdict;
+    if (order !== undefined && verdict.refusal === undefined)
+      verdict = { ...verdict, refusal: await this.#use(order, text, signer).catch(errorText) };
+    const reason = verdict.refusal;
+    const isTolerated = this.policy.signatures === 'log' && !expected.isStrict;
+    const result = reason === undefined ? 'accepted' : isTolerated ? 'tolerated' : 'refused';
+    await this.record({ ...expected, ...verdict, text, result, reason });
+    return isTolerated && reason !== undefined ? {} : verdict;
+  }
+
+  /** Writes into the audit log. */
+  record(entry: AuditEntry): Promise<void> {
+    return this.#host.audit.write(entry);
+  }
+
+  async #mismatch(order: OrderFields, expected: Expected): Promise<string | undefined> {
+    const { cluster } = this.policy;
+    if (order.cluster !== cluster)
+      return `the order is for the cluster '${order.cluster}', and this is '${cluster}'`;
+    if (order.action !== expected.action || order.item !== expected.item)
+      return 'the order is for something else';
+    const aheadMs = order.atMs - Date.now();
+    if (aheadMs > orderLifeMs) return `the order is ${timeText(aheadMs)} in the future${clocks}`;
+    return expected.check?.(order);
+  }
+
+  async #use(order: OrderFields, text: string, signer: string): Promise<string | undefined> {
+    const mismatch = (await memberMismatch(order.to))(this.#host.self());
+    if (mismatch !== undefined) return `the order is not for this node: ${mismatch}`;
+    return expiry(order) ?? this.#host.used.add(order.atMs, splitOrder(text).json, signer);
+  }
+
+  #trust(): Promise<Trust> {
+    const { files } = this.policy;
+    const atMs = performance.now();
+    const last = this.#last;
+    if (last && atMs - last.atMs < rereadMs && isDeepStrictEqual(last.files, files))
+      return last.trust;
+    const trust = readTrustFiles(files).then((texts) => parseTrust(texts, files));
+    this.#last = { atMs, files, trust };
+    return trust;
+  }
+}
+
+/** Why it is too late to begin an order; undefined if it is not. */
+export function expiry({ atMs, expiresMs }: OrderFields): string | undefined {
+  const lateMs = Date.now() - Math.min(expiresMs, atMs + orderLifeMs);
+  return lateMs > 0 ? `the order expired ${timeText(lateMs)} ago${clocks}` : undefined;
+}
+
+/** Whether a node has refused an order because, by its clock, it has not been signed yet. */
+export function isTooEarly(refusal: string): boolean {
+  return refusal.endsWith(` in the future${clocks}`);
+}
+
+const clocks = ' (is the clock of this node or of the signer wrong?)';
+
+const timeText = (ms: number) => formatGoDuration(Math.ceil(ms / 60_000) * 60_000);

@@ -1,0 +1,152 @@
+import { spawnSync } from 'node:child_process';
+import { createHash, generateKeyPairSync, sign } from 'node:crypto';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, test } from 'vitest';
+import { joinOrder, parseTrust, roleFor, splitOrder, verifyOrder } from '../src/index.js';
+import { sshStrings } from '../src/ssh/reader.js';
+import { roleMistakes } from '../src/trust/role-mistakes.js';
+import { TestKey } from './keys.js';
+
+const folder = mkdtempSync(join(tmpdir(), 'tserf-keys-'));
+afterAll(() => rmSync(folder, { recursive: true }));
+const ada = TestKey.make(folder, 'ada');
+const authority = TestKey.make(folder, 'authority', '-t ecdsa');
+const name = 'ada@example.com';
+const everybody = `*@example.com cert-authority,namespaces="deploy.*@tserf" ${authority.line}`;
+
+/** The name of the signer, or the refusal. OpenSSH must come to the same decision. */
+function decide(text: string, operators: string, revokedKeys = ''): string | undefined {
+  const { refusal, signer } = verifyOrder(text, parseTrust({ operators, revokedKeys }));
+  const { json, signature } = splitOrder(text);
+  const armored = `-----BEGIN SSH SIGNATURE-----\n${signature.toString('base64')}\n-----END SSH SIGNATURE-----`;
+  const files = Object.entries({ s: armored, f: operators, r: `# keys\n${revokedKeys}` });
+  for (const [flag, content] of files) writeFileSync(join(folder, flag), `${content}\n`);
+  const args = `-Y verify -s s -f f -r r -I ${name} -n ${roleFor(JSON.parse(json))}`;
+  const { status, stderr } = spawnSync('ssh-keygen', args.split(' '), { input: json, cwd: folder });
+  expect(status === 0, `${refusal}; ${stderr}`).toBe(refusal === undefined);
+  return refusal ?? signer;
+}
+
+test.for(['ed25519', 'rsa -b 2048', 'ecdsa -b 256', 'ecdsa -b 384', 'ecdsa -b 521'])(
+  'a key of the type %s signs by itself, with a certificate, and as an authority',
+  (type) => {
+    const key = TestKey.make(folder, type, `-t ${type}`);
+    const changed = key.order({ version: '1' }).replace('"1"', '"2"');
+
+    expect(decide(key.order(), `${name} ${key.line}`)).toBe(name);
+    expect(decide(changed, `${name} ${key.line}`)).toContain('does not match');
+    expect(decide(authority.certify(key, `-n root,${name} -V +8h`).order(), everybody)).toBe(name);
+    expect(decide(key.certify(ada, `-n ${name}`).order(), `* cert-authority ${key.line}`)).toBe(
+      name,
+    );
+  },
+);
+
+test('a key on a FIDO device signs', () => {
+  const { publicKey, privateKey } = generateKeyPairSync('ed25519');
+  const type = 'sk-ssh-ed25519@openssh.com';
+  const role = 'deploy.shop@tserf';
+  const key = sshStrings(
+    type,
+    publicKey.export({ format: 'der', type: 'spki' }).subarray(-32),
+    'ssh:',
+  );
+  const hash = (data: string | Buffer) => createHash('sha256').update(data).digest();
+  const { json } = splitOrder(ada.order());
+  const data = Buffer.concat([Buffer.from('SSHSIG'), sshStrings(role, '', 'sha256', hash(json))]);
+  const flagsAndCounter = Buffer.of(1, 0, 0, 0, 7);
+  const raw = sign(null, Buffer.concat([hash('ssh:'), flagsAndCounter, hash(data)]), privateKey);
+  const inner = Buffer.concat([sshStrings(type, raw), flagsAndCounter]);
+  const parts = [Buffer.from('SSHSIG\0\0\0\x01'), sshStrings(key, role, '', 'sha256', inner)];
+
+  const order = joinOrder(json, Buffer.concat(parts));
+
+  expect(decide(order, `${name} ${type} ${key.toString('base64')}`)).toBe(name);
+});
+
+test.for([
+  ['namespaces="deploy.shop@tserf"', 'shop', name],
+  ['namespaces="deploy.shop@tserf"', 'blog', `${name} does not have the role deploy.blog@tserf`],
+  ['NAMESPACES="event.*@tserf,deploy.sh?p@tserf"', 'shop', name],
+  [
+    'namespaces="deploy.*@tserf,!deploy.db@tserf"',
+    'db',
+    `${name} does not have the role deploy.db@tserf`,
+  ],
+  ['namespaces="deploy.s.op@tserf"', 'shop', `${name} does not have the role deploy.shop@tserf`],
+  ['valid-after="20200101",valid-before="20990101"', 'shop', name],
+  ['valid-after="209901011200"', 'shop', `the key of ${name} is not valid yet`],
+  ['valid-before="20200102"', 'shop', expect.stringContaining('expired at 2020-01')],
+  ['cert-authority', 'shop', expect.stringContaining('is not in the operators file')],
+])('the options %s decide about an order for %s', ([options, item, expected]) => {
+  expect(decide(ada.order({ item }), `# people\n\n${name} ${options} ${ada.line}`)).toEqual(
+    expected,
+  );
+});
+
+test.for([
+  [`-n ${name} -V -9h:-1h`, 'expired'],
+  [`-n ${name} -V +1h:+9h`, 'not valid yet'],
+  [`-n ${name} -h`, 'not for a user'],
+  ['-n ada@example.org', 'the principal of the certificate'],
+  ['-V +8h', 'not in the operators file'],
+])('a certificate with %s is refused', ([options = '', reason]) => {
+  expect(decide(authority.certify(ada, options).order(), everybody)).toContain(reason);
+});
+
+test('a certificate that allows one command only cannot give orders', () => {
+  const order = authority.certify(ada, `-n ${name} -O force-command=backup`).order();
+
+  expect(verifyOrder(order, parseTrust({ operators: everybody })).refusal).toContain('critical');
+});
+
+test('a signature for another purpose, such as a commit, is refused', () => {
+  expect(decide(ada.order({}, 'git'), `${name} ${ada.line}`)).toContain('does not match');
+});
+
+test('a revoked key is refused, also with a certificate, and so are those of a revoked authority', () => {
+  const certified = authority.certify(ada, `-n ${name}`).order();
+
+  expect(decide(ada.order(), `${name} ${ada.line}`, ada.line)).toContain('revoked');
+  expect(decide(certified, everybody, ada.line)).toContain('revoked');
+  expect(decide(certified, everybody, authority.line)).toContain('revoked');
+});
+
+test.for([
+  ada.line,
+  `namespaces="event.*@tserf" ${ada.line}`,
+  `ada namespace="event.*@tserf" ${ada.line}`,
+  `ada namespaces=event.*@tserf ${ada.line}`,
+  `ada namespaces="event.*@tserf ${ada.line}`,
+  `ada namespaces="event.*@tserf" ${ada.line.split(' ')[1]}`,
+  `ada valid-before="soon" ${ada.line}`,
+  `ada ${ada.line.slice(0, 50)}`,
+])('a mistake in the operators file gives no roles, but an error with its line (%#)', (line) => {
+  expect(() => parseTrust({ operators: `# people\n${line}` })).toThrow('operators:2: invalid line');
+});
+
+const mistakesIn = (roles: string) =>
+  roleMistakes(parseTrust({ operators: `ada namespaces="${roles}" ${ada.line}` }).signers);
+
+test.for([
+  ['deploy.shop', 'deploy.shop@tserf'],
+  ['!deploy.db', '!deploy.db@tserf'],
+  [' event.*@tserf', 'event.*@tserf'],
+  ['push./etc/a.conf@serf', 'push./etc/a.conf@tserf'],
+  ['deploy@tserf', 'deploy.*@tserf'],
+  ['exec.*@tserf', 'exec@tserf'],
+  ['admin', 'admin@tserf'],
+  ['!deplyo.db@tserf', '!deploy.db@tserf'],
+])('the role "%s" is reported, because it never matches', ([role, meant]) => {
+  expect(mistakesIn(`git,${role}`)).toEqual([
+    `the role "${role}" of ada never matches (write "${meant}")`,
+  ]);
+});
+
+test('wildcards, actions of plugins and namespaces of other programs are no mistakes', () => {
+  const own = '*,*@tserf,deploy.*,deploy.sh?p@*,!exec@tserf,push./a@b.service@tserf';
+
+  expect(mistakesIn(`${own},backup.db@tserf,git,file,deploy@example.com`)).toEqual([]);
+});
