@@ -1,5 +1,3 @@
-export type { Request } from './commands/rollout-orders.js';
-export { countNodes } from './commands/rollout-view.js';
 export {
   deployKind,
   orderFlags,
@@ -7,23 +5,25 @@ export {
   pushKind,
   rolloutCommands,
   startRollout,
-} from './commands/rollouts.js';
+} from './commands/define-command.js';
+export { countNodes } from './commands/progress-text.js';
+export type { Request } from './commands/submit.js';
 export { isDiskFull, writingTo } from './content/disk-full.js';
 export type { FetchOptions } from './content/fetch.js';
-export { type FileRef, fileRefSchema, sha256Of } from './content/file-ref.js';
 export { Draft } from './content/file-store.js';
 export { FileTransfer } from './content/file-transfer.js';
+export type { Progress } from './coordinator/rollout.js';
+export { RolloutPlugin, versionSha256 } from './plugin/runtime.js';
+export { type FileRef, fileRefSchema, sha256Of } from './protocol/file-ref.js';
+export { onCommand, problemsOf } from './protocol/message-size.js';
+export type { HistoryEntry } from './protocol/messages.js';
 export {
   commandSchemas,
   orderCommandShape,
   type RolloutCommand,
   type SigningRule,
   type StatusReport,
-} from './engine/commands.js';
-export { type Health, type Item, type StepContext, StepError } from './engine/item.js';
-export { onCommand, problemsOf } from './engine/json.js';
-export type { HistoryEntry } from './engine/messages.js';
-export type { Order, Version } from './engine/order.js';
-export { RolloutPlugin, versionSha256 } from './engine/plugin.js';
-export type { Progress } from './engine/rollout.js';
-export { healthOf, serviceShape, stepError } from './engine/service.js';
+} from './protocol/requests.js';
+export type { Order, Version } from './protocol/spec.js';
+export { type Health, type Item, type StepContext, StepError } from './resource/resource.js';
+export { healthOf, serviceShape, stepError } from './resource/service.js';

@@ -4,7 +4,7 @@ import type { Order } from '@tserf/rollout';
 import { commandSchemas, onCommand, orderCommandShape, RolloutPlugin } from '@tserf/rollout';
 import { z } from 'zod';
 import { fileContentSchema, pathProblem } from './file-content.js';
-import { fileItem } from './file-item.js';
+import { fileItem } from './file-resource.js';
 import { options, ruleFor } from './options.js';
 import { askForKeys, keyQuery } from './secret/claimed-keys.js';
 import { hostProofIn, keyStatement } from './secret/host-proof.js';

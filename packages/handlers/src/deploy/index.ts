@@ -6,10 +6,10 @@ import type { Item, Version } from '@tserf/rollout';
 import { onCommand, RolloutPlugin, versionSha256 } from '@tserf/rollout';
 import type { z } from 'zod';
 import { Artifacts } from './artifacts.js';
-import { ContainerItem } from './container-item.js';
+import { ContainerItem } from './container-resource.js';
 import { optionsSchema } from './options.js';
 import { commandSchema } from './protocol.js';
-import { ReleaseItem } from './release-item.js';
+import { ReleaseItem } from './release-resource.js';
 
 export type { DeployCommand } from './protocol.js';
 

@@ -8,10 +8,10 @@ import {
   showValue,
   withAgent,
 } from '@tserf/command';
-import type { HistoryEntry } from '../engine/messages.js';
+import type { HistoryEntry } from '../protocol/messages.js';
 import { verifyFlags } from './audit/verify-flags.js';
-import { countNodes } from './rollout-view.js';
-import { deployKind, pushKind, type RolloutKind } from './rollouts.js';
+import { deployKind, pushKind, type RolloutKind } from './define-command.js';
+import { countNodes } from './progress-text.js';
 
 const sample = [
   {

@@ -2,7 +2,7 @@ import type { RpcClient } from '@tserf/command';
 import { askAllOperators } from '@tserf/command';
 import { memberSelector } from '@tserf/core/internal';
 import { readOrderFields, splitOrder } from '@tserf/signing';
-import type { Progress } from '../engine/rollout.js';
+import type { Progress } from '../coordinator/rollout.js';
 
 /**
  * Adds the nodes that keep their old file to a push of operators or revoked keys. The rollout does not know of nodes without the plugin or

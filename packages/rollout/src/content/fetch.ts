@@ -4,7 +4,13 @@ import type { HandlerContext } from '@tserf/agent/plugin';
 import { freeBytes } from '@tserf/core/free-bytes';
 import { pause } from '@tserf/core/internal';
 import { z } from 'zod';
-import { chunkBytes, type FileRef, fileRefSchema, isListed, isListOf } from './file-ref.js';
+import {
+  chunkBytes,
+  type FileRef,
+  fileRefSchema,
+  isListed,
+  isListOf,
+} from '../protocol/file-ref.js';
 import type { FileStore } from './file-store.js';
 
 /** What the transfer needs of its agent. */

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { QueryEvent, SerfMember } from '@tserf/core';
 import { freeBytes } from '@tserf/core/free-bytes';
 import { abortable, oneAtATime, readJson } from '@tserf/core/internal';
+import { chunkBytes, type FileRef, fileRefSchema } from '../protocol/file-ref.js';
 import { isDiskFull, writingTo } from './disk-full.js';
 import {
   Fetch,
@@ -12,7 +13,6 @@ import {
   requestSchema,
   type TransferHost,
 } from './fetch.js';
-import { chunkBytes, type FileRef, fileRefSchema } from './file-ref.js';
 import { Draft, FileStore, sizeError } from './file-store.js';
 
 export interface TransferOptions {

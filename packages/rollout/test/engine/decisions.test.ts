@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { type Lock, lockAfter, lockLimitMs } from '../../src/engine/lock.js';
-import { admit, type Order, ordersLimit, remember, writeOrder } from '../../src/engine/order.js';
-import { decide, type NodeState } from '../../src/engine/plan.js';
+import { decide, type NodeState } from '../../src/coordinator/plan.js';
+import { type Lock, lockAfter, lockLimitMs } from '../../src/protocol/lease.js';
+import { admit, type Order, ordersLimit, remember, writeOrder } from '../../src/protocol/spec.js';
 
 const limits = { canary: 1, batch: 2, maxFailures: 0, undoes: true };
 

@@ -11,8 +11,8 @@ import {
   signedEvents,
 } from '../../../agent/test/operators/fuzz.js';
 import type { TestKey } from '../../../signing/test/keys.js';
-import { answerSchema, messageSchema } from '../../src/engine/messages.js';
-import { jsonOf } from '../../src/engine/order.js';
+import { answerSchema, messageSchema } from '../../src/protocol/messages.js';
+import { jsonOf } from '../../src/protocol/spec.js';
 import { plan, startVictim } from './victim.js';
 
 /** A node that has accepted an order, or obeys a rollout, ignores much. So a new one starts after this many inputs. */

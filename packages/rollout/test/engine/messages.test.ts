@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { answerSchema, messageSchema } from '../../src/engine/messages.js';
-import { readOrder } from '../../src/engine/order.js';
+import { answerSchema, messageSchema } from '../../src/protocol/messages.js';
+import { readOrder } from '../../src/protocol/spec.js';
 
 const order =
   '{"id":"o1","number":7,"atMs":5,"item":"shop","to":{"role":"web"},"version":"1.2","content":{},"by":"ada@ops","plan":{"canary":1,"batch":"25%","maxFailures":0},"before":{"version":"1.1","content":{}}}';

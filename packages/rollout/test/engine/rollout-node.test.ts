@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { Report } from '../../src/engine/messages.js';
-import { RolloutNode, toAsk } from '../../src/engine/rollout-node.js';
+import { RolloutNode, toAsk } from '../../src/coordinator/rollout-node.js';
+import type { Report } from '../../src/protocol/messages.js';
 
 /** A node of the rollout `mine` that has just answered. */
 function nodeWith(report: Partial<Report>): RolloutNode {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { type Order, writeOrder } from '../../src/engine/order.js';
-import type { Rollout } from '../../src/engine/rollout.js';
-import type { Rollouts } from '../../src/engine/rollouts.js';
+import type { Rollout } from '../../src/coordinator/rollout.js';
+import type { Rollouts } from '../../src/engine/engine.js';
+import { type Order, writeOrder } from '../../src/protocol/spec.js';
 import { simulate } from './simulate.js';
 import { item, minute, type SimulatedNode, second, World } from './world.js';
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { z } from 'zod';
-import { healthOf, serviceShape } from '../../src/engine/service.js';
+import { healthOf, serviceShape } from '../../src/resource/service.js';
 
 const { signal } = new AbortController();
 

@@ -1,8 +1,8 @@
-import type { Intake } from '../../src/engine/intake.js';
-import { lockLimitMs } from '../../src/engine/lock.js';
-import type { Report } from '../../src/engine/messages.js';
-import { type Order, readOrder, remember, writeOrder } from '../../src/engine/order.js';
-import type { Rollout, Wish } from '../../src/engine/rollout.js';
+import type { Intake } from '../../src/coordinator/admission.js';
+import type { Rollout, Wish } from '../../src/coordinator/rollout.js';
+import { lockLimitMs } from '../../src/protocol/lease.js';
+import type { Report } from '../../src/protocol/messages.js';
+import { type Order, readOrder, remember, writeOrder } from '../../src/protocol/spec.js';
 import { signed } from './victim.js';
 import { item, minute, type SimulatedNode, second, World } from './world.js';
 

@@ -1,9 +1,9 @@
 import type { AuditEntry, Operators, OrderPolicy } from '@tserf/signing';
-import type { RolloutHost } from '../../src/engine/host.js';
-import type { Item } from '../../src/engine/item.js';
-import type { Message, StepName } from '../../src/engine/messages.js';
-import { jsonOf } from '../../src/engine/order.js';
-import { Rollouts } from '../../src/engine/rollouts.js';
+import { Rollouts } from '../../src/engine/engine.js';
+import type { RolloutHost } from '../../src/host/host.js';
+import type { Message, StepName } from '../../src/protocol/messages.js';
+import { jsonOf } from '../../src/protocol/spec.js';
+import type { Item } from '../../src/resource/resource.js';
 
 export const plan = { canary: 0, batch: '1', maxFailures: 0 };
 

@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
-import type { Member, RolloutHost } from '../../src/engine/host.js';
-import { type Item, StepError } from '../../src/engine/item.js';
-import type { Answer, Message } from '../../src/engine/messages.js';
-import type { Order } from '../../src/engine/order.js';
-import { Rollouts } from '../../src/engine/rollouts.js';
+import { Rollouts } from '../../src/engine/engine.js';
+import type { Member, RolloutHost } from '../../src/host/host.js';
+import type { Answer, Message } from '../../src/protocol/messages.js';
+import type { Order } from '../../src/protocol/spec.js';
+import { type Item, StepError } from '../../src/resource/resource.js';
 import { fakeOperators } from './victim.js';
 
 export const second = 1_000;

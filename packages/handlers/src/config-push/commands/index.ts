@@ -14,7 +14,7 @@ import { errorText } from '@tserf/core/internal';
 import type { Request } from '@tserf/rollout';
 import { orderFlags, orderOf, pushKind, rolloutCommands, startRollout } from '@tserf/rollout';
 import type { PushCommand } from '../index.js';
-import { receiversFlags } from './secrets/choose-receivers.js';
+import { receiversFlags } from './secrets/choose-recipients.js';
 import { encrypt, refuseKnownSecret } from './secrets/encrypt.js';
 
 const fileLimitBytes = 16 * 1_024 * 1_024;

@@ -6,7 +6,7 @@ import { keyStatement, signAsHost } from '@tserf/handlers/config-push/secret';
 import { afterAll, beforeEach, expect, test } from 'vitest';
 import { recordIo } from '../../../../cli/test/support/terminal.js';
 import { TestKey } from '../../../../signing/test/keys.js';
-import { chooseReceivers } from '../../../src/config-push/commands/secrets/choose-receivers.js';
+import { chooseReceivers } from '../../../src/config-push/commands/secrets/choose-recipients.js';
 import { checkHost } from '../../../src/config-push/commands/secrets/known-hosts.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'tserf-hosts-'));

@@ -2,8 +2,8 @@ import type { RpcClient } from '@tserf/command';
 import { askPlugin, CommandError } from '@tserf/command';
 import { errorText } from '@tserf/core/internal';
 import type { ClaimedKeys, PushCommand } from '../../index.js';
-import { chooseReceivers, type ReceiversContext } from './choose-receivers.js';
-import { addReceivers, type Receiver, readReceivers, receiversFile } from './receivers-file.js';
+import { chooseReceivers, type ReceiversContext } from './choose-recipients.js';
+import { addReceivers, type Receiver, readReceivers, receiversFile } from './recipients-file.js';
 
 const claimedSample = { cluster: '', claims: [{ node: '', key: '', proof: [''] }] };
 

@@ -12,8 +12,8 @@ import {
 } from '@tserf/command';
 import { formatGoDuration, pause } from '@tserf/core/internal';
 import { orderLifeMs, payloadHash } from '@tserf/signing';
-import type { SigningRule } from '../engine/commands.js';
-import type { Draft } from '../engine/intake.js';
+import type { Draft } from '../coordinator/admission.js';
+import type { SigningRule } from '../protocol/requests.js';
 
 /** What the user has asked for. The agent cannot change any of it. */
 export interface Request {

@@ -1,6 +1,6 @@
-import type { RolloutHost } from './host.js';
-import type { News } from './messages.js';
-import type { OrderBook } from './order-book.js';
+import type { RolloutHost } from '../host/host.js';
+import type { News } from '../protocol/messages.js';
+import type { OrderBook } from './spec-store.js';
 
 /** How long a member waits before it tells the others what it knows. Meanwhile, another one may do it for all. */
 const waitMs = { least: 1_000, perMember: 10 };

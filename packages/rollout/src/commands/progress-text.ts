@@ -1,6 +1,6 @@
 import type { Io } from '@tserf/command';
 import { alignColumns, printLine, showText, showValue } from '@tserf/command';
-import type { Progress } from '../engine/rollout.js';
+import type { Progress } from '../coordinator/rollout.js';
 
 type Node = Progress['nodes'][number];
 

@@ -21,10 +21,12 @@ import {
 import { z } from 'zod';
 import { writingTo } from '../content/disk-full.js';
 import { FileTransfer } from '../content/file-transfer.js';
-import { startMs } from './catch-up.js';
-import type { OrderCommand, RolloutCommand, StatusReport } from './commands.js';
-import type { RolloutHost } from './host.js';
-import type { Draft } from './intake.js';
+import type { Draft } from '../coordinator/admission.js';
+import type { Progress, Wish } from '../coordinator/rollout.js';
+import { itemsLimit } from '../desired-state/spec-store.js';
+import { Rollouts } from '../engine/engine.js';
+import { startMs } from '../executor/reconciler.js';
+import type { RolloutHost } from '../host/host.js';
 import {
   type Answer,
   answerSchema,
@@ -32,12 +34,10 @@ import {
   type ItemState,
   type Message,
   messageSchema,
-} from './messages.js';
-import { type Order, readOrder, type Version } from './order.js';
-import { itemsLimit } from './order-book.js';
-import type { Progress, Wish } from './rollout.js';
-import { Rollouts } from './rollouts.js';
-import { Store } from './store.js';
+} from '../protocol/messages.js';
+import type { OrderCommand, RolloutCommand, StatusReport } from '../protocol/requests.js';
+import { type Order, readOrder, type Version } from '../protocol/spec.js';
+import { Store } from './state-files.js';
 import { viewOf } from './view.js';
 
 /** How often the list of services to be watched is updated. */

@@ -1,18 +1,24 @@
 import type { Service } from '@tserf/agent/plugin';
 import { reasonOf, resultOf } from '@tserf/agent/plugin';
-import { CatchUp } from './catch-up.js';
-import { Exchange } from './exchange.js';
-import { Guard } from './guard.js';
-import { History } from './history.js';
-import type { Member, RolloutHost } from './host.js';
-import { Intake } from './intake.js';
-import type { Health } from './item.js';
-import { savedItems } from './item-changer.js';
-import type { Answer, HistoryEntry, ItemState, LockMessage, Message } from './messages.js';
-import { hasSameReceivers, type Order, readOrder, writeOrder } from './order.js';
-import { OrderBook } from './order-book.js';
-import { Receiver } from './receiver.js';
-import { Rollout, type Wish } from './rollout.js';
+import { Intake } from '../coordinator/admission.js';
+import { Rollout, type Wish } from '../coordinator/rollout.js';
+import { Exchange } from '../desired-state/anti-entropy.js';
+import { OrderBook } from '../desired-state/spec-store.js';
+import { Guard } from '../desired-state/verifier.js';
+import { Receiver } from '../executor/executor.js';
+import { CatchUp } from '../executor/reconciler.js';
+import { savedItems } from '../executor/resource-changer.js';
+import type { Member, RolloutHost } from '../host/host.js';
+import type {
+  Answer,
+  HistoryEntry,
+  ItemState,
+  LockMessage,
+  Message,
+} from '../protocol/messages.js';
+import { hasSameReceivers, type Order, readOrder, writeOrder } from '../protocol/spec.js';
+import type { Health } from '../resource/resource.js';
+import { History } from './history-store.js';
 
 /** So many items of which only the name is known can be locked at the same time. */
 const blankLimit = 1_000;

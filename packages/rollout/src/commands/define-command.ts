@@ -18,11 +18,11 @@ import {
   toFlag,
 } from '@tserf/command';
 import { pause } from '@tserf/core/internal';
-import type { RolloutCommand, StatusReport } from '../engine/commands.js';
-import type { Progress } from '../engine/rollout.js';
+import type { Progress } from '../coordinator/rollout.js';
+import type { RolloutCommand, StatusReport } from '../protocol/requests.js';
 import { withMissedNodes } from './missed-nodes.js';
-import { giveOrder, type Wish } from './rollout-orders.js';
-import { countNodes, openRolloutView, resultText } from './rollout-view.js';
+import { countNodes, openRolloutView, resultText } from './progress-text.js';
+import { giveOrder, type Wish } from './submit.js';
 
 /** The words of a plugin whose items are changed by rollouts. */
 export interface RolloutKind {

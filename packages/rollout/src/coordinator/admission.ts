@@ -1,8 +1,9 @@
 import { memberSelector } from '@tserf/core/internal';
 import { orderLifeMs } from '@tserf/signing';
-import type { SigningRule } from './commands.js';
-import type { Guard } from './guard.js';
-import type { RolloutHost } from './host.js';
+import type { OrderBook } from '../desired-state/spec-store.js';
+import type { Guard } from '../desired-state/verifier.js';
+import type { RolloutHost } from '../host/host.js';
+import type { SigningRule } from '../protocol/requests.js';
 import {
   type Order,
   readOrder,
@@ -10,8 +11,7 @@ import {
   type Version,
   versionBefore,
   withoutBasis,
-} from './order.js';
-import type { OrderBook } from './order-book.js';
+} from '../protocol/spec.js';
 import type { Wish } from './rollout.js';
 
 /** What the command line must know to sign an order. It takes from here only what it cannot know itself. */

@@ -1,9 +1,7 @@
 import { reasonOf } from '@tserf/agent/plugin';
-import type { Guard } from './guard.js';
-import type { RolloutHost } from './host.js';
-import { type Health, StepError } from './item.js';
-import { type Attempt, ItemChanger, type Job } from './item-changer.js';
-import { type Lock, lockAfter, lockNow } from './lock.js';
+import type { Guard } from '../desired-state/verifier.js';
+import type { RolloutHost } from '../host/host.js';
+import { type Lock, lockAfter, lockNow } from '../protocol/lease.js';
 import type {
   ItemState,
   LockMessage,
@@ -11,9 +9,11 @@ import type {
   StepName,
   StepReport,
   WorkMessage,
-} from './messages.js';
-import { compare, isSame, jsonOf, type Order, readOrder } from './order.js';
-import { stepError } from './service.js';
+} from '../protocol/messages.js';
+import { compare, isSame, jsonOf, type Order, readOrder } from '../protocol/spec.js';
+import { type Health, StepError } from '../resource/resource.js';
+import { stepError } from '../resource/service.js';
+import { type Attempt, ItemChanger, type Job } from './resource-changer.js';
 
 /** A version that failed is tried again after a minute, then after two, and so on up to an hour. */
 const againMs = { first: 60_000, longest: 3_600_000 };

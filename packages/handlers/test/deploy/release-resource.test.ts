@@ -17,12 +17,12 @@ import { join } from 'node:path';
 import { replaceFile } from '@tserf/core/internal';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { z } from 'zod';
-import type { RolloutHost } from '../../../rollout/src/engine/host.js';
-import type { StepContext } from '../../../rollout/src/engine/item.js';
-import { ItemChanger } from '../../../rollout/src/engine/item-changer.js';
-import { type Order, writeOrder } from '../../../rollout/src/engine/order.js';
+import { ItemChanger } from '../../../rollout/src/executor/resource-changer.js';
+import type { RolloutHost } from '../../../rollout/src/host/host.js';
+import { type Order, writeOrder } from '../../../rollout/src/protocol/spec.js';
+import type { StepContext } from '../../../rollout/src/resource/resource.js';
 import { optionsSchema } from '../../src/deploy/options.js';
-import { ReleaseItem } from '../../src/deploy/release-item.js';
+import { ReleaseItem } from '../../src/deploy/release-resource.js';
 import { unpack } from '../../src/deploy/unpack.js';
 
 vi.mock('@tserf/core/internal', async (original) => {

@@ -1,9 +1,9 @@
 import { readJson } from '@tserf/core/internal';
 import { z } from 'zod';
-import { type RolloutHost, tryToWrite } from './host.js';
-import { type Item, type StepContext, StepError } from './item.js';
-import { isSame, type Order, readOrder } from './order.js';
-import { stepError } from './service.js';
+import { type RolloutHost, tryToWrite } from '../host/host.js';
+import { isSame, type Order, readOrder } from '../protocol/spec.js';
+import { type Item, type StepContext, StepError } from '../resource/resource.js';
+import { stepError } from '../resource/service.js';
 
 /** Between two health checks. A service that was healthy has failed after two failed checks in a row. */
 const checkMs = 1_000;

@@ -1,8 +1,8 @@
 import { expect, test, vi } from 'vitest';
-import type { RolloutHost } from '../../src/engine/host.js';
-import type { Health, Item } from '../../src/engine/item.js';
-import { writeOrder } from '../../src/engine/order.js';
-import { Receiver } from '../../src/engine/receiver.js';
+import { Receiver } from '../../src/executor/executor.js';
+import type { RolloutHost } from '../../src/host/host.js';
+import { writeOrder } from '../../src/protocol/spec.js';
+import type { Health, Item } from '../../src/resource/resource.js';
 
 const order = writeOrder({
   id: 'id',

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { readJson } from '@tserf/core/internal';
 import { payloadHash, signedOrderLimit } from '@tserf/signing';
 import { z } from 'zod';
-import { jsonBytes } from './json.js';
+import { jsonBytes } from './message-size.js';
 
 /** So many orders of one item, for different receivers, are stored: the newest. */
 export const ordersLimit = 100;

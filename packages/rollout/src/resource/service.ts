@@ -8,7 +8,7 @@ import {
   runCommand,
 } from '@tserf/agent/plugin';
 import { z } from 'zod';
-import { type Health, StepError } from './item.js';
+import { type Health, StepError } from './resource.js';
 
 const shownLines = 20;
 const shownCharacters = 4_000;

@@ -1,5 +1,5 @@
 import type { Service } from '@tserf/agent/plugin';
-import type { Order } from './order.js';
+import type { Order } from '../protocol/spec.js';
 
 /** What a step gets from the engine. */
 export interface StepContext {

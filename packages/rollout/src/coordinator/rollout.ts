@@ -2,11 +2,18 @@ import { reasonOf } from '@tserf/agent/plugin';
 import { memberSelector, readJson } from '@tserf/core/internal';
 import { isTooEarly } from '@tserf/signing';
 import { z } from 'zod';
-import { type Member, type RolloutHost, tryToWrite } from './host.js';
-import { lockLimitMs } from './lock.js';
-import type { HistoryEntry, LockMessage, Report } from './messages.js';
-import { compare, isSame, type Order, readOrder, versionBefore, writeOrder } from './order.js';
-import type { OrderBook } from './order-book.js';
+import type { OrderBook } from '../desired-state/spec-store.js';
+import { type Member, type RolloutHost, tryToWrite } from '../host/host.js';
+import { lockLimitMs } from '../protocol/lease.js';
+import type { HistoryEntry, LockMessage, Report } from '../protocol/messages.js';
+import {
+  compare,
+  isSame,
+  type Order,
+  readOrder,
+  versionBefore,
+  writeOrder,
+} from '../protocol/spec.js';
 import { decide, nodeCount } from './plan.js';
 import { RolloutNode, savedNodeSchema, toAsk } from './rollout-node.js';
 

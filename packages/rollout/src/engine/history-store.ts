@@ -1,8 +1,8 @@
 import { readJson } from '@tserf/core/internal';
 import { z } from 'zod';
-import { type RolloutHost, tryToWrite } from './host.js';
-import { fitting } from './json.js';
-import { entrySchema, type HistoryEntry } from './messages.js';
+import { type RolloutHost, tryToWrite } from '../host/host.js';
+import { fitting } from '../protocol/message-size.js';
+import { entrySchema, type HistoryEntry } from '../protocol/messages.js';
 
 const fileName = 'history';
 

@@ -1,6 +1,6 @@
 import { signedOrderLimit } from '@tserf/signing';
 import { z } from 'zod';
-import { versionSchema } from './order.js';
+import { versionSchema } from './spec.js';
 
 const idSchema = z.string().min(1).max(64);
 const itemSchema = z.string().min(1).max(4_096);

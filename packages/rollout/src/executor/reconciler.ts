@@ -1,8 +1,8 @@
 import { reasonOf } from '@tserf/agent/plugin';
-import type { RolloutHost } from './host.js';
-import { isSame, type Order } from './order.js';
-import type { OrderBook } from './order-book.js';
-import type { Receiver } from './receiver.js';
+import type { OrderBook } from '../desired-state/spec-store.js';
+import type { RolloutHost } from '../host/host.js';
+import { isSame, type Order } from '../protocol/spec.js';
+import type { Receiver } from './executor.js';
 
 /** A node that has just started knows neither the members nor the newest orders. */
 export const startMs = 5_000;

@@ -2,8 +2,8 @@ import type { HandlerLog } from '@tserf/agent/plugin';
 import { reasonOf } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import type { Operators } from '@tserf/signing';
-import type { Item } from './item.js';
-import type { Answer, HistoryEntry, Message } from './messages.js';
+import type { Answer, HistoryEntry, Message } from '../protocol/messages.js';
+import type { Item } from '../resource/resource.js';
 
 export type Member = Pick<SerfMember, 'name' | 'tags' | 'status'>;
 

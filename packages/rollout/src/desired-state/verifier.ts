@@ -1,8 +1,8 @@
 import { memberMismatch, readJson } from '@tserf/core/internal';
 import type { AuditEntry, Expected, Verdict } from '@tserf/signing';
 import { z } from 'zod';
-import { type RolloutHost, tryToWrite } from './host.js';
-import type { WorkMessage } from './messages.js';
+import { type RolloutHost, tryToWrite } from '../host/host.js';
+import type { WorkMessage } from '../protocol/messages.js';
 import {
   basisOf,
   hasSameReceivers,
@@ -13,7 +13,7 @@ import {
   splitReceipt,
   type Version,
   withoutBasis,
-} from './order.js';
+} from '../protocol/spec.js';
 
 /** So many orders of an item are remembered: the newest. */
 const seenLimit = 100;

@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { lockLimitMs } from './lock.js';
-import type { Answer, Report, StepName } from './messages.js';
-import { type Order, readOrder } from './order.js';
+import { lockLimitMs } from '../protocol/lease.js';
+import type { Answer, Report, StepName } from '../protocol/messages.js';
+import { type Order, readOrder } from '../protocol/spec.js';
 import { type NodeState, nodeStates } from './plan.js';
 
 /** What the coordinator knows of a node, also after a restart. */

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import type { ItemState } from './messages.js';
-import { orderSchema, ordersLimit } from './order.js';
+import { orderSchema, ordersLimit } from './spec.js';
 
 const { item, to, by, plan, version } = orderSchema.shape;
 

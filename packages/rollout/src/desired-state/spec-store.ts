@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto';
 import { type MemberSelector, memberSelector, readJson } from '@tserf/core/internal';
 import { z } from 'zod';
-import type { Guard } from './guard.js';
-import { type Member, type RolloutHost, tryToWrite } from './host.js';
-import { fitting } from './json.js';
-import { admit, compare, type Order, readOrder, remember } from './order.js';
+import { type Member, type RolloutHost, tryToWrite } from '../host/host.js';
+import { fitting } from '../protocol/message-size.js';
+import { admit, compare, type Order, readOrder, remember } from '../protocol/spec.js';
+import type { Guard } from './verifier.js';
 
 /** Far more than a cluster needs. Further items are ignored. */
 export const itemsLimit = 10_000;

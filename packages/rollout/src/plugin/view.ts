@@ -1,9 +1,9 @@
 import type { RolloutReport } from '@tserf/agent/plugin';
-import type { ItemState } from './messages.js';
-import type { Order } from './order.js';
-import { nodeCount } from './plan.js';
-import type { Progress } from './rollout.js';
-import type { Rollouts } from './rollouts.js';
+import { nodeCount } from '../coordinator/plan.js';
+import type { Progress } from '../coordinator/rollout.js';
+import type { Rollouts } from '../engine/engine.js';
+import type { ItemState } from '../protocol/messages.js';
+import type { Order } from '../protocol/spec.js';
 
 type Item = RolloutReport['items'][number];
 

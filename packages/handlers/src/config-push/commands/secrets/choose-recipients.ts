@@ -15,7 +15,7 @@ import { byCodePoint, errorText } from '@tserf/core/internal';
 import { countNodes } from '@tserf/rollout';
 import type { ClaimedKeys } from '../../index.js';
 import { checkHost } from './known-hosts.js';
-import { type Receiver, readReceivers, receiversFile } from './receivers-file.js';
+import { type Receiver, readReceivers, receiversFile } from './recipients-file.js';
 
 export const receiversFlags = {
   recipients: text(

@@ -6,11 +6,11 @@ import { recordIo } from '../../../../cli/test/support/terminal.js';
 import {
   chooseReceivers,
   type ReceiversContext,
-} from '../../../src/config-push/commands/secrets/choose-receivers.js';
+} from '../../../src/config-push/commands/secrets/choose-recipients.js';
 import {
   addReceivers,
   type Receiver,
-} from '../../../src/config-push/commands/secrets/receivers-file.js';
+} from '../../../src/config-push/commands/secrets/recipients-file.js';
 
 const db: Receiver = {
   node: 'db-1',
