@@ -11,8 +11,8 @@ const problems = [];
 
 /** How many of Node's own timers a file has. All of them have fixed delays. */
 const fixedTimers = new Map([
-  ['packages/agent/src/processes/run-job.ts', 1],
-  ['packages/agent/src/tags/local-tags.ts', 2],
+  ['packages/agent/src/system/processes/run-job.ts', 1],
+  ['packages/agent/src/node/tags/local-tags.ts', 2],
   ['packages/cli/src/dev/session.ts', 1],
   ['packages/cli/src/main/process.ts', 1],
   ['packages/client/src/connection.ts', 1],

@@ -24,8 +24,8 @@ export {
 } from './plugins/define-handler.js';
 export { problemText } from './plugins/problem-text.js';
 export { reasonOf } from './plugins/reason-of.js';
-export { CommandError, type CommandOptions, runCommand } from './processes/run-command.js';
-export { type JobOptions, runJob } from './processes/run-job.js';
 export { createFolder } from './system/create-dir.js';
 export { diskUsage, fromDisk, removeFolder } from './system/disk.js';
+export { CommandError, type CommandOptions, runCommand } from './system/processes/run-command.js';
+export { type JobOptions, runJob } from './system/processes/run-job.js';
 export type { RolloutReport } from './view/rollout-report.js';

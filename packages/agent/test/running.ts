@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { AgentFlags } from '../src/main/flags.js';
+import type { AgentFlags } from '../src/main/config/flags.js';
 import { runAgent } from '../src/main/run-agent.js';
 import type { AgentSignal } from '../src/main/signals.js';
 

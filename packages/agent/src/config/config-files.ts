@@ -2,9 +2,9 @@ import { createReadStream } from 'node:fs';
 import { readdir, realpath, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { errorCode, systemErrorText } from '@tserf/core/internal';
-import { type Settings, settingRows } from './agent-config.js';
+import { type Settings, settingRows } from '../main/config/agent-config.js';
+import type { Problem } from '../main/config/decode-settings.js';
 import { ConfigError } from './config-error.js';
-import type { Problem } from './decode-settings.js';
 import type { Layer } from './origin.js';
 import { placeText } from './origin.js';
 import { SourceSyntaxError } from './source-tree.js';
@@ -97,7 +97,7 @@ async function readConfigFile(path: string): Promise<Pick<ReadFile, 'layer' | 'e
   const isYaml = /\.ya?ml$/.test(path);
   // Loaded here, so that a start without files is faster.
   const [{ decodeSettings }, { readSource }] = await Promise.all([
-    import('./decode-settings.js'),
+    import('../main/config/decode-settings.js'),
     import('./yaml-source.js'),
   ]);
 

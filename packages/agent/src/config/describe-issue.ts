@@ -1,6 +1,6 @@
 import { nearestWord } from '@tserf/core/internal';
 import type { z } from 'zod';
-import { settingRows, settingsByKey } from './agent-config.js';
+import { settingRows, settingsByKey } from '../main/config/agent-config.js';
 import { aboutKey, expectation, kindOf, typeText } from './issue-text.js';
 import { flagOf } from './setting.js';
 import { childOf, type Position, type SourceValue } from './source-tree.js';

@@ -1,8 +1,8 @@
-import { type AgentFlags, settingsOfFlags } from '../main/flags.js';
-import { type SettingPath, type Settings, settingsByKey } from './agent-config.js';
+import { type SettingPath, type Settings, settingsByKey } from '../main/config/agent-config.js';
+import { type AgentFlags, settingsOfFlags } from '../main/config/flags.js';
+import { instanceLayer } from '../main/config/instance-layer.js';
 import { ConfigError, throwAll } from './config-error.js';
 import { readConfigFiles } from './config-files.js';
-import { instanceLayer } from './instance-layer.js';
 import { type Layer, type Origin, originText } from './origin.js';
 import { flagOf } from './setting.js';
 

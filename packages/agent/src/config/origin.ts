@@ -1,4 +1,4 @@
-import type { SettingPath, Settings } from './agent-config.js';
+import type { SettingPath, Settings } from '../main/config/agent-config.js';
 import type { Position } from './source-tree.js';
 
 /** The source of a value. */

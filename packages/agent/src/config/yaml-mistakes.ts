@@ -1,6 +1,6 @@
 import type { LineCounter, YAMLError } from 'yaml';
 import { handlerSchema } from '../handlers/handler-schema.js';
-import { settingRows } from './agent-config.js';
+import { settingRows } from '../main/config/agent-config.js';
 import { type Position, SourceSyntaxError } from './source-tree.js';
 
 const knownKeys: ReadonlySet<string> = new Set([

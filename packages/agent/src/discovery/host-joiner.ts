@@ -1,7 +1,7 @@
 import { errorText, joinHostPort } from '@tserf/core/internal';
-import type { Log } from '../log/log-record.js';
 import type { Agent } from '../node/agent.js';
-import type { FoundHost } from './message.js';
+import type { Log } from '../system/log/log-record.js';
+import type { FoundHost } from './mdns/message.js';
 
 /** How many nodes are joined at once. Most of the others are members after that. */
 const joinedAtOnce = 3;

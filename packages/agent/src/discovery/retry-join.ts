@@ -1,7 +1,7 @@
 import { ClusterError } from '@tserf/core';
 import { errorText, formatGoDuration, pause } from '@tserf/core/internal';
-import type { AgentConfig } from '../config/agent-config.js';
-import { type JoiningAgent, joinListed } from '../providers/join-listed.js';
+import type { AgentConfig } from '../main/config/agent-config.js';
+import { type JoiningAgent, joinListed } from './providers/join-listed.js';
 
 export type RetryJoinEnd = 'joined' | 'gave up' | 'stopped';
 

@@ -1,9 +1,9 @@
 import { GoRegexError, memberSelector, servicesQuery } from '@tserf/core/internal';
-import type { SettingPath, Settings } from '../config/agent-config.js';
+import { needsOperators } from '../auth/operators/check-settings.js';
 import { badValue, type ConfigError, type Problems } from '../config/config-error.js';
 import { aboutKey } from '../config/issue-text.js';
-import { eventForms, keysWithoutEffect, parseEventPattern } from '../events/event-pattern.js';
-import { needsOperators } from '../operators/check-settings.js';
+import type { SettingPath, Settings } from '../main/config/agent-config.js';
+import { eventForms, keysWithoutEffect, parseEventPattern } from '../node/events/event-pattern.js';
 import type { PluginConfig } from '../plugins/load-plugin.js';
 import type { PluginShape } from '../plugins/plugin-shape.js';
 import { EventHandlerError, parseEventHandler } from './event-handler.js';

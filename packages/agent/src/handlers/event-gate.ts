@@ -1,9 +1,9 @@
 import type { ClusterEvent, SerfMember } from '@tserf/core';
 import { type MemberMismatch, printable } from '@tserf/core/internal';
-import { eventText } from '../events/event-pattern.js';
-import type { Log } from '../log/log-record.js';
-import { RareLog } from '../log/rare-log.js';
+import { eventText } from '../node/events/event-pattern.js';
 import { eventKeyOf } from '../plugins/handle-event.js';
+import type { Log } from '../system/log/log-record.js';
+import { RareLog } from '../system/log/rare-log.js';
 import type { EventJournal } from './event-journal.js';
 
 export interface GateHost {

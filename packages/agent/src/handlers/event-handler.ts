@@ -1,4 +1,4 @@
-import { type EventPattern, parseEventPattern } from '../events/event-pattern.js';
+import { type EventPattern, parseEventPattern } from '../node/events/event-pattern.js';
 
 /** One element of a handler in Serf's form. */
 export interface EventHandler {

@@ -1,9 +1,9 @@
 import { appendFileSync, readFileSync, renameSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { systemErrorText } from '@tserf/core/internal';
-import type { Log } from '../log/log-record.js';
-import { RareLog } from '../log/rare-log.js';
 import { createFolder } from '../system/create-dir.js';
+import type { Log } from '../system/log/log-record.js';
+import { RareLog } from '../system/log/rare-log.js';
 
 /** The journal remembers at least this many events, and at most twice as many: 480 kB in two files. */
 const defaultFileLimit = 10_000;

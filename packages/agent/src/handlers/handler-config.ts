@@ -1,5 +1,5 @@
 import type { Tags } from '@tserf/core';
-import type { Action } from '../access/rights.js';
+import type { Action } from '../auth/rights.js';
 import type { PluginConfig } from '../plugins/load-plugin.js';
 import type { HandlerSettings } from './handler-schema.js';
 

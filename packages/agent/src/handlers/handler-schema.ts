@@ -1,7 +1,7 @@
 import * as z from 'zod';
-import { rightsSchema } from '../access/token-schema.js';
+import { rightsSchema } from '../auth/token-schema.js';
 import { anyDuration } from '../config/duration-schema.js';
-import { eventForms, keysWithoutEffect, parseEventPattern } from '../events/event-pattern.js';
+import { eventForms, keysWithoutEffect, parseEventPattern } from '../node/events/event-pattern.js';
 
 /** The largest answer to a query that a stream between members carries. */
 const outputLimitBytes = 16 * 1_024 * 1_024;

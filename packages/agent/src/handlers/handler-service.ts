@@ -8,7 +8,7 @@ import {
 import type { Payload } from '@tserf/core';
 import { servicesQuery } from '@tserf/core/internal';
 import type { Operators } from '@tserf/signing';
-import { scriptTokens } from '../access/script-tokens.js';
+import { scriptTokens } from '../auth/script-tokens.js';
 import type { Agent } from '../node/agent.js';
 import type { Service } from '../node/service.js';
 import { dataFolder } from '../system/data-dir.js';
@@ -61,7 +61,7 @@ export async function startHandlers(agent: Agent): Promise<Service> {
   ]);
   const configure = async (config: HandlersConfig) => {
     if (agent.config.operators) {
-      const { openOperators } = await import('../operators/open-operators.js');
+      const { openOperators } = await import('../auth/operators/open-operators.js');
       operators ??= await openOperators(agent, folder);
     }
     await handlers.configure(config);

@@ -2,13 +2,13 @@ import { setMaxListeners } from 'node:events';
 import type { HandlerRecord } from '@tserf/client';
 import type { ClusterEvent, Payload, QueryEvent } from '@tserf/core';
 import { memberMismatch, printable, within } from '@tserf/core/internal';
-import type { AgentConfig } from '../config/agent-config.js';
+import type { AgentConfig } from '../main/config/agent-config.js';
 import {
   eventText,
   isPluginQuery,
   matchesEvent,
   parseEventPattern,
-} from '../events/event-pattern.js';
+} from '../node/events/event-pattern.js';
 import type { PluginGauge, PluginHost, PluginRunner } from '../plugins/plugin-runner.js';
 import { eventsFor, missingFunction } from '../plugins/plugin-shape.js';
 import { type PreparedPlugin, preparePlugin } from '../plugins/prepare-plugin.js';

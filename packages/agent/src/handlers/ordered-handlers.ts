@@ -1,6 +1,6 @@
 import type { ClusterEvent } from '@tserf/core';
 import { after } from '@tserf/core/internal';
-import { type EventPattern, matchesEvent } from '../events/event-pattern.js';
+import { type EventPattern, matchesEvent } from '../node/events/event-pattern.js';
 import type { HandlerQueue } from './handler-queue.js';
 
 /** One element of `event_handlers`. Elements with the same script share its queue. */

@@ -1,7 +1,7 @@
 import { TextDecoder } from 'node:util';
 import type { ClusterEvent, LogLevel, Tags } from '@tserf/core';
 import { after, errorText } from '@tserf/core/internal';
-import type { ScriptRights } from '../access/script-tokens.js';
+import type { ScriptRights } from '../auth/script-tokens.js';
 import {
   failureText,
   type ProcessEnd,
@@ -10,7 +10,7 @@ import {
   type Program,
   runProcess,
   shellProgram,
-} from '../processes/run-process.js';
+} from '../system/processes/run-process.js';
 import { HandlerError } from './handler-queue.js';
 import {
   type RpcAccess,

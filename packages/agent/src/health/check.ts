@@ -2,7 +2,7 @@ import { printable } from '@tserf/core/internal';
 import { z } from 'zod';
 import { duration } from '../config/duration-schema.js';
 import { reasonOf } from '../plugins/reason-of.js';
-import { CommandError, type CommandOptions, runCommand } from '../processes/run-command.js';
+import { CommandError, type CommandOptions, runCommand } from '../system/processes/run-command.js';
 import { contact, type Refusal } from './contact.js';
 
 /** A text is the short form of a check. Something like `ftp://HOST` is a mistake, not a command. */

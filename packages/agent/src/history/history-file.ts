@@ -2,7 +2,7 @@ import { appendFile, mkdir, readFile, rename, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Entry } from '@tserf/client/http';
 import { after, systemErrorText, type Timer } from '@tserf/core/internal';
-import type { Log } from '../log/log-record.js';
+import type { Log } from '../system/log/log-record.js';
 
 /** A full file becomes the old one, and replaces that. */
 const fileLimitBytes = 512 * 1_024;

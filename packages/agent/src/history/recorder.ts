@@ -9,7 +9,7 @@ import {
   type Timer,
   within,
 } from '@tserf/core/internal';
-import type { Log } from '../log/log-record.js';
+import type { Log } from '../system/log/log-record.js';
 import { entryId, HistoryFile } from './history-file.js';
 
 type Fields = Pick<Entry, 'kind' | 'type'> & Partial<Omit<Entry, 'id'>>;

@@ -1,6 +1,6 @@
 import { isLoopback, parsePort, splitHostPort, textWithRemedy } from '@tserf/core/internal';
-import type { Settings } from '../config/agent-config.js';
 import { badValue, type Problems } from '../config/config-error.js';
+import type { Settings } from '../main/config/agent-config.js';
 
 const usualPort = 7_380;
 

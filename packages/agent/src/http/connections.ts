@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { displaced } from '../access/displaced.js';
+import { displaced } from '../auth/displaced.js';
 
 const limit = 100;
 

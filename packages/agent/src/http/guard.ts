@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { isLoopback } from '@tserf/core/internal';
-import type { Access } from '../access/access.js';
-import type { Action, Rights } from '../access/rights.js';
+import type { Access } from '../auth/access.js';
+import type { Action, Rights } from '../auth/rights.js';
 import { HttpError } from './exchange.js';
 
 /** Of every answer. There are none for CORS. */

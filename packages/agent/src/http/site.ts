@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { errorText } from '@tserf/core/internal';
-import { Budget } from '../access/budget.js';
+import { Budget } from '../auth/budget.js';
 import type { Recorder } from '../history/recorder.js';
 import type { Agent } from '../node/agent.js';
 import type { Api } from './api/api.js';

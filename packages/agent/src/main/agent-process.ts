@@ -1,23 +1,23 @@
 import { JoinError } from '@tserf/core';
 import { remedyOf, within } from '@tserf/core/internal';
-import { type AgentConfig, defaultConfig } from '../config/agent-config.js';
 import { ConfigError } from '../config/config-error.js';
 import { mergeLayers, readLayers } from '../config/layers.js';
-import { handlersOf } from '../config/make-config.js';
 import type { Layer } from '../config/origin.js';
-import { type ConfigInUse, resolveLayers } from '../config/resolve-config.js';
+import { joinListed } from '../discovery/providers/join-listed.js';
 import { hasEnded, retryJoin } from '../discovery/retry-join.js';
 import { isPlugin } from '../handlers/handler-config.js';
-import { isAtLeast, type LogRecord } from '../log/log-record.js';
 import type { Agent } from '../node/agent.js';
 import { guardProcess } from '../plugins/process-guard.js';
-import { joinListed } from '../providers/join-listed.js';
 import { RpcListener } from '../rpc/rpc-listener.js';
-import type { Syslog } from '../syslog/syslog.js';
+import { isAtLeast, type LogRecord } from '../system/log/log-record.js';
 import { AgentStartError } from '../system/start-error.js';
+import type { Syslog } from '../system/syslog/syslog.js';
+import { type AgentConfig, defaultConfig } from './config/agent-config.js';
+import type { AgentFlags } from './config/flags.js';
+import { handlersOf } from './config/make-config.js';
+import { type ConfigInUse, resolveLayers } from './config/resolve-config.js';
 import { bannerLines } from './console/banner.js';
 import { Console, type TextSink } from './console/console.js';
-import type { AgentFlags } from './flags.js';
 import { removePidFile, writePidFile } from './pid-file.js';
 import { Reloader } from './reload/reloader.js';
 import { type AgentSignal, type SignalQueue, signalWords } from './signals.js';
@@ -177,7 +177,7 @@ export class AgentProcess {
   }
 
   async #openSyslog({ syslogFacility: facility }: AgentConfig): Promise<Syslog> {
-    const { Syslog } = await import('../syslog/syslog.js');
+    const { Syslog } = await import('../system/syslog/syslog.js');
     return Syslog.open({
       facility,
       log: (level, text) => void this.#startedAgent().then((agent) => agent?.log(level, text)),

@@ -1,7 +1,7 @@
-import { settings } from '../config/settings.js';
 import { RpcListener } from '../rpc/rpc-listener.js';
+import type { AgentFlags } from './config/flags.js';
+import { settings } from './config/settings.js';
 import type { TextSink } from './console/console.js';
-import type { AgentFlags } from './flags.js';
 import { SignalQueue, type SignalSource } from './signals.js';
 
 export interface RunOptions {

@@ -1,7 +1,7 @@
-import type { AgentConfig } from '../config/agent-config.js';
 import type { Agent } from '../node/agent.js';
+import { isProviderAddress } from '../node/provider-address.js';
 import type { Service } from '../node/service.js';
-import { isProviderAddress } from '../providers/provider-address.js';
+import type { AgentConfig } from './config/agent-config.js';
 
 interface ServiceEntry {
   readonly isEnabled: (config: AgentConfig) => boolean;
@@ -21,11 +21,11 @@ export const services: readonly ServiceEntry[] = [
   },
   {
     isEnabled: ({ discover }) => discover !== '',
-    load: async () => (await import('../discovery/discovery.js')).startDiscovery,
+    load: async () => (await import('../discovery/mdns/discovery.js')).startDiscovery,
   },
   {
     isEnabled: ({ startJoin, retryJoin }) => [...startJoin, ...retryJoin].some(isProviderAddress),
-    load: async () => (await import('../providers/search.js')).startSearch,
+    load: async () => (await import('../discovery/providers/search.js')).startSearch,
   },
   {
     isEnabled: ({ httpAddr }) => httpAddr !== '',

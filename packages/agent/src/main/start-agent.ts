@@ -1,16 +1,16 @@
 import { join } from 'node:path';
 import type { Logger } from '@tserf/core';
 import { KeyringFileError, readKeyringFile } from '@tserf/core/internal';
-import { type AgentConfig, defaultConfig } from '../config/agent-config.js';
-import { EventLoop } from '../events/event-loop.js';
-import { type Log, type LogRecord, logRecord } from '../log/log-record.js';
-import { LogRing } from '../log/log-ring.js';
 import { Agent } from '../node/agent.js';
+import { EventLoop } from '../node/events/event-loop.js';
+import { LocalTags } from '../node/tags/local-tags.js';
+import { TagsFileError } from '../node/tags/tags-file.js';
 import { RpcListener } from '../rpc/rpc-listener.js';
 import { dataFolder } from '../system/data-dir.js';
+import { type Log, type LogRecord, logRecord } from '../system/log/log-record.js';
+import { LogRing } from '../system/log/log-ring.js';
 import { AgentStartError } from '../system/start-error.js';
-import { LocalTags } from '../tags/local-tags.js';
-import { TagsFileError } from '../tags/tags-file.js';
+import { type AgentConfig, defaultConfig } from './config/agent-config.js';
 import { services } from './services.js';
 import { startCluster } from './start-cluster.js';
 

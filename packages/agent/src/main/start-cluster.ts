@@ -1,8 +1,8 @@
 import { Cluster, ClusterError, type ClusterOptions } from '@tserf/core';
 import { joinHostPort } from '@tserf/core/internal';
-import type { AgentConfig } from '../config/agent-config.js';
-import { isProviderAddress } from '../providers/provider-address.js';
+import { isProviderAddress } from '../node/provider-address.js';
 import { AgentStartError } from '../system/start-error.js';
+import type { AgentConfig } from './config/agent-config.js';
 
 /**
  * Starts the cluster node with the settings of an agent.

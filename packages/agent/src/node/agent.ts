@@ -16,21 +16,25 @@ import {
 } from '@tserf/core';
 import { errorText, goQuote, printable, statsOf } from '@tserf/core/internal';
 import { unwrapPayload } from '@tserf/signing';
-import { Access } from '../access/access.js';
-import { requestAction } from '../access/actions.js';
-import type { Action } from '../access/rights.js';
-import { type AgentConfig, type ReloadableConfig, reloadableOf } from '../config/agent-config.js';
-import type { EventLoop } from '../events/event-loop.js';
-import { eventText } from '../events/event-pattern.js';
-import type { Log } from '../log/log-record.js';
-import type { LogRing } from '../log/log-ring.js';
-import { limitedLog } from '../log/rare-log.js';
-import { Telemetry } from '../metrics/telemetry.js';
+import { Access } from '../auth/access.js';
+import { requestAction } from '../auth/actions.js';
+import type { Action } from '../auth/rights.js';
+import {
+  type AgentConfig,
+  type ReloadableConfig,
+  reloadableOf,
+} from '../main/config/agent-config.js';
 import type { PluginGauge } from '../plugins/plugin-runner.js';
-import { isProviderAddress, maskSecrets } from '../providers/provider-address.js';
 import type { RpcListener } from '../rpc/rpc-listener.js';
-import type { LocalTags } from '../tags/local-tags.js';
+import type { Log } from '../system/log/log-record.js';
+import type { LogRing } from '../system/log/log-ring.js';
+import { limitedLog } from '../system/log/rare-log.js';
+import { Telemetry } from '../telemetry/telemetry.js';
+import type { EventLoop } from './events/event-loop.js';
+import { eventText } from './events/event-pattern.js';
+import { isProviderAddress, maskSecrets } from './provider-address.js';
 import type { Service } from './service.js';
+import type { LocalTags } from './tags/local-tags.js';
 
 /** Why an agent has ended: on request, or because its engine failed or lost its name to another member. */
 export type AgentEnd =

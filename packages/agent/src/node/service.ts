@@ -1,5 +1,5 @@
 import type { HandlerRecord, Stats } from '@tserf/client';
-import type { ReloadableConfig } from '../config/agent-config.js';
+import type { ReloadableConfig } from '../main/config/agent-config.js';
 import type { PluginGauge } from '../plugins/plugin-runner.js';
 
 /** Something that an agent runs beside its cluster node, such as the RPC server. */

@@ -9,7 +9,7 @@ import type {
   UserEvent,
 } from '@tserf/core';
 import type { Operators } from '@tserf/signing';
-import type { EventForm } from '../events/event-pattern.js';
+import type { EventForm } from '../node/events/event-pattern.js';
 
 /** What a handler can write to the agent's log. Each line begins with the handler's name. */
 export interface HandlerLog {

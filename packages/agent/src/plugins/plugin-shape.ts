@@ -6,7 +6,7 @@ import {
   isPluginQuery,
   matchesEvent,
   parseEventPattern,
-} from '../events/event-pattern.js';
+} from '../node/events/event-pattern.js';
 import type { HandlerDefinition, HandlerFunctions } from './define-handler.js';
 
 const eventFunctions = ['onMembers', 'onUser', 'onQuery', 'onRequest'] as const;

@@ -19,12 +19,12 @@ import {
 import { type KeyReport, KeysError, type LogLevel } from '@tserf/core';
 import { freeBytes } from '@tserf/core/free-bytes';
 import { errorText, GoRegexError, printable, wireMember } from '@tserf/core/internal';
-import { maySee } from '../access/actions.js';
-import type { Budget } from '../access/budget.js';
-import type { Rights } from '../access/rights.js';
-import { type EventFilter, parseEventFilter } from '../events/event-pattern.js';
-import type { Log } from '../log/log-record.js';
+import { maySee } from '../auth/actions.js';
+import type { Budget } from '../auth/budget.js';
+import type { Rights } from '../auth/rights.js';
 import type { Agent } from '../node/agent.js';
+import { type EventFilter, parseEventFilter } from '../node/events/event-pattern.js';
+import type { Log } from '../system/log/log-record.js';
 import { filterMembers } from './member-filter.js';
 import type { Subscriptions } from './subscriptions.js';
 

@@ -1,7 +1,7 @@
 import { bytes, type Fields, list, map, number, text } from '@tserf/client/protocol';
-import { queryAction } from '../access/actions.js';
-import type { Action } from '../access/rights.js';
-import { parseEventPattern } from '../events/event-pattern.js';
+import { queryAction } from '../auth/actions.js';
+import type { Action } from '../auth/rights.js';
+import { parseEventPattern } from '../node/events/event-pattern.js';
 import type { Session } from './command-handlers.js';
 
 /** The rights that a request needs. A command that is not named here needs `all`. */

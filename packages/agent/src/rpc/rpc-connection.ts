@@ -13,10 +13,10 @@ import {
 } from '@tserf/client/protocol';
 import { freeBytes } from '@tserf/core/free-bytes';
 import { after, errorText, printable } from '@tserf/core/internal';
-import type { Budget } from '../access/budget.js';
-import type { Action, Rights } from '../access/rights.js';
-import type { Log } from '../log/log-record.js';
+import type { Budget } from '../auth/budget.js';
+import type { Action, Rights } from '../auth/rights.js';
 import type { Agent } from '../node/agent.js';
+import type { Log } from '../system/log/log-record.js';
 import {
   type Answer,
   bodilessCommands,

@@ -1,11 +1,11 @@
 import type { Server, Socket } from 'node:net';
 import { after, errorText, isLoopback, joinHostPort } from '@tserf/core/internal';
-import { Budget } from '../access/budget.js';
-import { displaced } from '../access/displaced.js';
-import type { Rights } from '../access/rights.js';
-import type { Log } from '../log/log-record.js';
-import { limitedLog, RareLog } from '../log/rare-log.js';
+import { Budget } from '../auth/budget.js';
+import { displaced } from '../auth/displaced.js';
+import type { Rights } from '../auth/rights.js';
 import type { Agent } from '../node/agent.js';
+import type { Log } from '../system/log/log-record.js';
+import { limitedLog, RareLog } from '../system/log/rare-log.js';
 import { AgentStartError } from '../system/start-error.js';
 import { RpcConnection } from './rpc-connection.js';
 import type { RpcListener } from './rpc-listener.js';

@@ -1,9 +1,9 @@
 import { encodeMessage, type Unsigned64 } from '@tserf/client/protocol';
 import type { ClusterEvent, LogLevel, Query, QueryEvent, QueryUpdate } from '@tserf/core';
 import { pause, wireEvent } from '@tserf/core/internal';
-import type { EventFilter } from '../events/event-pattern.js';
-import type { LogRecord } from '../log/log-record.js';
 import type { Agent } from '../node/agent.js';
+import type { EventFilter } from '../node/events/event-pattern.js';
+import type { LogRecord } from '../system/log/log-record.js';
 import { Feed } from './feed.js';
 import type { Outbox } from './outbox.js';
 

@@ -1,6 +1,6 @@
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import type { AgentConfig } from '../config/agent-config.js';
+import type { AgentConfig } from '../main/config/agent-config.js';
 
 /** Where the agent, or one of its handlers, keeps what must survive a restart. It may not exist yet. */
 export function dataFolder({ dataDir, node }: AgentConfig, handler = ''): string {

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { decodeSettings } from '../../src/config/decode-settings.js';
 import { readSource } from '../../src/config/yaml-source.js';
+import { decodeSettings } from '../../src/main/config/decode-settings.js';
 
 const readJson = (text: string) => readSource(text, { isYaml: false });
 const readYaml = (text: string) => readSource(text, { isYaml: true });

@@ -4,9 +4,9 @@ import { get } from 'node:http';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import type { Settings } from '../../src/config/agent-config.js';
 import { Recorder } from '../../src/history/recorder.js';
 import { httpProblems } from '../../src/http/check-settings.js';
+import type { Settings } from '../../src/main/config/agent-config.js';
 import { follow, serve, tokens } from './served-agent.js';
 
 vi.setConfig({ testTimeout: 60_000 });

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
 import { onTestFinished } from 'vitest';
-import type { TokenSettings } from '../../src/access/token-schema.js';
+import type { TokenSettings } from '../../src/auth/token-schema.js';
 import { type AgentOptions, startAgent } from '../../src/main/start-agent.js';
 
 /** Each token is its own name. */

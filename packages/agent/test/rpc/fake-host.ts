@@ -14,13 +14,13 @@ import {
   type SerfMember,
   type Tags,
 } from '@tserf/core';
-import { Access } from '../../src/access/access.js';
-import { defaultConfig } from '../../src/config/agent-config.js';
-import { logRecord } from '../../src/log/log-record.js';
-import { LogRing } from '../../src/log/log-ring.js';
+import { Access } from '../../src/auth/access.js';
+import { defaultConfig } from '../../src/main/config/agent-config.js';
 import type { Agent } from '../../src/node/agent.js';
 import { RpcListener } from '../../src/rpc/rpc-listener.js';
 import { RpcServer, type RpcServerOptions } from '../../src/rpc/rpc-server.js';
+import { logRecord } from '../../src/system/log/log-record.js';
+import { LogRing } from '../../src/system/log/log-ring.js';
 
 /** An alive member on 127.0.0.1. */
 export function member(name: string, changes: Partial<SerfMember> = {}): SerfMember {

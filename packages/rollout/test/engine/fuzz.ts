@@ -9,7 +9,7 @@ import {
   fuzz,
   pick,
   signedEvents,
-} from '../../../agent/test/operators/fuzz.js';
+} from '../../../agent/test/auth/operators/fuzz.js';
 import type { TestKey } from '../../../signing/test/keys.js';
 import { answerSchema, messageSchema } from '../../src/protocol/messages.js';
 import { jsonOf } from '../../src/protocol/spec.js';

@@ -2,7 +2,7 @@ import { readJson } from '@tserf/core/internal';
 import { payloadHash } from '@tserf/signing';
 import { expect, test, vi } from 'vitest';
 import { z } from 'zod';
-import { fuzz } from '../../../agent/test/operators/fuzz.js';
+import { fuzz } from '../../../agent/test/auth/operators/fuzz.js';
 import { jsonBytes } from '../../src/protocol/message-size.js';
 import { readOrder } from '../../src/protocol/spec.js';
 import { rolloutMessages } from './fuzz.js';

@@ -1,8 +1,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { unescape as decode } from 'node:querystring';
 import { oneAtATime } from '@tserf/core/internal';
-import type { Budget } from '../../access/budget.js';
-import type { Rights } from '../../access/rights.js';
+import type { Budget } from '../../auth/budget.js';
+import type { Rights } from '../../auth/rights.js';
 import type { Recorder } from '../../history/recorder.js';
 import type { Agent } from '../../node/agent.js';
 import { Runs } from '../../view/runs.js';

@@ -11,7 +11,7 @@ import {
   stateSchema,
 } from '@tserf/client/http';
 import { readJson } from '@tserf/core/internal';
-import type { Rights } from '../../access/rights.js';
+import type { Rights } from '../../auth/rights.js';
 import { searchHistory } from '../../history/search.js';
 import { nodeDetail } from '../../view/node-detail.js';
 import { rolloutPlugins } from '../../view/questions.js';

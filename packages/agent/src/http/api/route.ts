@@ -1,8 +1,8 @@
 import type { ServerResponse } from 'node:http';
 import type { InTurn } from '@tserf/core/internal';
 import type * as z from 'zod';
-import type { Budget } from '../../access/budget.js';
-import type { Rights } from '../../access/rights.js';
+import type { Budget } from '../../auth/budget.js';
+import type { Rights } from '../../auth/rights.js';
 import type { Recorder } from '../../history/recorder.js';
 import type { Agent } from '../../node/agent.js';
 import type { Runs } from '../../view/runs.js';

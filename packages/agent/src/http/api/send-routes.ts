@@ -1,6 +1,6 @@
 import { type Run, runSchema, type SendRequest, sendRequestSchema } from '@tserf/client/http';
 import { errorText, within } from '@tserf/core/internal';
-import { queryAction } from '../../access/actions.js';
+import { queryAction } from '../../auth/actions.js';
 import { carrierOf } from '../../view/runs.js';
 import { closed, closing, HttpError, sendEvent } from '../exchange.js';
 import { demand } from '../guard.js';

@@ -1,5 +1,5 @@
 import { joinHostPort, splitHostPort } from '@tserf/core/internal';
-import type { AgentConfig } from '../../config/agent-config.js';
+import type { AgentConfig } from '../config/agent-config.js';
 
 interface BoundPorts {
   readonly bindAddress: { readonly port: number };

@@ -1,5 +1,5 @@
 import type { LogLevel } from '@tserf/core';
-import { isAtLeast, type LogRecord } from '../../log/log-record.js';
+import { isAtLeast, type LogRecord } from '../../system/log/log-record.js';
 
 /** Where text is written. Node streams have this method. */
 export interface TextSink {

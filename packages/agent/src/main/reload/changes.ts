@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { printable } from '@tserf/core/internal';
-import { settingRows } from '../../config/agent-config.js';
-import { effectiveSettings, type SettingValue } from '../../config/effective-settings.js';
-import type { ConfigInUse } from '../../config/resolve-config.js';
+import { settingRows } from '../config/agent-config.js';
+import { effectiveSettings, type SettingValue } from '../config/effective-settings.js';
+import type { ConfigInUse } from '../config/resolve-config.js';
 
 /** The differences between a configuration and the one in use. */
 export interface ConfigChanges {

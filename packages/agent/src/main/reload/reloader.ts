@@ -1,10 +1,10 @@
 import { printable } from '@tserf/core/internal';
-import { reloadableOf } from '../../config/agent-config.js';
 import { ConfigError } from '../../config/config-error.js';
 import type { Layer } from '../../config/origin.js';
-import { type ConfigInUse, reloadConfig } from '../../config/resolve-config.js';
 import { isPlugin } from '../../handlers/handler-config.js';
 import type { Agent } from '../../node/agent.js';
+import { reloadableOf } from '../config/agent-config.js';
+import { type ConfigInUse, reloadConfig } from '../config/resolve-config.js';
 import type { Console } from '../console/console.js';
 import type { ConfigChanges } from './changes.js';
 

@@ -1,0 +1,88 @@
+import { appendFile } from 'node:fs/promises';
+import { oneAtATime, printable, systemErrorText } from '@tserf/core/internal';
+import { type AuditEntry, type AuditRecord, recordedItem, splitOrder } from '@tserf/signing';
+import { type Log, type LogRecord, logRecord } from '../../system/log/log-record.js';
+import { RareLog } from '../../system/log/rare-log.js';
+
+/** Any member can cause refusals, and must not fill the disk with them. */
+const refusals = { limit: 20, perMs: 60_000, characters: 500 };
+
+interface Options {
+  readonly path: string;
+  readonly node: string;
+  readonly log: Log;
+  readonly syslog?: { write(record: LogRecord): void } | undefined;
+}
+
+/** Writes what happens to orders: as lines of JSON into a file and to syslog, and as sentences into the log of the agent. */
+export class AuditLog {
+  readonly #options: Options;
+  readonly #rareLog: RareLog;
+  /** The refusals since `sinceMs`. Coordinators repeat their messages, so equal ones are written once. */
+  #recent = { sinceMs: Number.NEGATIVE_INFINITY, refusals: new Set<string>() };
+  #skipped = 0;
+  readonly #inTurn = oneAtATime();
+  /** Ends a line that a full disk has left incomplete. */
+  #separator = '';
+
+  constructor(options: Options) {
+    this.#options = options;
+    this.#rareLog = new RareLog(options.log);
+  }
+
+  /** Resolves when the record is in the file. If that fails, the log says so, and the order goes on. */
+  async write({ text, action, item, signer, key, result, reason }: AuditEntry): Promise<void> {
+    const { node, log, syslog } = this.#options;
+    const { json, signature } = splitOrder(text);
+    const cut = (part: string) => (signer ? part : part.slice(0, refusals.characters));
+    const facts = {
+      action,
+      item: recordedItem(item),
+      signer,
+      key,
+      result,
+      reason,
+      order: cut(json),
+      signature: cut(signature.toString('base64')),
+    };
+    if (result === 'refused' && !this.#admitsRefusal(JSON.stringify(facts))) return;
+    const now = new Date();
+    const skipped = this.#skipped || undefined;
+    this.#skipped = 0;
+    const record: AuditRecord = { time: now.toISOString(), node, ...facts, skipped };
+    const level = result === 'accepted' || result === 'succeeded' ? 'INFO' : 'WARN';
+    // More people may read the log than the audit log, and a command may contain a password.
+    const what = action === 'exec' ? action : `${action} ${facts.item}`;
+    const sentence = `${what}${signer ? ` by ${signer}` : ''}${reason ? `: ${reason}` : ''}`;
+    log(level, `agent: Order ${result}: ${printable(sentence)}`);
+    // JSON leaves these control characters as they are, and people read the file in terminals.
+    const line = JSON.stringify(record).replace(
+      /[\x7f-\x9f]/g,
+      (control) => `\\u00${control.charCodeAt(0).toString(16)}`,
+    );
+    syslog?.write(logRecord(level, `audit: ${line}`, now));
+    await this.#inTurn(() => this.#append(line));
+  }
+
+  /** Opens the file each time, so that it can be rotated at any moment. */
+  async #append(line: string): Promise<void> {
+    const { path } = this.#options;
+    try {
+      await appendFile(path, `${this.#separator}${line}\n`, { mode: 0o640 });
+      this.#separator = '';
+    } catch (error) {
+      this.#separator = '\n';
+      this.#rareLog.write('ERR', `agent: Cannot write to ${path}: ${systemErrorText(error)}`);
+    }
+  }
+
+  #admitsRefusal(facts: string): boolean {
+    if (performance.now() - this.#recent.sinceMs > refusals.perMs)
+      this.#recent = { sinceMs: performance.now(), refusals: new Set() };
+    const known = this.#recent.refusals;
+    if (known.has(facts)) return false;
+    if (known.size >= refusals.limit) this.#skipped += 1;
+    else known.add(facts);
+    return known.has(facts);
+  }
+}

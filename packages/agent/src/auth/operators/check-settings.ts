@@ -1,0 +1,48 @@
+import { errorText } from '@tserf/core/internal';
+import { badValue, type ConfigError } from '../../config/config-error.js';
+import type { Settings } from '../../main/config/agent-config.js';
+
+export const needsOperators =
+  "needs the setting 'operators', a file with the SSH keys of the people who may give orders ('tserf init' writes one)";
+
+export const needsClusterName = 'needs a name for this cluster';
+
+/** With `isElsewhere`, the files are on another machine and are not read. */
+export async function* orderProblems(
+  settings: Settings,
+  isElsewhere: boolean,
+): AsyncGenerator<ConfigError> {
+  const { operators, revoked_keys: revokedKeys, handlers = [] } = settings;
+  if (!operators) {
+    for (const key of ['revoked_keys', 'trust_domain', 'audit_log'] as const)
+      if (settings[key]) yield badValue([key], `'${key}' ${needsOperators}`);
+    for (const [index, { signed }] of handlers.entries())
+      if (signed) yield badValue(['handlers', `${index}`, 'signed'], `'signed' ${needsOperators}`);
+    return;
+  }
+  if (!settings.trust_domain && !settings.cluster) {
+    const reason =
+      'so that orders for other clusters are refused (example: trust_domain: production)';
+    yield badValue(['operators'], `'operators' ${needsClusterName}, ${reason}`);
+  }
+  if (isElsewhere) return;
+  const { parseTrust, readTrustFiles } = await import('@tserf/signing');
+  const files = { operators, revokedKeys };
+  try {
+    parseTrust(await readTrustFiles(files), files);
+  } catch (error) {
+    yield badValue(['operators'], errorText(error));
+  }
+}
+
+/** Mistakes in the operators file that leave its other lines valid. `orderProblems` reports a file that cannot be used. */
+export async function orderWarnings({ operators }: Settings): Promise<string[]> {
+  if (!operators) return [];
+  const { parseTrust, readTrustFiles, roleMistakes } = await import('@tserf/signing');
+  try {
+    const { signers } = parseTrust(await readTrustFiles({ operators }));
+    return roleMistakes(signers).map((mistake) => `Warning: ${operators}: ${mistake}`);
+  } catch {
+    return [];
+  }
+}

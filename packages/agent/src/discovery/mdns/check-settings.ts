@@ -1,0 +1,22 @@
+import { badStart, badValue, type Problems } from '../../config/config-error.js';
+import type { Settings } from '../../main/config/agent-config.js';
+import { DiscoveryError, serviceName } from './service.js';
+
+export function* discoveryProblems(settings: Settings): Problems {
+  const { discover: cluster } = settings;
+  if (settings['mdns.interface'] && !cluster) {
+    const reason = 'mDNS interface specified without enabling mDNS discovery';
+    yield badValue(['mdns.interface'], reason);
+  }
+  // Serf checks this only when an interface is given, and otherwise logs an error at each poll.
+  if (cluster && settings['mdns.disable_ipv4'] && settings['mdns.disable_ipv6']) {
+    const reason = 'Invalid mDNS configuration: both IPv4 and IPv6 are disabled';
+    yield badValue(['mdns.disable_ipv6'], reason);
+  }
+  try {
+    if (cluster) serviceName(cluster);
+  } catch (error) {
+    if (!(error instanceof DiscoveryError)) throw error;
+    yield badStart(['discover'], error.message);
+  }
+}

@@ -1,0 +1,116 @@
+import { hostname, networkInterfaces } from 'node:os';
+import { pause } from '@tserf/core/internal';
+import type { AgentConfig } from '../../main/config/agent-config.js';
+import type { Agent } from '../../node/agent.js';
+import { RareLog } from '../../system/log/rare-log.js';
+import { AgentStartError } from '../../system/start-error.js';
+import { HostJoiner, type HostJoinerParts, isSame, joinerParts } from '../host-joiner.js';
+import type { FoundHost } from './message.js';
+import { families } from './multicast.js';
+import { poll } from './poll.js';
+import { startResponder } from './responder.js';
+import { DiscoveryError, service } from './service.js';
+
+/** As in Serf. */
+const pollIntervalMs = 60_000;
+/** Used until another node is found. It makes at most three queries a minute for each IP family. */
+const lonelyPollIntervalMs = 25_000;
+
+export interface DiscoveryParts extends Pick<HostJoinerParts, 'join' | 'alive' | 'log'> {
+  readonly config: AgentConfig;
+  /** The address that this node advertises. */
+  readonly self: FoundHost;
+}
+
+/** Starts the discovery service of an agent. It ends when the node leaves the cluster. */
+export async function startDiscovery(agent: Agent): Promise<{ stop(): void }> {
+  const { address: host, port } = agent.local;
+  try {
+    const discovery = await discover({
+      config: agent.config,
+      self: { host, port },
+      ...joinerParts(agent),
+    });
+    agent.leaving.addEventListener('abort', () => discovery.stop());
+    return discovery;
+  } catch (cause) {
+    if (!(cause instanceof DiscoveryError)) throw cause;
+    const message = `Error starting mDNS listener: ${cause.message}`;
+    throw new AgentStartError('MDNS_FAILED', message, { cause });
+  }
+}
+
+/**
+ * Finds other members of the cluster by multicast DNS, and answers their queries (protocol/agent §9). It joins nodes
+ * that are not yet members. Unlike Serf, it tries a node that did not answer again, and never joins itself or a known
+ * member.
+ *
+ * @throws {DiscoveryError} when no network interface can be used, or the cluster's name does not fit into a DNS record
+ */
+export async function discover({
+  config,
+  self,
+  ...parts
+}: DiscoveryParts): Promise<{ stop(): void }> {
+  const { discover: cluster, node, bind, replayOnJoin: replay } = config;
+  const { log } = parts;
+  const offered = service({ cluster, node, machine: hostname(), ...self });
+  const name = config.mdnsInterface ?? interfaceOf(bind.host);
+  if (name !== undefined) log('INFO', `agent: Starting mDNS listener on interface ${name}`);
+  const troubles = new RareLog(log);
+  const responder = await startResponder({
+    service: offered,
+    interface: name,
+    onError: (what, error) =>
+      troubles.write('WARN', `agent.mdns: Failed to ${what}: ${error.message}`),
+  });
+  const ended = new AbortController();
+  const { signal } = ended;
+  const joiner = new HostJoiner({ ...parts, component: 'agent.mdns', replay, signal });
+
+  async function search(): Promise<void> {
+    const asked = families.filter(
+      ({ type }) => !(type === 'udp4' ? config.mdnsDisableIPv4 : config.mdnsDisableIPv6),
+    );
+    const failed = 'agent.mdns: Failed to poll for new hosts';
+    if (asked.length === 0) {
+      const reason = 'Must enable at least one of IPv4 and IPv6 querying';
+      troubles.write('ERR', `${failed}: ${reason}`);
+      return;
+    }
+    let hasFound = false;
+    while (!signal.aborted) {
+      const { found, failures } = await poll({
+        families: asked,
+        interface: name,
+        serviceName: offered.name,
+        isNews: (host) => !joiner.isKnown(host),
+        signal,
+      });
+      const reasons = [...new Set(failures.map(({ message }) => message))].join('; ');
+      // Many hosts have only one IP family. It is enough.
+      const level = failures.length < asked.length ? 'DEBUG' : 'ERR';
+      if (failures.length > 0) troubles.write(level, `${failed}: ${reasons}`);
+      const others = found.filter((host) => !isSame(host, self));
+      hasFound ||= others.length > 0;
+      await joiner.joinAll(others);
+      await pause(hasFound ? pollIntervalMs : lonelyPollIntervalMs, signal);
+    }
+  }
+
+  void search();
+  return {
+    stop() {
+      ended.abort();
+      responder.stop();
+    },
+  };
+}
+
+/** The interface that gossip is bound to, if it is bound to a single one. Queries must not use another. */
+function interfaceOf(boundHost: string): string | undefined {
+  for (const [name, addresses = []] of Object.entries(networkInterfaces())) {
+    if (addresses.some(({ address }) => address === boundHost)) return name;
+  }
+  return undefined;
+}

@@ -1,0 +1,78 @@
+import { fileURLToPath } from 'node:url';
+import { nearestWord } from '@tserf/core/internal';
+import { aboutKey } from '../../config/issue-text.js';
+import {
+  type JoinProvider,
+  type ProviderAddress,
+  ProviderError,
+} from '../../node/provider-address.js';
+import { checkOptions, importDefault, moduleUrl, PluginError } from '../../plugins/load-plugin.js';
+import { importTools } from './tools.js';
+
+/** Providers in packages of tserf that not everybody needs. */
+const packages: ReadonlyMap<string, string> = new Map([
+  ['aws', '@tserf/aws-tools'],
+  ['docker', '@tserf/docker-tools'],
+]);
+
+const shortNames = ['dns', ...packages.keys()];
+
+/**
+ * Loads the provider of an address and lets it check the keys. Returns the function that finds members.
+ *
+ * @throws {ProviderError}
+ */
+export async function loadProvider(
+  { provider, keys }: ProviderAddress,
+  folder: string,
+): Promise<(signal: AbortSignal) => Promise<unknown>> {
+  try {
+    const found = await importProvider(provider, folder);
+    const { options } = found;
+    const config =
+      options === undefined ? keys : await checkOptions({ name: provider, options }, keys);
+    return (signal) => found.resolve(config as typeof keys, signal);
+  } catch (error) {
+    if (!(error instanceof PluginError)) throw error;
+    const problems = error.problems.map(({ message, path = [] }) =>
+      path.length === 0 ? message : aboutKey(path.join('.'), message),
+    );
+    throw new ProviderError(problems.join('; '), { cause: error });
+  }
+}
+
+async function importProvider(provider: string, folder: string): Promise<JoinProvider> {
+  const found = await defaultOf(provider, folder);
+  if (typeof (found as Partial<JoinProvider> | undefined)?.resolve === 'function') {
+    return found as JoinProvider;
+  }
+  const expected = 'export default { async resolve(config, signal) { … } }';
+  throw new ProviderError(`'${provider}' is not a provider (expected ${expected})`);
+}
+
+async function defaultOf(provider: string, folder: string): Promise<unknown> {
+  if (provider === 'dns') return (await import('./dns-provider.js')).dnsProvider;
+  const tools = packages.get(provider);
+  return tools === undefined
+    ? importDefault(provider, urlOf(provider, folder))
+    : (await importTools(tools, `provider=${provider}`))['default'];
+}
+
+/** Finds a provider that is not part of tserf, as plugins are found. */
+function urlOf(provider: string, folder: string): string {
+  try {
+    return moduleUrl(provider, folder);
+  } catch (cause) {
+    // There may be a package of this name that has nothing to do with tserf, so it is not recommended.
+    if (!(cause instanceof PluginError) || !/^\w+$/.test(provider)) throw cause;
+    const meant = nearestWord(provider, shortNames);
+    const remedy =
+      meant === undefined ? `known: ${shortNames.join(', ')}` : `did you mean ${meant}?`;
+    throw new ProviderError(`there is no provider '${provider}' (${remedy})`, { cause });
+  }
+}
+
+/** The path of a provider's module; `undefined` for those of tserf, which have the same name in every folder. */
+export function modulePath(provider: string, folder: string): string | undefined {
+  return shortNames.includes(provider) ? undefined : fileURLToPath(urlOf(provider, folder));
+}

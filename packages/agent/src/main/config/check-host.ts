@@ -1,0 +1,152 @@
+import { lookup } from 'node:dns/promises';
+import { once } from 'node:events';
+import { constants } from 'node:fs';
+import { access } from 'node:fs/promises';
+import { createServer } from 'node:net';
+import { dirname } from 'node:path';
+import {
+  parseBindAddress,
+  parseJoinAddress,
+  parsePort,
+  readKeyringFile,
+  splitHostPort,
+  systemErrorText,
+  textWithRemedy,
+} from '@tserf/core/internal';
+import { ConfigError } from '../../config/config-error.js';
+import { scriptProblem } from '../../handlers/script-problem.js';
+import { isProviderAddress } from '../../node/provider-address.js';
+import { readTagsFile } from '../../node/tags/tags-file.js';
+import { Syslog } from '../../system/syslog/syslog.js';
+import { interfaceProblems, resolveAddresses, resolving } from './addresses.js';
+import {
+  defaultConfig,
+  type SettingKey,
+  type SettingPath,
+  type Settings,
+  settingRows,
+} from './agent-config.js';
+import { instanceLayer } from './instance-layer.js';
+
+/*
+ * Checks that only `tserf config check` makes before a start. Without them, an agent finds these problems while it starts,
+ * or logs them again and again.
+ */
+
+/** Checks the form of addresses, without asking this host for names and interfaces. */
+export async function addressProblems(settings: Settings): Promise<ConfigError[]> {
+  const { start_join = [], retry_join = [] } = settings;
+  const joins = Object.entries({ start_join, retry_join }).flatMap(([key, addresses]) =>
+    addresses.map((text, index) =>
+      isProviderAddress(text)
+        ? []
+        : problemsOf([key as SettingKey, String(index)], () => parseJoinAddress(text, 7_946)),
+    ),
+  );
+  const ports = { rpc_addr: 7_373, statsd_addr: 8_125, statsite_addr: 8_125 } as const;
+  const servers = Object.entries(ports).map(([key, port]) => {
+    const text = settings[key as keyof typeof ports];
+    return text ? problemsOf([key as SettingKey], () => checkServer(text, port)) : [];
+  });
+  const own = (['bind', 'advertise'] as const).map((key) => {
+    const text = settings[key];
+    return text ? problemsOf([key], () => resolving(key, () => parseBindAddress(text, key))) : [];
+  });
+  return (await Promise.all([...own, ...servers, ...joins])).flat();
+}
+
+async function checkServer(text: string, usualPort: number): Promise<{ host: string }> {
+  const { host, port } = splitHostPort(text, usualPort);
+  parsePort(port);
+  return { host };
+}
+
+/** Checks what depends on this host: its interfaces and addresses, the names that it can resolve, and its files. */
+export async function hostProblems(settings: Settings): Promise<ConfigError[]> {
+  const { rpc_addr, keyring_file, tags_file, enable_syslog } = settings;
+  const checks: readonly (readonly [SettingKey, unknown, () => unknown])[] = [
+    [
+      'bind',
+      true,
+      () => resolveAddresses(settings, () => {}).then(({ bind }) => checkListen(bind)),
+    ],
+    ['rpc_addr', rpc_addr, () => checkServer(rpc_addr ?? '', 7_373).then(checkListen)],
+    ['keyring_file', keyring_file, () => readKeyringFile(keyring_file ?? '')],
+    ['tags_file', tags_file, () => readTagsFile(tags_file ?? '')],
+    ...settingRows
+      // A keyring may be read-only.
+      .filter(([key, { type }]) => type === 'file' && key !== 'keyring_file')
+      .map(([key]) => [key, settings[key], () => checkFolder(String(settings[key]))] as const),
+    ['enable_syslog', enable_syslog, checkSyslog],
+  ];
+  const found = checks.map(([key, isSet, check]) => (isSet ? problemsOf([key], check) : []));
+  found.push(...scriptProblems(settings), instanceProblems(settings));
+  return [...interfaceProblems(settings), ...(await Promise.all(found)).flat()];
+}
+
+async function instanceProblems(settings: Settings): Promise<ConfigError[]> {
+  try {
+    await instanceLayer(settings);
+    return [];
+  } catch (error) {
+    if (!(error instanceof ConfigError)) throw error;
+    return [error];
+  }
+}
+
+/** Checks scripts with an absolute path; another one depends on the directory in which the agent is started. */
+function scriptProblems({ event_handlers = [], handlers = [] }: Settings) {
+  const scripts = {
+    event_handlers: event_handlers.map((text) => text.slice(text.indexOf('=') + 1)),
+    handlers: handlers.map(({ script = '' }) => script),
+  };
+  return Object.entries(scripts).flatMap(([key, commands]) =>
+    commands
+      .map((command, index) => ({ command, index: String(index) }))
+      .filter(({ command }) => String(command).startsWith('/'))
+      .map(({ command, index }) =>
+        problemsOf([key as SettingKey, index], async () => {
+          const problem = await scriptProblem(command);
+          if (problem !== undefined) throw new Error(`cannot run ${problem}`);
+        }),
+      ),
+  );
+}
+
+/** Whether a listener can have this address, on any free port: an agent may be using the configured one. */
+async function checkListen({ host }: { readonly host: string }): Promise<void> {
+  if (host === '') return;
+  const { address } = await lookup(host).catch((cause: unknown) => {
+    throw new Error(`lookup ${host}: no such host`, { cause });
+  });
+  const server = createServer().listen({ host: address, port: 0 });
+  await once(server, 'listening').catch((cause: unknown) => {
+    throw new Error(`cannot listen on ${host}: ${systemErrorText(cause)}`, { cause });
+  });
+  server.close();
+}
+
+/** The agent replaces such a file as a whole, or creates it. */
+async function checkFolder(path: string): Promise<void> {
+  const folder = dirname(path);
+  await access(folder, constants.W_OK).catch((cause: unknown) => {
+    throw new Error(`cannot write to ${folder}: ${systemErrorText(cause)}`, { cause });
+  });
+}
+
+async function checkSyslog(): Promise<void> {
+  const syslog = await Syslog.open({ facility: defaultConfig.syslogFacility, log: () => {} });
+  await syslog.close();
+}
+
+async function problemsOf(path: SettingPath, check: () => unknown): Promise<ConfigError[]> {
+  try {
+    await check();
+    return [];
+  } catch (error) {
+    if (error instanceof ConfigError) return [error];
+    const [key, index] = path;
+    const name = index === undefined ? key : `${key}[${index}]`;
+    return [new ConfigError('BAD_VALUE', `'${name}': ${textWithRemedy(error)}`, { path })];
+  }
+}

@@ -1,0 +1,163 @@
+import {
+  decodeKeyText,
+  formatGoDuration,
+  KeyTextError,
+  keyRemedy,
+  memberNameProblem,
+} from '@tserf/core/internal';
+import { accessProblems } from '../../auth/check-settings.js';
+import { orderProblems, orderWarnings } from '../../auth/operators/check-settings.js';
+import { badStart, badValue, type ConfigError, type Problems } from '../../config/config-error.js';
+import { mergeLayers } from '../../config/layers.js';
+import type { Layer } from '../../config/origin.js';
+import { discoveryProblems } from '../../discovery/mdns/check-settings.js';
+import { handlerProblems, repeatedPlugin } from '../../handlers/check-settings.js';
+import { httpProblems } from '../../http/check-settings.js';
+import { secretKeysIn } from '../../node/provider-address.js';
+import { tagProblems } from '../../node/tags/check-settings.js';
+import { syslogProblems } from '../../system/syslog/check-settings.js';
+import { interfaceProblems } from './addresses.js';
+import { defaultConfig, type SettingKey, type Settings, settingRows } from './agent-config.js';
+import { handlersOf } from './make-config.js';
+
+export interface CheckOptions {
+  /** The files are for another machine: interfaces, addresses, host names and other files are not checked. */
+  readonly isElsewhere?: boolean;
+  /** Loads plugins in threads of their own, so that none can block this one. */
+  readonly isolatesPlugins?: boolean;
+}
+
+/**
+ * All problems of merged settings (protocol/agent §5). A start and `tserf config check` report them all, a reload only the first.
+ * Each feature checks its own settings: a new check belongs into its `check-settings.ts`.
+ */
+export async function* settingsProblems(
+  layers: readonly Layer[],
+  { isElsewhere = false, isolatesPlugins = false }: CheckOptions = {},
+): AsyncGenerator<ConfigError> {
+  const settings = mergeLayers(layers);
+  const handlers = isElsewhere ? [] : handlersOf(layers);
+  yield* handlerProblems(settings, handlers, isolatesPlugins);
+  yield* discoveryProblems(settings);
+  if (!isElsewhere) yield* interfaceProblems(settings);
+  yield* valueProblems(settings);
+  yield* syslogProblems(settings);
+  yield* httpProblems(settings);
+  yield* orderProblems(settings, isElsewhere);
+  yield* accessProblems(settings);
+  yield* keyProblems(settings);
+  yield* tagProblems(settings, settings.protocol || defaultConfig.protocol);
+  yield* limitProblems(settings);
+}
+
+/** As in Serf, these are raised to a minimum, or mean "no limit" or "not set". */
+const mayBeNegative: ReadonlySet<SettingKey> = new Set([
+  'retry_interval',
+  'broadcast_timeout',
+  'retry_max_attempts',
+  'protocol',
+]);
+
+/** What the table of settings says about their values. */
+function* valueProblems(settings: Settings): Problems {
+  for (const [key, { type, choices = [], isAnyCase }] of settingRows) {
+    const value = settings[key];
+    if (!value) continue;
+    const chosen = isAnyCase ? String(value).toUpperCase() : String(value);
+    if (choices.length > 0 && !choices.includes(chosen)) {
+      yield badValue(
+        [key],
+        key === 'log_level'
+          ? `Invalid log level: ${chosen}. Valid log levels are: [${choices.join(' ')}]`
+          : `Unknown ${key}: ${chosen} (choose ${choices.slice(0, -1).join(', ')} or ${choices.at(-1)})`,
+      );
+    }
+    // Serf accepts others too, and then reconnects without a pause, forgets members at once or sends nothing.
+    if (typeof value === 'number' && value < 0 && !mayBeNegative.has(key)) {
+      const shown = type === 'duration' ? formatGoDuration(value) : value;
+      yield badValue([key], `'${key}' must not be negative: ${shown}`);
+    }
+  }
+}
+
+function* keyProblems({ encrypt_key: text, keyring_file }: Settings): Problems {
+  if (!text) return;
+  if (keyring_file) {
+    const remedy = 'the keyring file contains the keys: remove encrypt_key';
+    const reason = `Encryption key not allowed while using a keyring (${remedy})`;
+    yield badStart(['keyring_file'], reason);
+  }
+  try {
+    const { length } = decodeKeyText(text);
+    if ([16, 24, 32].includes(length)) return;
+    const reason = `key size must be 16, 24 or 32 bytes, got ${length}`;
+    yield badStart(['encrypt_key'], `${reason} (${keyRemedy})`);
+  } catch (error) {
+    if (!(error instanceof KeyTextError)) throw error;
+    const reason = `Invalid encryption key: ${error.message} (${keyRemedy})`;
+    yield badValue(['encrypt_key'], reason, error);
+  }
+}
+
+/** The limits of the protocol, in bytes. */
+const byteLimits = {
+  cluster: 255,
+  user_event_size_limit: 9_216,
+  query_response_stream_limit: 16_777_216,
+} as const;
+
+function* limitProblems(settings: Settings): Problems {
+  const { node_name, cluster = '', protocol: version = 0 } = settings;
+  const name = node_name ? memberNameProblem(node_name) : undefined;
+  if (name !== undefined) yield badStart(['node_name'], `'node_name' is not a valid name: ${name}`);
+  const label = Buffer.byteLength(cluster);
+  if (label > byteLimits.cluster) {
+    yield badStart(['cluster'], `label: ${label} bytes, at most ${byteLimits.cluster} fit`);
+  }
+  for (const key of ['user_event_size_limit', 'query_response_stream_limit'] as const) {
+    if ((settings[key] ?? 0) <= byteLimits[key]) continue;
+    const what = key.replaceAll('_', ' ');
+    yield badStart([key], `${what} exceeds limit of ${byteLimits[key]} bytes`);
+  }
+  if (version === 1 || version > 5) {
+    const range = `too ${version < 2 ? 'low' : 'high'}. Must be in range: [2, 5]`;
+    const remedy = 'leave it out to use the newest';
+    yield badStart(['protocol'], `Protocol version '${version}' ${range} (${remedy})`);
+  }
+}
+
+/**
+ * Describes settings that an agent starts with although they are probably mistakes (§5.1, 12 to 15; the last three are
+ * tserf's own).
+ */
+export async function warningsOf(
+  layers: readonly Layer[],
+  { ofFlags, isElsewhere }: { readonly ofFlags?: Layer | undefined } & CheckOptions,
+): Promise<string[]> {
+  const settings = mergeLayers(layers);
+  const { role, retry_interval: retry, broadcast_timeout: broadcast } = settings;
+  const warnings: string[] = [];
+  if (role) warnings.push("Deprecation warning: 'Role' has been replaced with 'Tags'");
+  if (retry && retry < 1_000) warnings.push("Warning: 'RetryInterval' is too low. Setting to 1s");
+  if (broadcast && broadcast < 1_000) {
+    warnings.push("Warning: 'BroadcastTimeout' is too low. Setting to 1s");
+  }
+  if (settings.rejoin_after_leave && !settings.snapshot_path) {
+    warnings.push("Warning: 'RejoinAfterLeave' enabled without snapshot file");
+  }
+  const repeated = repeatedPlugin(settings);
+  if (repeated !== undefined) {
+    const reason = `two entries of 'handlers' are called '${repeated}'; give each a 'name'`;
+    warnings.push(`Warning: ${reason}`);
+  }
+  if (mergeLayers(layers.filter((layer) => layer !== ofFlags)).enable_compression === false) {
+    const reason = "'enable_compression' has no effect in a file; use -disable-compression";
+    warnings.push(`Warning: ${reason}`);
+  }
+  const joins = [...(settings.start_join ?? []), ...(settings.retry_join ?? [])];
+  for (const key of new Set(joins.flatMap(secretKeysIn))) {
+    const remedy = 'a role of the instance or a file of credentials is safer';
+    warnings.push(`Warning: an address to join contains '${key}' (${remedy})`);
+  }
+  return isElsewhere ? warnings : [...warnings, ...(await orderWarnings(settings))];
+}

@@ -1,0 +1,143 @@
+import type { z } from 'zod';
+import { tokenSchema } from '../../auth/token-schema.js';
+import { describeIssue, nameOf, type Problem } from '../../config/describe-issue.js';
+import {
+  childOf,
+  type Position,
+  type SourceEntry,
+  type SourceValue,
+} from '../../config/source-tree.js';
+import { handlerSchema } from '../../handlers/handler-schema.js';
+import { type SettingPath, type Settings, settingRows } from './agent-config.js';
+import { fileKeys, fileSchema, isVerbatim } from './settings-schema.js';
+
+export type { Problem };
+
+export interface Decoded {
+  /** The settings whose values have the right types. */
+  readonly settings: Settings;
+  /** Finds the place of a value, or of the value that contains it. */
+  readonly placeOf: (path: SettingPath) => Position;
+  readonly problems: readonly Problem[];
+}
+
+/**
+ * Checks a file against the schema (protocol/agent §2.2) and reports every problem, in the order of the file. Keys may
+ * have any case. In JSON `null` means absent, as in Serf.
+ */
+export function decodeSettings(
+  source: SourceValue,
+  { isYaml }: { readonly isYaml: boolean },
+): Decoded {
+  if (source.type !== 'map') {
+    const text = `the file must contain an object, got ${nameOf(source)}`;
+    const isEmpty = source.type === 'scalar' && source.value === null;
+    const problems = isEmpty ? [] : [{ at: source.at, text }];
+    return { settings: {}, placeOf: () => source.at, problems };
+  }
+
+  const root = { ...source, entries: canonical(source.entries, [...fileKeys.keys()]) };
+  const file = plainOf(root, isYaml, []) as object;
+  const { data, error } = fileSchema.safeParse(file);
+  const issues = error?.issues ?? [];
+  const problems = issues.flatMap((issue) => describeIssue(issue, { root, isYaml, keysAt }));
+  problems.push(...forbiddenTags(childOf(root, 'tags')?.value));
+  return {
+    settings: flat(data ?? fileSchema.parse(withoutMistakes(file, issues))),
+    placeOf: (path) => placeIn(root, path),
+    problems: problems.sort(byPlace),
+  };
+}
+
+/** What remains of a file without the keys that have an issue. */
+function withoutMistakes(file: object, issues: readonly z.core.$ZodIssue[]): object {
+  const wrong = new Set(
+    issues.flatMap((issue) =>
+      issue.path.length === 0 && issue.code === 'unrecognized_keys' ? issue.keys : issue.path[0],
+    ),
+  );
+  return Object.fromEntries(Object.entries(file).filter(([key]) => !wrong.has(key)));
+}
+
+/** Settings by their keys in the table: `{ mdns: { interface: 'lo' } }` becomes `{ 'mdns.interface': 'lo' }`. */
+function flat(file: object): Settings {
+  return Object.fromEntries(
+    settingRows.flatMap(([key]) => {
+      let value: unknown = file;
+      for (const step of key.split('.'))
+        value = (value as Record<string, unknown> | undefined)?.[step];
+      return value === undefined ? [] : [[key, value]];
+    }),
+  );
+}
+
+/**
+ * Changes keys to the spelling of the schema. If a key is there in two spellings, the exact one counts, and the other is
+ * reported as unknown.
+ */
+function canonical(entries: readonly SourceEntry[], keys: readonly string[]): SourceEntry[] {
+  const byLowerCase = new Map(keys.map((key) => [key.toLowerCase(), key]));
+  const taken = new Set(entries.map(({ key }) => key).filter((key) => keys.includes(key)));
+  return entries.map((entry) => {
+    const meant = byLowerCase.get(entry.key.toLowerCase());
+    if (meant === undefined || (meant !== entry.key && taken.has(meant))) return entry;
+    taken.add(meant);
+    const known = fileKeys.get(meant) ?? [];
+    if (known.length === 0 || entry.value.type !== 'map') return { ...entry, key: meant };
+    const inner = canonical(entry.value.entries, known);
+    return { ...entry, key: meant, value: { ...entry.value, entries: inner } };
+  });
+}
+
+/** Removes the places. In JSON a `null` in a list or in tags is the empty text, as in Serf. */
+function plainOf(value: SourceValue, isYaml: boolean, path: readonly string[]): unknown {
+  if (value.type === 'list') {
+    return value.items.map((item, index) => plainOf(item, isYaml, [...path, String(index)]));
+  }
+  if (value.type === 'map') {
+    return Object.fromEntries(
+      value.entries.map(({ key, value }) => [key, plainOf(value, isYaml, [...path, key])]),
+    );
+  }
+  if (typeof value.value === 'string') return value.value;
+  if (isYaml) return isVerbatim(path) ? value.source : value.value;
+  return value.value ?? (isAbsentWhenNull(path) ? undefined : '');
+}
+
+function isAbsentWhenNull([key, ...rest]: readonly string[]): boolean {
+  if (rest.length === 0 || key === 'mdns') return true;
+  return key === 'handlers' && rest[1] !== 'where' && rest[1] !== 'from';
+}
+
+function keysAt(path: readonly (string | number)[]): readonly string[] {
+  const [key, , inner] = path;
+  if (key === undefined) return [...fileKeys.keys()];
+  if (key === 'tokens') return Object.keys(tokenSchema.shape);
+  if (key !== 'handlers') return fileKeys.get(String(key)) ?? [];
+  return inner === 'retry' ? ['attempts', 'delay', 'max_delay'] : Object.keys(handlerSchema.shape);
+}
+
+function placeIn(root: SourceValue, path: SettingPath): Position {
+  let found: SourceValue | undefined = root;
+  let { at } = root;
+  const [key, ...rest] = path;
+  for (const step of [...key.split('.'), ...rest]) {
+    const next = childOf(found, step);
+    // An entry of an object has the place of its key; an item of a list has no key.
+    at = next?.keyAt ?? next?.value.at ?? at;
+    found = next?.value;
+  }
+  return at;
+}
+
+/** An assignment to this key would change the object's prototype instead. */
+function forbiddenTags(tags: SourceValue | undefined): Problem[] {
+  const entries = tags?.type === 'map' ? tags.entries : [];
+  return entries
+    .filter(({ key }) => key === '__proto__')
+    .map(({ at }) => ({ at, text: "'tags' must not contain the name '__proto__'" }));
+}
+
+function byPlace(a: Problem, b: Problem): number {
+  return a.at.line - b.at.line || a.at.column - b.at.column;
+}

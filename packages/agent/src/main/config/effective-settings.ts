@@ -1,0 +1,62 @@
+import { formatGoDuration, joinHostPort } from '@tserf/core/internal';
+import type { Setting } from '../../config/setting.js';
+import { type HandlerConfig, isPlugin } from '../../handlers/handler-config.js';
+import { type AgentConfig, type SettingKey, settingRows } from './agent-config.js';
+
+/** A value as a file would give it. */
+export type SettingValue =
+  | string
+  | number
+  | boolean
+  | readonly SettingValue[]
+  | { readonly [name: string]: SettingValue };
+
+/**
+ * The settings that a configuration stands for: an agent that is started with them has this configuration. Settings that
+ * have become part of others, or have no effect, are left out. An absent value is the empty text.
+ */
+export function effectiveSettings(config: AgentConfig): ReadonlyMap<SettingKey, SettingValue> {
+  const values = config as unknown as Readonly<Record<string, unknown>>;
+  const effective = new Map<SettingKey, SettingValue>();
+  for (const [key, { field, type }] of settingRows) {
+    // Without `discover`, an agent refuses an interface for mDNS.
+    if (key === 'mdns.interface' && config.discover === '') continue;
+    if (field !== undefined) effective.set(key, fileValue(type, values[field]));
+  }
+  return effective;
+}
+
+function fileValue(type: Setting['type'], value: unknown): SettingValue {
+  if (value === undefined) return '';
+  if (type === 'duration') return formatGoDuration(value as number);
+  if (type === 'handlers') return (value as readonly HandlerConfig[]).map(handlerEntry);
+  if (type !== 'address') return value as SettingValue;
+  const { host, port } = value as AgentConfig['bind'];
+  return joinHostPort(host, port);
+}
+
+/** An entry of `handlers:` with all its defaults. */
+export function handlerEntry(handler: HandlerConfig): SettingValue {
+  const { name, runs, on, retry, timeoutMs } = handler;
+  return {
+    ...(name === undefined ? {} : { name }),
+    ...(isPlugin(runs)
+      ? { use: runs.use, ...(runs.with === undefined ? {} : { with: runs.with as SettingValue }) }
+      : { script: runs }),
+    ...(on === undefined ? {} : { on }),
+    where: handler.where,
+    ...(handler.from === undefined ? {} : { from: handler.from }),
+    ...(handler.permissions === undefined ? {} : { permissions: handler.permissions }),
+    once: handler.once,
+    single: handler.single,
+    ...(timeoutMs === undefined ? {} : { timeout: formatGoDuration(timeoutMs) }),
+    concurrency: handler.concurrency,
+    queue: handler.queueLimit,
+    retry: {
+      attempts: retry.attempts,
+      delay: formatGoDuration(retry.delayMs),
+      max_delay: formatGoDuration(retry.longestDelayMs),
+    },
+    output_limit: handler.outputLimitBytes,
+  };
+}

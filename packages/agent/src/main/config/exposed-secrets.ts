@@ -1,0 +1,49 @@
+import { realpath, stat } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { secretKeysIn } from '../../node/provider-address.js';
+import { type Settings, settingRows } from './agent-config.js';
+
+/** Plugins do not mark their secrets, so these are recognised by the names of the options. */
+const secretOption = /token|secret|password|authorization|api.?key|webhook|slack|discord|ntfy/i;
+const urlWithPassword = /:\/\/[^/@\s]*:[^/@\s]+@/;
+
+/** Warnings for a configuration file, and its keyring file, if they have secrets that every user of this machine can read. */
+export async function exposedSecrets(file: string, settings: Settings): Promise<string[]> {
+  const files = new Map([[file, secretsIn(settings).join(', ')]]);
+  if (settings.keyring_file) files.set(settings.keyring_file, 'the keys');
+  const warnings: string[] = [];
+  for (const [path, secrets] of files)
+    if (secrets !== '' && (await isPublic(path).catch(() => false)))
+      warnings.push(`Warning: every user of this machine can read ${secrets} (chmod o= ${path})`);
+  return warnings;
+}
+
+function secretsIn(settings: Settings): string[] {
+  const { start_join = [], retry_join = [], handlers = [] } = settings;
+  return [
+    ...settingRows.flatMap(([key, { isSecret }]) => (isSecret && settings[key] ? [key] : [])),
+    ...new Set([...start_join, ...retry_join].flatMap(secretKeysIn)),
+    ...handlers.flatMap((handler, index) => secretOptions(handler.with, `handlers[${index}].with`)),
+  ].map((key) => `'${key}'`);
+}
+
+function secretOptions(value: unknown, path: string): string[] {
+  if (typeof value === 'string') return urlWithPassword.test(value) ? [path] : [];
+  return Object.entries(value ?? {}).flatMap(([key, inner]) =>
+    // Keys may be paths of files, as in config-push.
+    secretOption.test(key) && !key.includes('/') && typeof inner !== 'boolean'
+      ? [`${path}.${key}`]
+      : secretOptions(inner, `${path}.${key}`),
+  );
+}
+
+/** Others need the permission to read the file, and to enter each folder above it. */
+async function isPublic(file: string): Promise<boolean> {
+  let path = await realpath(file);
+  if (process.platform === 'win32' || !((await stat(path)).mode & 0o004)) return false;
+  while (path !== dirname(path)) {
+    path = dirname(path);
+    if (!((await stat(path)).mode & 0o001)) return false;
+  }
+  return true;
+}

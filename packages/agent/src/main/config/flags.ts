@@ -1,0 +1,82 @@
+import { DurationError, parseGoDuration } from '@tserf/core/internal';
+import { ConfigError } from '../../config/config-error.js';
+import { flagOf } from '../../config/setting.js';
+import type { SettingKey, Settings } from './agent-config.js';
+import { settingRows } from './agent-config.js';
+import type { settings } from './settings.js';
+
+/** What the flag parser makes of a flag, by the type of its setting. */
+interface FlagValues {
+  readonly text: string;
+  readonly file: string;
+  readonly address: string;
+  readonly integer: number;
+  readonly duration: string;
+  readonly boolean: boolean;
+  readonly texts: readonly string[];
+  readonly tags: readonly string[];
+}
+
+type Flagged = {
+  [K in SettingKey]: (typeof settings)[K] extends { readonly flag: string } ? K : never;
+}[SettingKey];
+
+type NameOf<F extends string> = F extends `${infer Name}=${string}` ? Name : F;
+
+/**
+ * The flags of `tserf agent`, by their names on the command line: `{ 'log-level': 'debug', tag: ['role=web'] }`. Values are
+ * checked together with the files, so that both have the same rules.
+ */
+export type AgentFlags = {
+  readonly [K in Flagged as NameOf<(typeof settings)[K]['flag']>]?:
+    | FlagValues[(typeof settings)[K]['type']]
+    | undefined;
+} & {
+  /** Values of `-config-file` and `-config-dir` in one list; each may name a file or a directory. */
+  readonly configPaths?: readonly string[] | undefined;
+};
+
+/** Converts flags to settings, so that they can be merged with files (protocol/agent §3). */
+export function settingsOfFlags(flags: AgentFlags): Settings {
+  const given = flags as Readonly<Record<string, unknown>>;
+  return Object.fromEntries(
+    settingRows.flatMap(([key, setting]) => {
+      const flag = flagOf(setting);
+      const value = flag === undefined ? undefined : given[flag];
+      if (flag === undefined || value === undefined) return [];
+      return [[key, settingValue(flag, setting.type, value)]];
+    }),
+  );
+}
+
+function settingValue(flag: string, type: string, value: unknown): unknown {
+  if (type === 'tags') return tagsOf(value as readonly string[]);
+  if (type === 'duration') return durationOf(flag, value as string);
+  // The only flag with the opposite meaning of its key.
+  if (flag === 'disable-compression') return !value;
+  return value;
+}
+
+/** Each flag is split at the first `=`: the value may contain more of them, or be empty. */
+function tagsOf(flags: readonly string[]): Record<string, string> {
+  const tags: Record<string, string> = {};
+  for (const flag of flags) {
+    const cut = flag.indexOf('=');
+    if (cut < 1 || flag.startsWith('__proto__=')) {
+      throw new ConfigError('BAD_VALUE', `Error: Invalid tag: '${flag}' (write -tag name=value)`);
+    }
+    tags[flag.slice(0, cut)] = flag.slice(cut + 1);
+  }
+  return tags;
+}
+
+function durationOf(flag: string, text: string): number | undefined {
+  if (text === '') return undefined;
+  try {
+    return parseGoDuration(text);
+  } catch (cause) {
+    if (!(cause instanceof DurationError)) throw cause;
+    const message = `Error: ${cause.message} (-${flag} takes a value such as 30s or 1m30s)`;
+    throw new ConfigError('BAD_VALUE', message, { cause });
+  }
+}

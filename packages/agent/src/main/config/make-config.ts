@@ -1,0 +1,98 @@
+import { hostname } from 'node:os';
+import { dirname, resolve } from 'node:path';
+import { ConfigError } from '../../config/config-error.js';
+import { mergeLayers, originOf } from '../../config/layers.js';
+import type { Layer } from '../../config/origin.js';
+import { type HandlerConfig, handlerConfig } from '../../handlers/handler-config.js';
+import {
+  formatProviderAddress,
+  isProviderAddress,
+  type ProviderAddress,
+  ProviderError,
+  parseProviderAddress,
+} from '../../node/provider-address.js';
+import { configuredTags } from '../../node/tags/check-settings.js';
+import { type AgentConfig, defaultConfig, type SettingPath, settingRows } from './agent-config.js';
+
+/** Makes a configuration of checked settings, with Serf's defaults for what is absent (protocol/agent §3). */
+export function configOf(
+  layers: readonly Layer[],
+  { bind, advertise }: Pick<AgentConfig, 'bind' | 'advertise'>,
+): AgentConfig {
+  const settings = mergeLayers(layers);
+  const values = settingRows.flatMap(([key, { field, isAnyCase }]) => {
+    const value = settings[key];
+    if (field === undefined || !value) return [];
+    return [[field, isAnyCase ? String(value).toUpperCase() : value]];
+  });
+  const config = { ...defaultConfig, ...(Object.fromEntries(values) as Partial<AgentConfig>) };
+  return {
+    ...config,
+    bind,
+    advertise,
+    node: settings.node_name || hostname(),
+    tags: configuredTags(settings),
+    handlers: handlersOf(layers),
+    mdnsInterface: settings['mdns.interface'] || settings.interface || undefined,
+    retryIntervalMs: Math.max(1_000, config.retryIntervalMs),
+    broadcastTimeoutMs: Math.max(1_000, config.broadcastTimeoutMs),
+    // Only the flag has an effect, as in Serf (protocol/agent §4, rule C).
+    compression: layers.at(-1)?.settings.enable_compression !== false,
+  };
+}
+
+/** The entries of `handlers:`. Plugins are looked up from the folder of the file that names them. */
+export function handlersOf(layers: readonly Layer[]): HandlerConfig[] {
+  return (mergeLayers(layers).handlers ?? []).map((handler, index) =>
+    handlerConfig(handler, folderOf(['handlers', String(index)], layers)),
+  );
+}
+
+/** The folder of the file that contains a setting; for a flag that of the agent. */
+function folderOf(path: SettingPath, layers: readonly Layer[]): string {
+  const origin = originOf(layers, path);
+  return origin?.type === 'file' ? dirname(resolve(origin.file)) : process.cwd();
+}
+
+/**
+ * Checks the providers among the addresses to join, and names them so that the agent finds them from any folder. `report` gets each
+ * problem. With `isElsewhere`, only the form of the addresses is checked.
+ */
+export async function joinLists(
+  layers: readonly Layer[],
+  report: (problem: ConfigError) => void,
+  isElsewhere = false,
+): Promise<Pick<AgentConfig, 'startJoin' | 'retryJoin'>> {
+  const { start_join = [], retry_join = [] } = mergeLayers(layers);
+  const resolved = (key: 'start_join' | 'retry_join', entries: readonly string[]) =>
+    Promise.all(
+      entries.map(async (text, index) => {
+        if (!isProviderAddress(text)) return text;
+        const path: SettingPath = [key, String(index)];
+        try {
+          const address = parseProviderAddress(text);
+          const provider = isElsewhere
+            ? undefined
+            : await checkedProvider(address, folderOf(path, layers));
+          return provider === undefined ? text : formatProviderAddress({ ...address, provider });
+        } catch (cause) {
+          if (!(cause instanceof ProviderError)) throw cause;
+          const message = `'${key}[${index}]': ${cause.message}`;
+          report(new ConfigError('BAD_VALUE', message, { path, cause }));
+          return text;
+        }
+      }),
+    );
+  return {
+    startJoin: await resolved('start_join', start_join),
+    retryJoin: await resolved('retry_join', retry_join),
+  };
+}
+
+/** The path of its module, unless the provider has the same name in every folder. */
+async function checkedProvider(address: ProviderAddress, folder: string) {
+  // Loaded here, because few agents need it.
+  const { loadProvider, modulePath } = await import('../../discovery/providers/provider.js');
+  await loadProvider(address, folder);
+  return modulePath(address.provider, folder);
+}

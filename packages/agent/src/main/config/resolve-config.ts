@@ -1,0 +1,91 @@
+import { ConfigError, throwAll } from '../../config/config-error.js';
+import { located, mergeLayers, readLayers } from '../../config/layers.js';
+import type { Layer } from '../../config/origin.js';
+import { resolveAddresses } from './addresses.js';
+import type { AgentConfig, Settings } from './agent-config.js';
+import { settingsProblems, warningsOf } from './check-settings.js';
+import type { AgentFlags } from './flags.js';
+import { configOf, joinLists } from './make-config.js';
+
+/**
+ * Makes a checked configuration from defaults, files and flags (protocol/agent §4). `notice` gets a line for each warning.
+ *
+ * @throws {ConfigError} with all wrong values, or for the first later check that fails
+ */
+export async function resolveConfig(
+  flags: AgentFlags,
+  notice: (line: string) => void,
+): Promise<AgentConfig> {
+  return resolveLayers(await readLayers(flags), notice);
+}
+
+/** The same, from sources that have been read. */
+export async function resolveLayers(
+  layers: readonly Layer[],
+  notice: (line: string) => void,
+): Promise<AgentConfig> {
+  for (const warning of await warningsOf(layers, { ofFlags: layers.at(-1) })) notice(warning);
+  const problems: ConfigError[] = [];
+  for await (const problem of settingsProblems(layers)) {
+    // The start finds the others, and words them as Serf does.
+    if (problem.code !== 'BAD_START') problems.push(located(problem, layers));
+  }
+  throwAll(problems);
+  return locating(layers, async () => {
+    const addresses = await resolveAddresses(mergeLayers(layers), notice);
+    return { ...configOf(layers, addresses), ...(await joinLists(layers, refuse)) };
+  });
+}
+
+/**
+ * What the files and flags say, even if an agent could not start with it.
+ *
+ * @throws {ConfigError} when a file cannot be read
+ */
+export async function readSettings(flags: AgentFlags): Promise<Settings> {
+  return mergeLayers(await readLayers(flags));
+}
+
+/** The configuration in use, and the settings that it was made from. */
+export interface ConfigInUse {
+  readonly config: AgentConfig;
+  readonly settings: Settings;
+}
+
+/**
+ * Makes the configuration that a restart would give, except that addresses are not resolved again. An invalid log level is
+ * reported to `notice` and does not change, as in Serf; any other problem is an error.
+ *
+ * @throws {ConfigError}
+ */
+export async function reloadConfig(
+  layers: readonly Layer[],
+  inUse: AgentConfig,
+  notice: (line: string) => void,
+): Promise<ConfigInUse> {
+  return locating(layers, async () => {
+    let kept: Partial<AgentConfig> = {};
+    for await (const problem of settingsProblems(layers)) {
+      if (problem.path?.[0] !== 'log_level') throw problem;
+      notice(located(problem, layers).message);
+      kept = { logLevel: inUse.logLevel };
+    }
+    const joins = await joinLists(layers, refuse);
+    for (const warning of await warningsOf(layers, { ofFlags: layers.at(-1) })) notice(warning);
+    const config = { ...configOf(layers, inUse), ...joins, ...kept };
+    return { settings: mergeLayers(layers), config };
+  });
+}
+
+function refuse(problem: ConfigError): never {
+  throw problem;
+}
+
+/** Adds the place of the setting to a ConfigError. */
+async function locating<T>(layers: readonly Layer[], work: () => Promise<T>): Promise<T> {
+  try {
+    return await work();
+  } catch (error) {
+    throw error instanceof ConfigError ? located(error, layers) : error;
+  }
+}

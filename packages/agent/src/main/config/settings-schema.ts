@@ -1,0 +1,80 @@
+import * as z from 'zod';
+import { tokenSchema } from '../../auth/token-schema.js';
+import { anyDuration } from '../../config/duration-schema.js';
+import type { Setting } from '../../config/setting.js';
+import { handlerSchema } from '../../handlers/handler-schema.js';
+import { settingRows, settingsByKey } from './agent-config.js';
+
+/*
+ * The schema of configuration files, made from the table of settings. Nothing is converted: a number in quotes is a text.
+ * This module is loaded only when there is a file to check: zod takes a sixth of the whole start.
+ */
+
+const schemas: Readonly<Record<Setting['type'], z.ZodType>> = {
+  text: z.string(),
+  file: z.string(),
+  address: z.string(),
+  // A fraction is cut off, as in Serf.
+  integer: z
+    .number()
+    .min(Number.MIN_SAFE_INTEGER)
+    .max(Number.MAX_SAFE_INTEGER)
+    .transform(Math.trunc),
+  duration: anyDuration,
+  boolean: z.boolean(),
+  texts: z.array(z.string(), { error: 'a list of strings' }),
+  tags: z.record(z.string(), z.string()),
+  tokens: z.array(tokenSchema),
+  handlers: z.array(handlerSchema),
+};
+
+/** The keys of a file; those of `mdns` and `ec2` are in objects of their own. */
+export const fileKeys: ReadonlyMap<string, readonly string[]> = new Map(
+  settingRows.map(([key]) => {
+    const [outer = ''] = key.split('.');
+    const inner = settingRows.flatMap(([other]) =>
+      other.startsWith(`${outer}.`) ? [other.slice(outer.length + 1)] : [],
+    );
+    return [outer, inner];
+  }),
+);
+
+/** Checks a whole file. Every key may be absent; defaults are set after all sources have been merged. */
+export const fileSchema = z.strictObject(
+  Object.fromEntries(
+    [...fileKeys].map(([key, inner]) => [
+      key,
+      inner.length === 0 ? schemaOf(key) : groupOf(key, inner),
+    ]),
+  ),
+);
+
+function groupOf(key: string, inner: readonly string[]): z.ZodType {
+  const entries = inner.map((name) => [name, schemaOf(`${key}.${name}`)]);
+  const description = `Settings for ${key}: ${inner.join(', ')}.`;
+  return z.strictObject(Object.fromEntries(entries)).meta({ description }).optional();
+}
+
+function schemaOf(key: string): z.ZodType {
+  const setting = settingsByKey.get(key);
+  if (setting === undefined) throw new Error(`no such setting: ${key}`);
+  return schemas[setting.type].meta(metaOf(setting)).optional();
+}
+
+/** Information that editors show. */
+function metaOf({ type, ...setting }: Setting) {
+  const { about, choices, default: value = type === 'boolean' ? false : undefined } = setting;
+  return {
+    description: about,
+    ...(value === undefined || value === '' ? {} : { default: value }),
+    ...(choices && { [setting.isAnyCase ? 'examples' : 'enum']: choices }),
+    ...(setting.isDeprecated && { deprecated: true }),
+  };
+}
+
+/** Whether a YAML number or boolean at this path is accepted as it is written. */
+export function isVerbatim([key = '', , inner]: readonly string[]): boolean {
+  if (key === 'tokens') return inner === 'name' || inner === 'sha256';
+  if (key === 'handlers') return ['where', 'from', 'name'].includes(inner ?? '');
+  return settingsByKey.get(key)?.isVerbatim === true;
+}

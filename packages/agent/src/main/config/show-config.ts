@@ -1,0 +1,147 @@
+import { resolve } from 'node:path';
+import { Document, isMap, isScalar, isSeq, type Node, type Pair, type Scalar } from 'yaml';
+import { located, originOf, readLayers } from '../../config/layers.js';
+import type { Layer } from '../../config/origin.js';
+import { originText } from '../../config/origin.js';
+import { type HandlerConfig, isPlugin } from '../../handlers/handler-config.js';
+import { maskSecrets } from '../../node/provider-address.js';
+import { type SettingKey, type SettingPath, settingRows } from './agent-config.js';
+import { settingsProblems } from './check-settings.js';
+import { effectiveSettings, handlerEntry, type SettingValue } from './effective-settings.js';
+import type { AgentFlags } from './flags.js';
+import { resolveLayers } from './resolve-config.js';
+
+export interface ShowOptions {
+  readonly format: 'yaml' | 'json';
+  /** Otherwise keys, tokens and the options of plugins are hidden. */
+  readonly showsSecrets: boolean;
+  /** Called with each warning. */
+  readonly notice: (line: string) => void;
+}
+
+/**
+ * Writes the configuration that an agent would have with these flags, and the origin of each value: a place in a file, a
+ * flag or the default. An agent can read the YAML as its configuration.
+ *
+ * @throws {ConfigError} when an agent would not start with them
+ */
+export async function showConfig(flags: AgentFlags, options: ShowOptions): Promise<string> {
+  const layers = await readLayers(flags);
+  const config = await resolveLayers(layers, options.notice);
+  for await (const problem of settingsProblems(layers)) {
+    options.notice(`An agent would not start: ${located(problem, layers).message}`);
+  }
+  const settings = new Map(effectiveSettings(config));
+  for (const [key, { isSecret }] of settingRows) {
+    if (isSecret && !options.showsSecrets && settings.get(key) !== '') settings.set(key, hidden);
+  }
+  if (!options.showsSecrets) {
+    settings.set('start_join', config.startJoin.map(maskSecrets));
+    settings.set('retry_join', config.retryJoin.map(maskSecrets));
+  }
+  const handlers = config.handlers.map((handler) => shownHandler(handler, options.showsSecrets));
+  settings.set('handlers', handlers);
+  const origins = originsOf(settings, layers);
+  return options.format === 'yaml' ? yamlText(settings, origins) : jsonText(settings, origins);
+}
+
+const hidden = '(hidden, see -show-secrets)';
+
+function shownHandler(handler: HandlerConfig, showsSecrets: boolean): SettingValue {
+  const { runs } = handler;
+  if (!isPlugin(runs)) return handlerEntry(handler);
+  // The output may be saved in another folder.
+  const use = runs.use.startsWith('.') ? resolve(runs.folder, runs.use) : runs.use;
+  // Options may be passwords, or addresses that contain one.
+  const options = showsSecrets || runs.with === undefined ? runs.with : hidden;
+  return handlerEntry({ ...handler, runs: { ...runs, use, with: options } });
+}
+
+type Effective = ReadonlyMap<SettingKey, SettingValue>;
+
+/** By path: `tags.role`, `start_join.0`. */
+type Origins = ReadonlyMap<string, string>;
+
+function originsOf(settings: Effective, layers: readonly Layer[]): Origins {
+  const origins = new Map<string, string>();
+  for (const [key, value] of settings) {
+    for (const path of pathsOf(key, value)) origins.set(path.join('.'), describe(path, layers));
+  }
+  return origins;
+}
+
+/** Each tag and each item of a list can come from another source. */
+function pathsOf(key: SettingKey, value: SettingValue): SettingPath[] {
+  if (typeof value !== 'object') return [[key]];
+  const steps = Object.keys(value);
+  return steps.length === 0 ? [[key]] : steps.map((step) => [key, step]);
+}
+
+function describe(path: SettingPath, layers: readonly Layer[]): string {
+  const [key] = path;
+  // Only the flag has an effect.
+  if (key === 'enable_compression') {
+    return layers.at(-1)?.settings.enable_compression === false
+      ? '-disable-compression'
+      : 'default';
+  }
+  for (const source of sourcesOf(path)) {
+    const origin = originOf(layers, source);
+    if (origin !== undefined) return originText(origin);
+  }
+  return key === 'node_name' ? 'name of this host' : 'default';
+}
+
+/** The settings that a value can come from, in the order in which they take effect. */
+function sourcesOf(path: SettingPath): readonly SettingPath[] {
+  const [key, inner] = path;
+  if (key === 'tags' && inner === 'role') return [['role'], path];
+  if (key === 'bind' || key === 'mdns.interface') return [path, ['interface']];
+  return [path];
+}
+
+/** As in a file: the setting `mdns.interface` is in the object `mdns`. */
+function fileOf(settings: Effective): Record<string, SettingValue> {
+  const file: Record<string, SettingValue> = {};
+  for (const [key, value] of settings) {
+    const [outer = '', inner] = key.split('.');
+    file[outer] = inner === undefined ? value : { ...(file[outer] as object), [inner]: value };
+  }
+  return file;
+}
+
+function jsonText(settings: Effective, origins: Origins): string {
+  const shown = { settings: fileOf(settings), origins: Object.fromEntries(origins) };
+  return `${JSON.stringify(shown, undefined, 2)}\n`;
+}
+
+function yamlText(settings: Effective, origins: Origins): string {
+  const document = new Document(fileOf(settings), { version: '1.2' });
+  if (!isMap(document.contents)) throw new Error('settings are a map');
+  for (const pair of document.contents.items as Pair<Scalar<string>, Node>[]) {
+    comment(pair.key.value, pair.value, origins);
+  }
+  const text = document.toString({ lineWidth: 0 });
+  // The library does not write a comment after an empty list.
+  return text.replaceAll(/^(\w+): (\[\]|\{\})$/gm, (line, key) => `${line} # ${origins.get(key)}`);
+}
+
+function comment(key: string, value: Node | null, origins: Origins): void {
+  if (value === null) return;
+  if (isScalar(value)) mark(value, origins.get(key));
+  if (isSeq(value)) {
+    for (const [index, item] of value.items.entries()) mark(item, origins.get(`${key}.${index}`));
+  }
+  if (isMap(value)) {
+    for (const { key: name, value: item } of value.items as Pair<Scalar<string>, Node>[]) {
+      mark(item, origins.get(`${key}.${name.value}`));
+    }
+  }
+}
+
+/** Writes the origin after a scalar, and above other values. */
+function mark(value: unknown, origin: string | undefined): void {
+  const node = value as Node;
+  if (isMap(node) || isSeq(node)) node.commentBefore = ` ${origin}`;
+  else node.comment = ` ${origin}`;
+}

@@ -1,0 +1,207 @@
+import { readFile, rm, writeFile } from 'node:fs/promises';
+import type { LogLevel, TagChanges, Tags } from '@tserf/core';
+import {
+  byCodePoint,
+  changeTags,
+  downTag,
+  errorText,
+  oneAtATime,
+  tagsProblem,
+  withRemedy,
+} from '@tserf/core/internal';
+import type { AgentConfig } from '../../main/config/agent-config.js';
+import { readTagsFile, TagsFileError, writeTagsFile } from './tags-file.js';
+
+type TagSettings = Pick<AgentConfig, 'tags' | 'tagsFile' | 'protocol'>;
+type Log = (level: LogLevel, text: string) => void;
+/** Sends changes to the cluster. */
+type Announce = (changes: TagChanges) => Promise<void>;
+
+/** Plugins cause at most one change of the tag `down` in this time, however many services fail or flap: each change reaches all members. */
+const downPauseMs = 10_000;
+
+/** A tag that a plugin has set. */
+interface PluginTag {
+  readonly plugin: object;
+  readonly name: string;
+  readonly value: string;
+}
+
+/**
+ * The tags of this node: those of the configuration or of the tags file, with the changes made at run time
+ * (protocol/agent §17). Changes are applied one after another. Each is written to the file before it is sent to the
+ * cluster.
+ */
+export class LocalTags {
+  readonly #settings: TagSettings;
+  readonly #log: Log;
+  #tags: Tags;
+  /** They are not in the file, because only a running plugin can keep them current. */
+  #pluginTags: readonly PluginTag[] = [];
+  /** Resolves when all changes so far have been written and sent. */
+  readonly #inTurn = oneAtATime();
+  /** The tag `down` as the cluster knows it. */
+  #sentDown: string | undefined;
+  /** Keeps what the plugins have said in it over a restart. */
+  #downFile: string | undefined;
+  /** Runs after each change of it. */
+  #downPause: NodeJS.Timeout | undefined;
+
+  /**
+   * Reads the tags file, if there is one.
+   *
+   * @throws {TagsFileError} in Serf's words
+   */
+  static async open(settings: TagSettings, log: Log): Promise<LocalTags> {
+    const { tags, tagsFile } = settings;
+    refuseTagsTwice(settings);
+    const kept = tagsFile === undefined ? undefined : await readTagsFile(tagsFile);
+    if (kept === undefined) return new LocalTags(settings, tags, log);
+    log('INFO', `agent: Restored ${Object.keys(kept).length} tag(s) from ${tagsFile}`);
+    return new LocalTags(settings, kept, log);
+  }
+
+  private constructor(settings: TagSettings, tags: Tags, log: Log) {
+    this.#settings = settings;
+    this.#tags = { ...tags };
+    this.#sentDown = tags[downTag];
+    this.#log = log;
+  }
+
+  /** The tags of the operator and of the plugins. */
+  get current(): Tags {
+    return visibleTags(this.#tags, this.#pluginTags);
+  }
+
+  /**
+   * Keeps the tag `down` in a file, and begins with its last value: the node joins before its plugins have started, and a dead service would
+   * seem to be up meanwhile. After ten seconds, only what the plugins say counts.
+   */
+  async restoreDown(file: string, announce: Announce): Promise<void> {
+    this.#downFile = file;
+    const value = await readFile(file, 'utf8').catch(() => '');
+    const restored = [{ plugin: this, name: downTag, value }];
+    const tags = visibleTags(this.#tags, restored);
+    if (value === '' || tagsProblem(tags, this.#settings.protocol) !== undefined) return;
+    this.#pluginTags = restored;
+    this.#sentDown = tags[downTag];
+    const forget = () => this.setForPlugin(this, downTag, undefined, announce).catch(() => {});
+    setTimeout(forget, downPauseMs).unref();
+  }
+
+  /** Applies changes of a client. Rejects with Serf's text; the tags have changed only if `announce` timed out. */
+  update(changes: TagChanges, announce: Announce): Promise<void> {
+    return this.#change(announce, async () => {
+      const tags = changeTags(this.#tags, changes);
+      this.#checkSize(tags, this.#pluginTags);
+      await this.#keep(tags);
+      this.#tags = tags;
+      return [...Object.keys(changes.set ?? {}), ...(changes.delete ?? [])];
+    });
+  }
+
+  /** Sets a tag for a plugin; without a value, removes what the plugin has set. A change of the tag `down` may be sent later. */
+  setForPlugin(
+    plugin: object,
+    name: string,
+    value: string | undefined,
+    announce: Announce,
+  ): Promise<void> {
+    return this.#change(announce, async () => {
+      const others = this.#pluginTags.filter((tag) => tag.plugin !== plugin || tag.name !== name);
+      const changed = value === undefined ? others : [...others, { plugin, name, value }];
+      this.#checkSize(this.#tags, changed);
+      const before = visibleTags(this.#tags, this.#pluginTags)[name];
+      this.#pluginTags = changed;
+      if (name === downTag) return this.#keepDown().then(() => []);
+      return visibleTags(this.#tags, changed)[name] === before ? [] : [name];
+    });
+  }
+
+  /**
+   * Applies the difference between the tags of the old and the new configuration. Tags that were set at run time do not
+   * change. (Serf removes them, and empties the tags file.)
+   */
+  async reload(before: Tags, after: Tags, announce: Announce): Promise<void> {
+    const changed = Object.entries(after).filter(
+      ([name, value]) => !Object.hasOwn(before, name) || before[name] !== value,
+    );
+    const gone = Object.keys(before).filter((name) => !Object.hasOwn(after, name));
+    if (changed.length + gone.length === 0) return;
+    await this.update({ set: Object.fromEntries(changed), delete: gone }, announce);
+  }
+
+  /** Makes one change after another, and announces the tags that it returns. */
+  async #change(announce: Announce, change: () => Promise<readonly string[]>): Promise<void> {
+    const { announced } = await this.#inTurn(async () => {
+      const names = [...(await change())];
+      const tags = visibleTags(this.#tags, this.#pluginTags);
+      // A change that waits goes along with any other: this costs no message, and the other tags may need its room.
+      if (tags[downTag] !== this.#sentDown && (names.length > 0 || this.#downPause === undefined)) {
+        names.push(downTag);
+        this.#sentDown = tags[downTag];
+        this.#pauseDown(announce);
+      }
+      if (names.length === 0) return {};
+      const set = Object.entries(tags).filter(([name]) => names.includes(name));
+      const deleted = names.filter((name) => !Object.hasOwn(tags, name));
+      // Not awaited, so that the next change can start while this one is being sent.
+      return { announced: announce({ set: Object.fromEntries(set), delete: deleted }) };
+    });
+    await announced;
+  }
+
+  /** A full disk must not keep the tag from the cluster. */
+  async #keepDown(): Promise<void> {
+    const file = this.#downFile;
+    const value = visibleTags({}, this.#pluginTags)[downTag];
+    if (file !== undefined) await (value ? writeFile(file, value) : rm(file)).catch(() => {});
+  }
+
+  #pauseDown(announce: Announce): void {
+    clearTimeout(this.#downPause);
+    this.#downPause = setTimeout(() => {
+      this.#downPause = undefined;
+      this.#change(announce, async () => []).catch((error) =>
+        this.#log('WARN', `agent: Cannot send the tag ${downTag}: ${errorText(error)}`),
+      );
+    }, downPauseMs).unref();
+  }
+
+  /** Called before the tags are written; Serf writes first, and then cannot start with the file. */
+  #checkSize(tags: Tags, pluginTags: readonly PluginTag[]): void {
+    const problem = tagsProblem(visibleTags(tags, pluginTags), this.#settings.protocol);
+    if (problem !== undefined) throw new Error(problem);
+  }
+
+  async #keep(tags: Tags): Promise<void> {
+    const { tagsFile } = this.#settings;
+    if (tagsFile === undefined) return;
+    try {
+      await writeTagsFile(tagsFile, tags);
+    } catch (error) {
+      if (error instanceof TagsFileError) this.#log('ERR', `agent: ${error.message}`);
+      throw error;
+    }
+  }
+}
+
+/** The tags for the cluster. One that several plugins have set has the values of all. Those of the operator take precedence. */
+function visibleTags(tags: Tags, pluginTags: readonly PluginTag[]): Tags {
+  const values = new Map<string, string>();
+  for (const { name, value } of pluginTags) {
+    const others = values.get(name);
+    const all = others === undefined ? [value] : `${others},${value}`.split(',');
+    values.set(name, [...new Set(all)].sort(byCodePoint).join(','));
+  }
+  return { ...Object.fromEntries(values), ...tags };
+}
+
+/** @throws {TagsFileError} if the configuration has both tags and a tags file */
+function refuseTagsTwice({ tags, tagsFile }: TagSettings): void {
+  if (tagsFile === undefined || Object.keys(tags).length === 0) return;
+  throw withRemedy(
+    new TagsFileError('Tags config not allowed while using tag files'),
+    'the tags file contains the tags: remove -tag, -role, tags and role',
+  );
+}

@@ -1,0 +1,127 @@
+import type { LogLevel } from '@tserf/core';
+import { errorCode, errorText, pause } from '@tserf/core/internal';
+import type { Log, LogRecord } from '../log/log-record.js';
+import { AgentStartError } from '../start-error.js';
+import { Channel } from './channel.js';
+import { facilities } from './check-settings.js';
+
+/** The sockets of syslog daemons, in the order in which they are tried (protocol/agent §12.5). */
+const socketPaths = ['/dev/log', '/var/run/syslog', '/var/run/log'];
+
+/** Time between attempts to reach a daemon that has stopped. */
+const retryMs = 5_000;
+
+/** How much may wait for a daemon that reads nothing. Further records are dropped and counted. */
+const waitingLimitBytes = 1_048_576;
+
+export interface SyslogOptions {
+  /** The name of a syslog facility, in upper case. */
+  readonly facility: string;
+  /** Default: the usual sockets of syslog daemons. */
+  readonly paths?: readonly string[];
+  /** Called when records are lost. Its record may be passed to `write` again. */
+  readonly log: Log;
+}
+
+/** Writes log records to the syslog daemon of this machine, without waiting for the daemon. */
+export class Syslog {
+  readonly #options: SyslogOptions;
+  readonly #ended = new AbortController();
+  #channel: Channel | undefined;
+  #lost = 0;
+
+  /** @throws {AgentStartError} when no daemon listens, as in Serf */
+  static async open(options: SyslogOptions): Promise<Syslog> {
+    const errors: unknown[] = [];
+    const channel = await firstChannel(options.paths ?? socketPaths, errors);
+    if (channel === undefined) {
+      const cause = errors.find((error) => !isSilence(error));
+      const remedy =
+        cause === undefined
+          ? 'no daemon listens at /dev/log, /var/run/syslog or /var/run/log: start one, or remove -syslog'
+          : errorText(cause);
+      const text = 'Syslog setup failed: Unix syslog delivery error';
+      throw new AgentStartError('SYSLOG_FAILED', text, { cause, remedy });
+    }
+    const syslog = new Syslog(options);
+    void syslog.#keepOpen(channel);
+    return syslog;
+  }
+
+  private constructor(options: SyslogOptions) {
+    this.#options = options;
+  }
+
+  write({ level, text }: LogRecord): void {
+    const channel = this.#channel;
+    if (channel === undefined || channel.waitingBytes > waitingLimitBytes) {
+      this.#lost += 1;
+      return;
+    }
+    if (this.#lost > 0) {
+      const lost = `agent: ${this.#lost} log records were lost because the syslog daemon did not accept them`;
+      this.#lost = 0;
+      channel.write(priority(this.#options.facility, 'WARN'), lost);
+    }
+    channel.write(priority(this.#options.facility, level), text);
+  }
+
+  /** Writes the last records, for up to a second. Safe to call twice. */
+  async close(): Promise<void> {
+    this.#ended.abort();
+    const channel = this.#channel;
+    this.#channel = undefined;
+    await channel?.close();
+  }
+
+  async #keepOpen(first: Channel): Promise<void> {
+    const { signal } = this.#ended;
+    for (let channel: Channel | undefined = first; !signal.aborted; ) {
+      this.#channel = channel;
+      const reason = await channel?.closed;
+      if (signal.aborted) break;
+      this.#channel = undefined;
+      if (reason !== undefined) {
+        this.#options.log('WARN', `agent: syslog is not available, records are lost: ${reason}`);
+      }
+      await pause(retryMs, signal);
+      channel = signal.aborted
+        ? undefined
+        : await firstChannel(this.#options.paths ?? socketPaths, []);
+      if (signal.aborted) await channel?.close();
+    }
+  }
+}
+
+/** No daemon listens at a path. */
+function isSilence(error: unknown): boolean {
+  return ['ENOENT', 'ECONNREFUSED'].includes(errorCode(error) ?? '');
+}
+
+async function firstChannel(
+  paths: readonly string[],
+  errors: unknown[],
+): Promise<Channel | undefined> {
+  for (const path of paths) {
+    try {
+      return await Channel.open(path);
+    } catch (error) {
+      errors.push(error);
+    }
+  }
+  return undefined;
+}
+
+/** As in Serf, where INFO is logged as NOTICE (protocol/agent §12.5). */
+const severities: { readonly [level in LogLevel]: number } = {
+  TRACE: 7,
+  DEBUG: 6,
+  INFO: 5,
+  WARN: 4,
+  ERR: 3,
+};
+
+/** The priority of a record. `facility` is one of the names above. */
+export function priority(facility: string, level: LogLevel): number {
+  return (facilities[facility] ?? 0) * 8 + severities[level];
+}

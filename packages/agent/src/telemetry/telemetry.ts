@@ -1,0 +1,88 @@
+import { hostname } from 'node:os';
+import { after, type Metric, Metrics, type Timer } from '@tserf/core/internal';
+import type { AgentConfig } from '../main/config/agent-config.js';
+import { RareLog } from '../system/log/rare-log.js';
+import { agentMetrics, measureRuntime } from './agent-metrics.js';
+import { MetricLines, metricText } from './metric-lines.js';
+import { MetricsSink } from './metrics-sink.js';
+import { dialTcp, dialUdp } from './wire.js';
+
+/** How often metrics are sent. */
+const sendMs = 1_000;
+
+export interface TelemetryParts {
+  readonly config: Pick<AgentConfig, 'statsdAddr' | 'statsiteAddr'>;
+  /** Reads the metrics of the engine. */
+  readonly readEngine: () => Promise<readonly Metric[]>;
+  readonly log: ConstructorParameters<typeof RareLog>[0];
+}
+
+/** Serf's telemetry (protocol/agent §13): sends metrics to statsd and statsite, and prints them at SIGUSR1. */
+export class Telemetry {
+  /** The registry of this thread. */
+  readonly metrics = new Metrics(agentMetrics);
+  readonly #parts: TelemetryParts;
+  readonly #lines = new MetricLines(nameOf);
+  readonly #stopMeasuring = measureRuntime(this.metrics);
+  readonly #sinks: readonly MetricsSink[];
+  #timer: Timer | undefined;
+  #isStopped = false;
+
+  constructor(parts: TelemetryParts) {
+    this.#parts = parts;
+    this.#sinks = sinksOf(parts);
+    if (this.#sinks.length > 0) this.#schedule();
+  }
+
+  /** All metrics of the agent and its engine, with totals since the start. Rejects when the engine has ended. */
+  async read(): Promise<readonly Metric[]> {
+    return [...(await this.#parts.readEngine()), ...this.metrics.read()];
+  }
+
+  /** All metrics with their totals since the start, one line each, for people. */
+  async dump(): Promise<string> {
+    const lines = (await this.read()).map(metricText).sort();
+    return `${lines.join('\n')}\n`;
+  }
+
+  /** Stopping twice is harmless. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+    this.#stopMeasuring();
+    for (const sink of this.#sinks) sink.stop();
+  }
+
+  #schedule(): void {
+    this.#timer = after(sendMs, () => void this.#send());
+  }
+
+  async #send(): Promise<void> {
+    try {
+      const metrics = await this.read();
+      if (this.#isStopped) return;
+      const lines = this.#lines.since(metrics);
+      for (const sink of this.#sinks) sink.write(lines);
+    } catch {
+      // The engine has ended, and the agent is about to: `closed` reports the reason.
+    }
+    if (!this.#isStopped) this.#schedule();
+  }
+}
+
+/** The names of gauges contain the host name: several machines would overwrite each other's values. */
+function nameOf({ type, name, label }: Metric): string {
+  const machine = type === 'gauge' ? `.${hostname()}` : '';
+  return `serf-agent${machine}.${name}${label === undefined ? '' : `.${label}`}`;
+}
+
+function sinksOf({ config, log }: TelemetryParts): MetricsSink[] {
+  const troubles = new RareLog(log);
+  const { statsdAddr, statsiteAddr } = config;
+  return [
+    { name: 'statsd', address: statsdAddr, dial: dialUdp },
+    { name: 'statsite', address: statsiteAddr, dial: dialTcp },
+  ].flatMap(({ address, ...server }) =>
+    address === undefined ? [] : [new MetricsSink({ ...server, address, troubles })],
+  );
+}

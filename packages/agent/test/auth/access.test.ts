@@ -1,0 +1,302 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { Client } from '@tserf/client';
+import { eventResultsQuery, handlersQuery } from '@tserf/client/protocol';
+import { onlyTserf } from '@tserf/core/internal';
+import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
+import { Access } from '../../src/auth/access.js';
+import { Budget } from '../../src/auth/budget.js';
+import type { Action } from '../../src/auth/rights.js';
+import { handlerConfig } from '../../src/handlers/handler-config.js';
+import { defaultConfig } from '../../src/main/config/agent-config.js';
+import { eventually } from '../running.js';
+import { type GuardedAgent, startGuarded } from './guarded-agent.js';
+
+vi.setConfig({ testTimeout: 60_000, hookTimeout: 120_000 });
+
+let guarded: GuardedAgent;
+beforeAll(async () => {
+  guarded = await startGuarded();
+});
+afterEach(() => guarded.reset());
+afterAll(() => guarded.stop());
+
+const lacks = (right: string) => `lacks the right '${right}'`;
+const targeted = { filterTags: onlyTserf };
+const next = async <T>(records: AsyncIterable<T>): Promise<T> =>
+  (await records[Symbol.asyncIterator]().next()).value;
+
+test.each([
+  [{}, false, ['all']],
+  [{}, true, ['read']],
+  [{ tokens: [{ name: 'ci', sha256: '', permissions: [] }] }, false, ['read']],
+  [{ rpcAnonymous: 'all' as const }, true, ['all']],
+  [{ rpcAnonymous: 'none' as const }, false, []],
+  [{ rpcAnonymous: 'all' as const, rpcAuth: 'secret' }, false, []],
+])('with %j and a privileged plugin: %s, no token gives %j', (config, isPrivileged, rights) => {
+  const access = new Access({ ...defaultConfig, ...config });
+  access.setPrivileged(isPrivileged);
+
+  expect(access.anonymous.list).toEqual(rights);
+  expect(access.rightsOf('')).toBeUndefined();
+});
+
+describe('a client without a token', () => {
+  test('reads the state', async () => {
+    await using client = await guarded.connect();
+
+    await Promise.all([client.stats(), client.handlers(), client.coordinate('a')]);
+    expect(await client.membersFiltered({ name: 'a' })).toHaveLength(1);
+    expect(
+      await next(await client.query(handlersQuery, undefined, { filterTags: onlyTserf })),
+    ).toMatchObject({ from: 'a' });
+    expect((await client.request('power', '{"type":"status"}\n')).text).toBe('done');
+  });
+
+  test.each<[Action, (client: Client) => Promise<unknown>]>([
+    ['keys', (client) => client.listKeys()],
+    ['keys', (client) => client.installKey('x')],
+    ['join', (client) => client.join(['127.0.0.1:1'])],
+    ['leave', (client) => client.leave()],
+    ['force-leave', (client) => client.forceLeave('b')],
+    ['tags', (client) => client.updateTags({})],
+    ['tags:role', (client) => client.updateTags({ delete: ['role'] })],
+    ['monitor', (client) => client.monitor()],
+    ['monitor', (client) => client.events({ filter: 'member-join,user' })],
+    ['respond', (client) => client.events({ filter: 'query' })],
+    ['event:x', (client) => client.event('x')],
+    ['event:x', (client) => client.query(eventResultsQuery, 'x')],
+    ['query:load', (client) => client.query('load')],
+    ['all', (client) => client.query('_serf_tserf_deploy')],
+    ['all', (client) => client.query('_serf_tserf_audit', '{"offset":0}')],
+    ['plugin:exec', (client) => client.query('_serf_tserf_exec', '{}')],
+    ['all', (client) => client.query('_serf_tserf_uptime', '{}')],
+    ['all', (client) => client.query('_serf_ping', undefined, { relayFactor: 255 })],
+    ['all', (client) => client.query('_serf_ping', undefined, { filterTags: { a: '(' } })],
+    [
+      'all',
+      (client) => client.query('_serf_ping', undefined, { filterTags: { ...onlyTserf, a: '(' } }),
+    ],
+    ['all', (client) => client.temporaryToken({ permissions: ['all'] })],
+    ['plugin:power', (client) => client.request('power', '{"type":"status","type":"order"}')],
+    ['plugin:power', (client) => client.request('power', '{"type":"status"}\n{"type":"order"}')],
+    ['plugin', (client) => client.request('power', new Uint8Array(16_000_000))],
+  ])('is refused what needs %s (%#)', async (right, attempt) => {
+    await using client = await guarded.connect();
+
+    await expect(attempt(client)).rejects.toThrow(lacks(right));
+  });
+
+  test('leaves the members time to answer a query', async () => {
+    await using client = await guarded.connect();
+    using query = vi.spyOn(guarded.agent, 'query');
+
+    await client.query(handlersQuery, undefined, { timeoutMs: 1 });
+
+    expect(query.mock.lastCall?.[2].timeoutMs).toBe(1_000);
+  });
+
+  test('cannot block the agent with many patterns', async () => {
+    await using client = await guarded.connect();
+    const tags = Object.fromEntries(Array.from({ length: 500 }, (_, tag) => [tag, '.{1000}']));
+
+    await expect(client.membersFiltered({ tags })).rejects.toThrow('more than 32 tags');
+  });
+
+  test('sees only the changes of members in a stream of everything', async () => {
+    await using client = await guarded.connect();
+    await using owner = await Client.connect({ address: guarded.socket });
+    const events = await client.events();
+
+    await owner.event('password', 'secret');
+    await owner.query('password', 'secret');
+    await owner.updateTags({ set: { step: 'last' } });
+
+    for await (const event of events) {
+      expect(event.type).toMatch(/^member-/);
+      if ('members' in event && event.members[0]?.tags['step'] === 'last') break;
+    }
+  });
+
+  test('waits for its turn in a flood of queries, while a client with a token does not', async () => {
+    await using flooding = await guarded.connect();
+    await using other = await guarded.connectWith('read');
+    const beganMs = performance.now();
+    let sent = 0;
+
+    for (let count = 0; count < 250; count++)
+      flooding.query('_serf_ping').then(
+        () => sent++,
+        () => {},
+      );
+    await eventually(() => sent >= 35);
+    for (let count = 0; count < 20; count++) await other.query('_serf_ping');
+
+    expect(sent).toBeLessThan(33 + (performance.now() - beganMs) / 100);
+  });
+
+  test('displaces only its own kind, also with the tokens that it makes', async () => {
+    await using reader = await guarded.connectWith('read');
+    await using first = await guarded.connect();
+    const { token } = await first.temporaryToken();
+    const flood: Client[] = [];
+
+    while (flood.length < 520) flood.push(await guarded.connect(token));
+
+    expect(await reader.members()).toHaveLength(1);
+    await expect(first.members()).rejects.toThrow('client closed');
+    await Promise.all(flood.map((client) => client.close()));
+  });
+});
+
+describe('a token', () => {
+  test('allows the names in its rights only', async () => {
+    await using client = await guarded.connectWith('event:deploy', 'event:app-*', 'tags:v');
+
+    await client.event('deploy');
+    await client.event('app-start');
+    await client.query('_tserf_event:deploy', 'x', targeted);
+    for (const name of ['deploy2', 'deploy:x', '*', 'app', ''])
+      await expect(client.event(name)).rejects.toThrow(lacks(`event:${name}`));
+    await expect(client.query('_tserf_event:deploy')).rejects.toThrow(lacks('all'));
+    await expect(client.updateTags({ set: { v: '1', role: 'db' } })).rejects.toThrow('tags:role');
+    await expect(client.members()).rejects.toThrow("token 'ci' lacks the right 'read'");
+  });
+
+  test('has one limit for the queries and streams of all its connections', async () => {
+    await using one = await guarded.connectWith('query:slow', 'respond:never');
+    await using other = await guarded.connect((await one.temporaryToken()).token);
+    const successes = async (open: (client: Client) => Promise<unknown>) => {
+      const attempts = Array.from({ length: 300 }, (_, index) => open(index % 2 ? one : other));
+      return (await Promise.allSettled(attempts)).filter(({ status }) => status === 'fulfilled')
+        .length;
+    };
+
+    expect(await successes((client) => client.query('slow', '', { timeoutMs: 60_000 }))).toBe(256);
+    expect(await successes((client) => client.events({ filter: 'query:never' }))).toBe(256);
+  });
+
+  test('waits for its turn also with requests that are refused', async () => {
+    await using client = await guarded.connectWith('event:x');
+    using turns = vi.spyOn(Budget.prototype, 'local');
+
+    await Promise.allSettled([client.members(), client.event('y')]);
+
+    expect(turns.mock.calls.map(([holder]) => holder)).toEqual(["token 'ci'", "token 'ci'"]);
+  });
+
+  test('has one limit for its requests to plugins, also when their clients have gone', async () => {
+    await using client = await guarded.connectWith('plugin:power');
+    const { token } = await client.temporaryToken({ ttlMs: 600_000 });
+    let finish = () => {};
+    const slow = new Promise<undefined>((resolve) => {
+      finish = () => resolve(undefined);
+    });
+    using requests = vi.spyOn(guarded.agent, 'request').mockReturnValue(slow);
+    const others = await Promise.all(Array.from({ length: 64 }, () => guarded.connect(token)));
+    for (const other of others) other.request('power').catch(() => {});
+    await vi.waitFor(() => expect(requests).toHaveBeenCalledTimes(64), { timeout: 30_000 });
+    await Promise.all(others.map((other) => other.close()));
+
+    await expect(client.request('power')).rejects.toThrow('More than 64 requests');
+    finish();
+    await client.request('power');
+  });
+
+  test('pays for the time that the patterns of a query take', async () => {
+    await using client = await guarded.connectWith('query:x');
+    using turns = vi.spyOn(Budget.prototype, 'local');
+
+    await client.query('x', undefined, { filterTags: { role: '.{1000}' } });
+
+    expect(turns.mock.settledResults).toMatchObject([{ value: { whenQueued: expect.anything() } }]);
+  });
+
+  test('cannot fill the log or the memory with requests that are too large', async () => {
+    await using client = await guarded.connectWith('event:x');
+    await using owner = await Client.connect({ address: guarded.socket });
+    const warned = vi.fn();
+    const { stop } = guarded.agent.logs.follow('WARN', warned);
+
+    await Promise.allSettled(Array.from({ length: 300 }, () => client.event('x', 'x'.repeat(600))));
+    stop();
+
+    expect(warned.mock.calls.length).toBeLessThan(150);
+    await expect(client.event('x', 'x'.repeat(70_000))).rejects.toThrow('client closed');
+    await expect(owner.updateTags({ delete: Array(70_000).fill('x') })).rejects.toThrow(
+      'client closed',
+    );
+  });
+
+  test('for queries sends no events and no internal queries', async () => {
+    await using client = await guarded.connectWith('query');
+
+    await expect(client.query('_tserf_event:x', '', targeted)).rejects.toThrow(lacks('event:x'));
+    await expect(client.query('_serf_tserf_deploy')).rejects.toThrow(lacks('all'));
+  });
+
+  test('that sees queries needs another right to answer, and sees no internal ones', async () => {
+    await using watcher = await guarded.connectWith('monitor');
+    await using responder = await guarded.connectWith('respond:load');
+    const seen = await watcher.events({ filter: 'query' });
+    const asked = await responder.events({ filter: 'query:load' });
+
+    await guarded.agent.query('_serf_tserf_deploy', Buffer.from('secret'), {});
+    await guarded.agent.query('load', undefined, { timeoutMs: 50_000 });
+
+    const one = await next(seen);
+    const other = await next(asked);
+    if (one.type !== 'query' || other.type !== 'query') throw new Error('expected queries');
+    await expect(one.respond('forged')).rejects.toThrow(lacks('respond:load'));
+    await other.respond('1');
+  });
+
+  test('that a reload removes loses its streams, and the tokens that it has made', async () => {
+    await using client = await guarded.connectWith('monitor');
+    const events = await client.events({ filter: 'user:never' });
+    await using child = await guarded.connect((await client.temporaryToken()).token);
+
+    await guarded.reset();
+
+    await expect(next(events)).rejects.toThrow('client closed');
+    await expect(child.monitor()).rejects.toThrow('client closed');
+  });
+
+  test('that is temporary expires, and cannot be renewed by itself', () => {
+    vi.useFakeTimers({ toFake: ['setTimeout'] });
+    const access = new Access(defaultConfig);
+    const { token, rights } = access.issue(access.owner, ['event'], 1_000);
+    expect(access.rightsOf(token)?.list).toEqual(['event']);
+    expect(() => access.issue(rights, [], 1_000)).toThrow('cannot make further tokens');
+
+    vi.advanceTimersByTime(1_000);
+    vi.useRealTimers();
+
+    expect([access.rightsOf(token), rights.list]).toEqual([undefined, []]);
+  });
+});
+
+test("scripts get the rights of their entry while they run; those in Serf's form keep all", async () => {
+  const { agent, folder } = guarded;
+  const names = ['serf', 'plain', 'tagging'];
+  for (const name of names) writeFileSync(join(folder, name), '');
+  const script = (name: string) =>
+    `cd ${folder}; printf %s $SERF_RPC_AUTH > ${name}; while [ -e serf -a ! -e end ]; do sleep 0.05; done`;
+  const rights = () =>
+    names.map((name) => agent.access.rightsOf(readFileSync(join(folder, name), 'utf8'))?.list);
+  await agent.reload({
+    ...agent.config,
+    eventHandlers: [`user:run=${script('serf')}`],
+    handlers: [
+      ...agent.config.handlers,
+      handlerConfig({ on: 'user:run', script: script('plain') }),
+      handlerConfig({ on: 'user:run', script: script('tagging'), permissions: ['tags'] }),
+    ],
+  });
+
+  await agent.event('run', undefined, false);
+
+  await expect.poll(rights, { timeout: 30_000 }).toEqual([['all'], ['read'], ['tags']]);
+  writeFileSync(join(folder, 'end'), '');
+  await expect.poll(rights, { timeout: 30_000 }).toEqual([['all'], undefined, undefined]);
+});

@@ -1,0 +1,46 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Client } from '@tserf/client';
+import { newToken } from '../../src/auth/access.js';
+import type { Action } from '../../src/auth/rights.js';
+import { handlerConfig } from '../../src/handlers/handler-config.js';
+import { startAgent } from '../../src/main/start-agent.js';
+
+const plugin = `export default { name: 'power', privileged: true, reads: ['status'], onRequest: () => 'done' };`;
+
+export type GuardedAgent = Awaited<ReturnType<typeof startGuarded>>;
+
+/** An agent with a privileged plugin. With `rpc_socket`, clients of the same user stay on TCP, as those of other users do. */
+export async function startGuarded() {
+  const folder = mkdtempSync(join(tmpdir(), 'tserf-access-'));
+  writeFileSync(join(folder, 'power.mjs'), plugin);
+  const socket = join(folder, 'rpc.sock');
+  const agent = await startAgent({
+    node: 'a',
+    bind: { host: '127.0.0.1', port: 0 },
+    rpcAddr: '127.0.0.1:0',
+    rpcSocket: socket,
+    handlers: [handlerConfig({ use: './power.mjs' }, folder)],
+  });
+  const first = agent.config;
+  const connect = (authKey = '') =>
+    Client.connect({ address: `127.0.0.1:${agent.rpcAddress.port}`, authKey });
+  return {
+    agent,
+    folder,
+    socket,
+    connect,
+    reset: () => agent.reload(first),
+    async connectWith(...permissions: Action[]) {
+      const { token, sha256 } = newToken();
+      const tokens = [...agent.config.tokens, { name: 'ci', sha256, permissions }];
+      await agent.reload({ ...agent.config, tokens });
+      return connect(token);
+    },
+    async stop() {
+      await agent.shutdown();
+      rmSync(folder, { recursive: true });
+    },
+  };
+}

@@ -1,0 +1,28 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { newTickets } from '../../../../signing/src/commands/tickets.js';
+import { Operators, type OperatorsHost } from '../../../../signing/src/verifier/operators.js';
+import { TestKey } from '../../../../signing/test/keys.js';
+import { auditResponder, auditSubject } from '../../../src/auth/operators/audit-page.js';
+import { temporaryFolder } from '../../http/served-agent.js';
+
+test('the audit log is sent only for a fresh order, with the ticket for this node', async () => {
+  const folder = temporaryFolder();
+  const ada = TestKey.make(folder, 'ada');
+  const path = join(folder, 'audit');
+  const files = { operators: join(folder, 'operators') };
+  writeFileSync(path, 'log');
+  writeFileSync(files.operators, `ada namespaces="audit@tserf" ${ada.line}`);
+  const policy = () => ({ cluster: 'test', signatures: 'log', files });
+  const respond = auditResponder(path, 'web-1', new Operators({ policy } as OperatorsHost));
+  const { ticketKey, ticketFor } = newTickets();
+  const sign = (atMs: number) => ada.order({ ...auditSubject, ticketKey, atMs }, 'audit@tserf');
+  const read = (order: string, node: string) =>
+    respond({ text: JSON.stringify({ offset: 0, order, ticket: ticketFor(node) }) });
+
+  expect(await read('', 'web-1')).toBe('{"bytes":"","problem":"the order is not signed"}');
+  expect(await read(sign(Date.now()), 'evil')).toContain('has not sent the order to this node');
+  expect(await read(sign(Date.now() - 600_000), 'web-1')).toContain('expired');
+  expect(await read(sign(Date.now()), 'web-1')).toContain(btoa('log'));
+});

@@ -1,0 +1,142 @@
+import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, test, vi } from 'vitest';
+import { Operators, type OrderPolicy } from '../../../../signing/src/verifier/operators.js';
+import { TestKey } from '../../../../signing/test/keys.js';
+import { AuditLog, type AuditRecord } from '../../../src/auth/operators/audit-log.js';
+import { UsedOrders } from '../../../src/auth/operators/used-orders.js';
+import { fuzz, signedEvents } from './fuzz.js';
+
+const root = mkdtempSync(join(tmpdir(), 'tserf-operators-'));
+afterAll(() => rmSync(root, { recursive: true }));
+const ada = TestKey.make(root, 'ada');
+const hour = 3_600_000;
+
+async function startNode(
+  signatures: OrderPolicy['signatures'] = 'require',
+  folder = mkdtempSync(`${root}/`),
+) {
+  const files = { operators: join(folder, 'operators'), revokedKeys: join(folder, 'revoked') };
+  writeFileSync(files.operators, `ada ${ada.line}`);
+  writeFileSync(files.revokedKeys, '');
+  const path = join(folder, 'audit');
+  const syslog = { write: vi.fn() };
+  const operators = new Operators({
+    policy: () => ({ cluster: 'test', signatures, files }),
+    self: () => ({ name: 'web-1', tags: { role: 'web' } }),
+    used: await UsedOrders.open(join(folder, 'used')),
+    audit: new AuditLog({ path, node: 'web-1', log: () => {}, syslog }),
+  });
+  return {
+    folder,
+    files,
+    syslog,
+    refusal: async (text: string, isStrict = false) =>
+      (await operators.accept(text, { action: 'deploy', item: 'shop', isStrict })).refusal,
+    records: (): AuditRecord[] =>
+      readFileSync(path, 'utf8')
+        .trim()
+        .split('\n')
+        .map((line) => JSON.parse(line)),
+  };
+}
+
+test.for([
+  [{ cluster: 'staging' }, "for the cluster 'staging', and this is 'test'"],
+  [{ item: 'blog' }, 'for something else'],
+  [{ to: { role: 'db' } }, 'role=web does not match db'],
+  [{ to: { role: '(' } }, 'invalid pattern'],
+  [{ atMs: Date.now() + hour }, 'in the future (is the clock'],
+  [{ atMs: Date.now() - hour }, 'ago (is the clock'],
+  [{ atMs: Date.now() - hour, expiresMs: Date.now() + hour }, 'expired'],
+] as const)('an order is refused: $1', async ([fields, reason]) => {
+  expect(await (await startNode()).refusal(ada.order(fields))).toContain(reason);
+});
+
+test('no order is accepted twice: not at the same time, and not after a restart', async () => {
+  const node = await startNode();
+  const orders = [1, 2, 3, 4, 5].map((ms) => ada.order({ atMs: Date.now() + ms }));
+  const used = 'the order was used before';
+
+  for (const order of orders)
+    expect(await Promise.all([node.refusal(order), node.refusal(order)])).toEqual([
+      undefined,
+      used,
+    ]);
+
+  const restarted = await startNode('require', node.folder);
+  for (const order of orders) expect(await restarted.refusal(`${order}\nmore`)).toBe(used);
+});
+
+test('a forgotten order counts as used, but no signer can crowd out the orders of others', async () => {
+  const used = await UsedOrders.open(join(root, 'used'), 4);
+  const nowMs = Date.now();
+  const add = (ms: number, signer: string) => used.add(nowMs + ms, '{}', signer);
+
+  for (const ms of [1, 2, 3, 4, 5]) expect(await add(ms - hour, 'ada')).toBeUndefined();
+  for (const ms of [1, 5]) expect(await add(ms - hour, 'renamed')).toContain('used before');
+  for (const ms of [1, 2, 3, 4]) await add(ms, 'thief');
+
+  expect(await add(5, 'thief')).toContain('thief has given 2 orders');
+  expect(await add(0, 'ada')).toBeUndefined();
+});
+
+test('a forged order brings no control characters into the audit log', async () => {
+  const { refusal, records, folder } = await startNode();
+
+  await refusal('\x1b[2J\x9b2J');
+
+  expect(readFileSync(join(folder, 'audit'), 'utf8')).toMatch(/^[ -~]+\n$/);
+  expect(records()).toMatchObject([{ order: '\x1b[2J\x9b2J' }]);
+});
+
+test('a padded signature is refused', async () => {
+  expect(await (await startNode()).refusal(`${ada.order()}!!!`)).toContain('not signed');
+});
+
+test('a change of the files needs no reload, and files that cannot be trusted allow nothing', async () => {
+  const { files, refusal } = await startNode();
+  const refuses = (reason: string) =>
+    vi.waitFor(async () => expect(await refusal(ada.order())).toContain(reason), 20_000);
+  expect(await refusal(ada.order())).toBeUndefined();
+
+  writeFileSync(files.revokedKeys, ada.line);
+  await refuses('the key of ada is revoked');
+  rmSync(files.revokedKeys);
+  await refuses(`cannot read ${files.revokedKeys}`);
+  chmodSync(files.operators, 0o666);
+  await refuses('all users may change');
+});
+
+test("with 'signatures: log', the audit log and syslog say what would be refused", async () => {
+  const { refusal, records, syslog } = await startNode('log');
+
+  expect(await refusal('{}')).toBeUndefined();
+  expect(await refusal('{}', true)).toBe('the order is not signed');
+
+  expect(records()).toMatchObject([
+    { node: 'web-1', result: 'tolerated', reason: 'the order is not signed' },
+    { result: 'refused' },
+  ]);
+  expect(syslog.write.mock.calls[0]?.[0].text).toBe(`audit: ${JSON.stringify(records()[0])}`);
+});
+
+test('a flood of forged orders neither fills the audit log nor keeps a real one out of it', async () => {
+  const { refusal, records } = await startNode();
+  const order = ada.order();
+
+  for (let count = 0; count < 100; count += 1) await refusal(`${count}`.padEnd(30_000, 'x'));
+  await refusal(order);
+
+  const last = records().at(-1);
+  expect(JSON.stringify(records()).length).toBeLessThan(20_000);
+  expect(last).toMatchObject({ result: 'accepted', signer: 'ada', skipped: 80 });
+  expect(`${last?.order}\n${last?.signature}`).toBe(order);
+});
+
+test('no damaged order reaches a handler', async () => {
+  const refusals = await fuzz(signedEvents, 5_000);
+
+  expect(refusals.get('the signature does not match the order')).toBeGreaterThan(100);
+});

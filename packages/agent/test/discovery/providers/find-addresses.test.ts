@@ -1,0 +1,139 @@
+import { createSocket } from 'node:dgram';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type Answer, decode, encode } from 'dns-packet';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { findAddresses } from '../../../src/discovery/providers/find-addresses.js';
+
+let folder: string;
+beforeAll(() => {
+  folder = mkdtempSync(join(tmpdir(), 'tserf-providers-'));
+});
+afterAll(() => rmSync(folder, { recursive: true }));
+
+/** Writes a provider that resolves to the value of this expression. */
+function provider(name: string, expression: string): void {
+  writeFileSync(
+    join(folder, name),
+    `export default { async resolve(config, signal) { return ${expression}; } };`,
+  );
+}
+
+describe('a provider in a file', () => {
+  test('gets the keys of the address, and answers with addresses', async () => {
+    provider('one.mjs', '["10.0.0.1", "10.0.0.2:" + config.port, "10.0.0.1", "[::1]:7000"]');
+
+    expect(await findAddresses('provider=./one.mjs port=7000', { folder })).toEqual([
+      '10.0.0.1',
+      '10.0.0.2:7000',
+      '[::1]:7000',
+    ]);
+  });
+
+  test('may find machines without an address', async () => {
+    provider('two.mjs', '[undefined, null, "", "10.0.0.1", "undefined", "undefined:7946", 5]');
+
+    expect(await findAddresses('provider=./two.mjs', { folder })).toEqual(['10.0.0.1']);
+  });
+
+  test.each([
+    ['nothing.mjs', 'undefined', 'found undefined, not a list'],
+    // The error repeats a secret.
+    [
+      'refused.mjs',
+      'Promise.reject(new Error("401 for key " + config.api_key))',
+      '401 for key ***',
+    ],
+  ])('%s fails with a message about it', async (file, expression, message) => {
+    provider(file, expression);
+
+    const found = findAddresses(`provider=./${file} api_key=hunter2`, { folder });
+
+    await expect(found).rejects.toThrow(`provider=./${file}: ${message}`);
+  });
+
+  test('ends when the signal is aborted, also if the provider ignores it', async () => {
+    provider('slow.mjs', 'new Promise(() => {})');
+    const ending = new AbortController();
+
+    const found = findAddresses('provider=./slow.mjs', { folder, signal: ending.signal });
+    ending.abort();
+
+    await expect(found).rejects.toThrow('aborted');
+  });
+});
+
+test('a provider in a package is found from the folder of the configuration', async () => {
+  const home = join(folder, 'node_modules', 'tserf-consul');
+  mkdirSync(home, { recursive: true });
+  writeFileSync(join(home, 'package.json'), '{ "type": "module", "exports": "./index.js" }');
+  writeFileSync(join(home, 'index.js'), 'export default { resolve: async () => ["10.0.0.9"] };');
+
+  expect(await findAddresses('provider=tserf-consul', { folder })).toEqual(['10.0.0.9']);
+});
+
+test.each([
+  ['provider=asw tag_key=a', "there is no provider 'asw' (did you mean aws?)"],
+  ['provider=gce', "there is no provider 'gce' (known: dns, aws, docker)"],
+  ['provider=./none.mjs', 'there is no file '],
+  ['provider=dns nam=x', "'nam': unknown key, did you mean 'name'?"],
+  ['provider=dns', "'name' is missing"],
+])('%s is refused', async (text, message) => {
+  await expect(findAddresses(text, { folder })).rejects.toThrow(message);
+});
+
+describe('provider=dns', () => {
+  const records: Answer[] = [
+    { type: 'A', name: 'seeds.test', data: '10.0.0.1' },
+    { type: 'A', name: 'seeds.test', data: '10.0.0.2' },
+    { type: 'AAAA', name: 'seeds.test', data: 'fd00::1' },
+    { type: 'A', name: 'old.test', data: '10.0.0.3' },
+    { type: 'SRV', name: '_serf._tcp.test', data: { target: 'seeds.test', port: 7000 } },
+    { type: 'SRV', name: '_serf._tcp.test', data: { target: 'old.test', port: 7001 } },
+    { type: 'SRV', name: '_serf._tcp.test', data: { target: 'gone.test', port: 7002 } },
+  ];
+  const server = createSocket('udp4');
+  let address: string;
+  beforeAll(async () => {
+    server.on('message', (bytes, { port }) => {
+      const { id, questions = [] } = decode(bytes);
+      const answers = records.filter(({ name, type }) =>
+        questions.some((asked) => asked.name === name && asked.type === type),
+      );
+      const isKnown = records.some(({ name }) => name === questions[0]?.name);
+      const reply = encode({ type: 'response', id, flags: isKnown ? 0 : 3, questions, answers });
+      server.send(reply, port, '127.0.0.1');
+    });
+    await new Promise<void>((resolve) => server.bind(0, '127.0.0.1', resolve));
+    address = `127.0.0.1:${server.address().port}`;
+  });
+  afterAll(() => void server.close());
+
+  test('finds the IPv4 and IPv6 addresses of a host', async () => {
+    const found = await findAddresses(`provider=dns name=seeds.test server=${address}`);
+
+    expect(found.sort()).toEqual(['10.0.0.1', '10.0.0.2', 'fd00::1']);
+  });
+
+  test('finds hosts and ports of a service, although one host is gone', async () => {
+    const found = await findAddresses(`provider=dns name=_serf._tcp.test server=${address}`);
+
+    expect(found.sort()).toEqual([
+      '10.0.0.1:7000',
+      '10.0.0.2:7000',
+      '10.0.0.3:7001',
+      '[fd00::1]:7000',
+    ]);
+  });
+
+  test('says that a name does not exist', async () => {
+    const found = findAddresses(`provider=dns name=gone.test server=${address}`);
+
+    await expect(found).rejects.toThrow("provider=dns: there is no address for 'gone.test'");
+  });
+
+  test('finds names of the hosts file', async () => {
+    expect(await findAddresses('provider=dns name=localhost')).toContain('127.0.0.1');
+  });
+});

@@ -1,0 +1,305 @@
+import { chmod, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { checkConfigFiles } from '../../../src/main/config/check-files.js';
+
+// Plugins are loaded in threads, which take a while to start from source on a busy machine.
+vi.setConfig({ testTimeout: 240_000 });
+
+let dir: string;
+beforeEach(async () => {
+  dir = await mkdtemp(join(tmpdir(), 'tserf-check-'));
+});
+afterEach(() => rm(dir, { recursive: true }));
+
+async function write(name: string, text: string): Promise<string> {
+  await writeFile(join(dir, name), text);
+  return join(dir, name);
+}
+
+test('every file has a report, also after a bad one', async () => {
+  const good = await write('good.yaml', 'tags: { version: 1.10 }');
+  const bad = await write('bad.yaml', 'bind: 1\nprofil: lan');
+  const missing = join(dir, 'missing');
+
+  expect(await checkConfigFiles([missing, bad, good])).toEqual([
+    {
+      file: missing,
+      problems: [`Error reading '${missing}': open ${missing}: no such file or directory`],
+      warnings: [],
+    },
+    {
+      file: bad,
+      problems: [
+        `${bad}:1:7: 'bind' must be a string, got the number 1`,
+        `${bad}:2:1: 'profil' is not a known key, did you mean 'profile'?`,
+      ],
+      warnings: [],
+    },
+    { file: good, problems: [], warnings: [] },
+  ]);
+});
+
+test('all invalid values are reported', async () => {
+  const file = await write('a.yaml', 'log_level: x\nprofile: y\nprotocol: 9');
+
+  const [report] = await checkConfigFiles([file]);
+
+  expect(report?.problems.map((line) => line.slice(0, `${file}:1:1`.length))).toEqual([
+    `${file}:1:1`,
+    `${file}:2:1`,
+    `${file}:3:1`,
+  ]);
+});
+
+test('an unknown key does not hide other mistakes', async () => {
+  const file = await write('a.yaml', 'log_level: FOO\nnope: 1\nbind: 5\nprofile: y');
+
+  const [report] = await checkConfigFiles([file]);
+
+  expect(report?.problems).toEqual([
+    `${file}:2:1: 'nope' is not a known key`,
+    `${file}:3:7: 'bind' must be a string, got the number 5`,
+    `${file}:1:1: Invalid log level: FOO. Valid log levels are: [TRACE DEBUG INFO WARN ERR]`,
+    `${file}:4:1: Unknown profile: y (choose lan, wan or local)`,
+  ]);
+});
+
+test('the size of tags does not matter for protocol 2, which does not send them', async () => {
+  const tags = `tags: { a: ${'x'.repeat(600)} }`;
+  const now = await write('now.yaml', tags);
+  const old = await write('old.yaml', `${tags}\nprotocol: 2`);
+
+  expect((await checkConfigFiles([now]))[0]?.problems).toHaveLength(1);
+  expect((await checkConfigFiles([old]))[0]?.problems).toEqual([]);
+});
+
+test('files without mistakes can be invalid together', async () => {
+  const tags = await write('1.yaml', 'tags: { role: web }');
+  const file = await write('2.yaml', 'tags_file: ./tags.json');
+
+  expect((await checkConfigFiles([tags])).flatMap(({ problems }) => problems)).toEqual([]);
+  expect((await checkConfigFiles([file])).flatMap(({ problems }) => problems)).toEqual([]);
+  expect((await checkConfigFiles([tags, file])).map(({ problems }) => problems)).toEqual([
+    [],
+    [expect.stringMatching(/2\.yaml:1:1: Tags config not allowed while using tag files/)],
+  ]);
+});
+
+test('each file of a directory is checked', async () => {
+  await mkdir(join(dir, 'sub'));
+  await write('a.json', '{}');
+  await write('b.txt', 'no');
+  await write('c.yml', 'role: web');
+
+  expect(await checkConfigFiles([dir])).toEqual([
+    { file: join(dir, 'a.json'), problems: [], warnings: [] },
+    {
+      file: join(dir, 'c.yml'),
+      problems: [],
+      warnings: [
+        `${join(dir, 'c.yml')}: Deprecation warning: 'Role' has been replaced with 'Tags'`,
+      ],
+    },
+  ]);
+});
+
+test('everything that an agent cannot use on this host is reported, in the order of the file', async () => {
+  const problems = [
+    [
+      'bind: ::1',
+      'Invalid bind address: address ::1: too many colons in address (write [::1]:7946)',
+    ],
+    ['advertise: 10.0.0.5:99999', 'Invalid advertise address: address 99999: invalid port'],
+    ['interface: nope0', 'Invalid network interface: '],
+    ['rpc_addr: 203.0.113.1:7373', "'rpc_addr': cannot listen on 203.0.113.1: "],
+    [
+      'statsd_addr: localhost',
+      "'statsd_addr': address localhost: missing port in address (write localhost:8125)",
+    ],
+    [
+      'statsite_addr: "::1"',
+      "'statsite_addr': address ::1: too many colons in address (write [::1]:8125)",
+    ],
+    ['start_join: ["10.0.0.5:x"]', "'start_join[0]': "],
+    ['retry_join: [/web]', "'retry_join[0]': empty node name provided"],
+    [
+      'event_handlers: [user=/nonexistent/y x]',
+      "'event_handlers[0]': cannot run /nonexistent/y: no such file",
+    ],
+    [
+      'handlers: [{ script: /nonexistent/x, on: user }]',
+      "'handlers[0]': cannot run /nonexistent/x: no such file",
+    ],
+    ['node_name: "a\\x01b"', "'node_name' is not a valid name: control character"],
+    ['keyring_file: /nonexistent', "'keyring_file': stat /nonexistent: no such file or directory"],
+    ['tags_file: /nonexistent/tags', "'tags_file': cannot write to /nonexistent: no such file"],
+    [
+      'snapshot_path: /nonexistent/x',
+      "'snapshot_path': cannot write to /nonexistent: no such file",
+    ],
+  ] as const;
+  const file = await write('a.yaml', problems.map(([line]) => line).join('\n'));
+
+  const [report] = await checkConfigFiles([file]);
+
+  const found = report?.problems.map((problem) => problem.replace(/^.*?:(\d+):\d+: /, '$1 '));
+  expect(found).toEqual(
+    problems.map(([, text], index) =>
+      expect.stringMatching(new RegExp(`^${index + 1} ${literal(text)}`)),
+    ),
+  );
+});
+
+test('isElsewhere skips the checks of this host', async () => {
+  const file = await write(
+    'a.yaml',
+    'interface: nope0\nbind: nowhere.invalid\nkeyring_file: /nonexistent\nsnapshot_path: /nonexistent/x',
+  );
+
+  expect(await checkConfigFiles([file], { isElsewhere: true })).toEqual([
+    { file, problems: [], warnings: [] },
+  ]);
+});
+
+test('an event without a script is refused, with the quotes that YAML needs', async () => {
+  const file = await write(
+    'a.yaml',
+    'event_handlers: [member-join,member-failed=./x.sh, user=query]',
+  );
+
+  expect((await checkConfigFiles([file]))[0]?.problems).toEqual([
+    `${file}:1:18: Invalid event script: 'member-join' is an event, not a script (write "member-join,member-failed=./x.sh", with the quotes)`,
+    `${file}:1:52: Invalid event script: 'query' is an event, not a script (write "user=query", with the quotes)`,
+  ]);
+});
+
+function literal(text: string): string {
+  return text.replace(/[[\]().]/g, '\\$&');
+}
+
+test('plugins that share a name are a warning', async () => {
+  await write('pager.mjs', `export default { name: 'pager', onMembers() {} };`);
+  const use = '- use: ./pager.mjs\n';
+  const other = '- use: ./pager.mjs\n  name: other\n';
+  const same = await write('a.yaml', `handlers:\n${use}${use}`);
+  const named = await write('b.yaml', `handlers:\n${use}${other}`);
+
+  const reports = await checkConfigFiles([same, named]);
+
+  expect(reports.flatMap(({ warnings }) => warnings)).toEqual([
+    `${same}: Warning: two entries of 'handlers' are called './pager.mjs'; give each a 'name'`,
+  ]);
+});
+
+test('a plugin that answers its copies on other members can have one entry only', async () => {
+  const on = `['member-join', 'query:_serf_tserf_pager']`;
+  await write(
+    'pager.mjs',
+    `export default { name: 'pager', on: ${on}, onMembers() {}, onQuery() {} };`,
+  );
+  const file = await write(
+    'a.yaml',
+    'handlers:\n- use: ./pager.mjs\n- use: ./pager.mjs\n  name: other\n- use: ./pager.mjs\n  on: member-join',
+  );
+
+  const reason = `only one entry can use plugin 'pager', whatever its name: put all options into one`;
+  expect((await checkConfigFiles([file]))[0]?.problems).toEqual([
+    `${file}:3:3: 'handlers[1].use': ${reason}`,
+    `${file}:5:3: 'handlers[2].use': ${reason}`,
+  ]);
+});
+
+test('a plugin with queries of its own accepts any events', async () => {
+  await write(
+    'news.mjs',
+    "export default { name: 'news', on: ['query:_serf_tserf_news'], onQuery() {} };",
+  );
+  const file = await write('a.yaml', 'handlers:\n- use: ./news.mjs\n  on: user:deploy');
+
+  expect(await checkConfigFiles([file])).toMatchObject([{ problems: [] }]);
+});
+
+test('mistakes in the use of a plugin are reported at their places', async () => {
+  const zod = import.meta.resolve('zod');
+  await write(
+    'pager.mjs',
+    `import { z } from '${zod}';
+     export default { name: 'pager', onMembers() {}, options: z.strictObject({ grace: z.number(), url: z.string().optional() }) };`,
+  );
+  const event = await write(
+    'a.yaml',
+    'handlers:\n- use: ./pager.mjs\n  on: user:deploy\n  with: { grace: 1 }',
+  );
+  const key = await write('b.yaml', 'handlers:\n- use: ./pager.mjs\n  with:\n    grcae: 1');
+
+  const members = await write(
+    'c.yaml',
+    'handlers:\n- use: ./pager.mjs\n  once: true\n  with: { grace: 1 }',
+  );
+
+  const several = await write(
+    'd.yaml',
+    'handlers:\n- use: ./pager.mjs\n  with:\n    grace: x\n    ulr: y\n    more: z',
+  );
+
+  const none = await write('e.yaml', 'handlers:\n- use: ./pager.mjs');
+
+  const reports = await checkConfigFiles([event, key, members, several, none]);
+
+  expect(reports.flatMap(({ problems }) => problems)).toEqual([
+    `${event}:3:3: 'handlers[0].on': plugin 'pager' has no onUser function, so it never runs for user:deploy`,
+    `${key}:4:5: 'handlers[0].with.grcae': unknown key, did you mean 'grace'?`,
+    `${members}:3:3: 'handlers[0].once' is only for user events and queries, and plugin 'pager' handles none`,
+    `${several}:4:5: 'handlers[0].with.grace' must be a number, got a string`,
+    `${several}:5:5: 'handlers[0].with.ulr': unknown key, did you mean 'url'?`,
+    `${several}:6:5: 'handlers[0].with.more': unknown key`,
+    `${none}:2:3: 'handlers[0].with.grace' is missing: it must be a number`,
+  ]);
+});
+
+test('secrets that every user can read get a warning, which does not show them', async () => {
+  // The temporary folder of a user may be closed to others.
+  await rm(dir, { recursive: true });
+  dir = await mkdtemp('/tmp/tserf-check-');
+  const keys = await write('keys', '["HvY8ubRZMgafUOWvrOadwOckVa1wN3QWAo46FVKbVN8="]');
+  const file = await write('agent.yaml', `rpc_auth: hidden\nkeyring_file: ${keys}`);
+  const warnings = async (folderMode: number, mode: number) => {
+    await Promise.all([chmod(dir, folderMode), chmod(file, mode), chmod(keys, mode)]);
+    return (await checkConfigFiles([file]))[0]?.warnings;
+  };
+
+  expect(await warnings(0o755, 0o644)).toEqual([
+    `${file}: Warning: every user of this machine can read 'rpc_auth' (chmod o= ${file})`,
+    `${file}: Warning: every user of this machine can read the keys (chmod o= ${keys})`,
+  ]);
+  expect(await warnings(0o750, 0o644)).toEqual([]);
+  expect(await warnings(0o755, 0o640)).toEqual([]);
+});
+
+test('a token in place of its SHA-256 is refused and not shown, and so is an unknown right', async () => {
+  const file = await write(
+    'a.yaml',
+    'tokens: [{ name: ci, sha256: hidden, permissions: [write] }]',
+  );
+
+  const problems = (await checkConfigFiles([file]))[0]?.problems.join('\n');
+
+  expect(problems).toMatch(/must be the SHA-256.*\n.*unknown right 'write'/);
+  expect(problems).not.toContain('hidden');
+});
+
+test("a forgotten 'unsigned' does not silently turn off the operators", async () => {
+  const options = `{ '~standard': { version: 1, validate: (value) => ({ value }) } }`;
+  await write(
+    'ship.mjs',
+    `export default { name: 'ship', takesSignedCommands: true, options: ${options}, onMembers() {} };`,
+  );
+  const trust = `operators: ${await write('operators', '')}\ntrust_domain: shop`;
+  const handlers = 'handlers:\n- use: ./ship.mjs\n  with: { unsigned: true }';
+
+  const [report] = await checkConfigFiles([await write('a.yaml', `${trust}\n${handlers}`)]);
+
+  expect(report?.problems).toEqual([expect.stringContaining("would ignore 'operators'")]);
+});

@@ -1,0 +1,203 @@
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { hostname, tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import {
+  type AgentConfig,
+  defaultConfig,
+  settingRows,
+} from '../../../src/main/config/agent-config.js';
+import type { AgentFlags } from '../../../src/main/config/flags.js';
+import { resolveConfig } from '../../../src/main/config/resolve-config.js';
+
+let dir: string;
+beforeAll(async () => {
+  dir = await mkdtemp(join(tmpdir(), 'tserf-resolve-'));
+});
+afterAll(() => rm(dir, { recursive: true }));
+
+async function resolve(
+  flags: AgentFlags,
+  ...files: object[]
+): Promise<{ config: AgentConfig; notices: string[] }> {
+  const configPaths: string[] = [];
+  for (const [index, file] of files.entries()) {
+    const path = join(dir, `${index}`);
+    await writeFile(path, JSON.stringify(file));
+    configPaths.push(path);
+  }
+  const notices: string[] = [];
+  const config = await resolveConfig({ ...flags, configPaths }, (line) => notices.push(line));
+  return { config, notices };
+}
+
+test('without flags and files, all values are defaults and the node has the host name', async () => {
+  expect(await resolve({})).toEqual({
+    config: { ...defaultConfig, node: hostname() },
+    notices: [],
+  });
+});
+
+test('warnings are printed before the first error', async () => {
+  const notices: string[] = [];
+  const starting = resolveConfig({ role: 'web', 'log-level': 'loud' }, (line) =>
+    notices.push(line),
+  );
+
+  await expect(starting).rejects.toThrow('Invalid log level: LOUD');
+  expect(notices).toEqual(["Deprecation warning: 'Role' has been replaced with 'Tags'"]);
+});
+
+test('a start names all wrong values, each with its place', async () => {
+  const path = join(dir, 'wrong.yaml');
+  await writeFile(
+    path,
+    'log_level: loud\nprofile: moon\nretry_interval: 5s\nreconnect_interval: -1s',
+  );
+
+  const starting = resolveConfig({ configPaths: [path] }, () => {});
+
+  await expect(starting).rejects.toMatchObject({
+    problems: [
+      expect.stringMatching(/^Unknown profile: moon.* in .*wrong\.yaml:2/),
+      expect.stringMatching(/^'reconnect_interval' must not be negative: -1s in .*wrong\.yaml:4/),
+      expect.stringMatching(/^Invalid log level: LOUD.* in .*wrong\.yaml:1/),
+    ],
+  });
+});
+
+describe('precedence', () => {
+  test('flags replace values of files, and later files those of earlier ones', async () => {
+    const { config } = await resolve(
+      { node: 'flag', 'log-level': 'err' },
+      { node_name: 'one', profile: 'wan', protocol: 3 },
+      { node_name: 'two', log_level: 'debug', protocol: 4 },
+    );
+
+    expect(config).toMatchObject({ node: 'flag', logLevel: 'ERR', profile: 'wan', protocol: 4 });
+  });
+
+  test('lists are appended: files in their order, then flags', async () => {
+    const { config } = await resolve(
+      { join: ['c', 'a'], 'retry-join': ['z'] },
+      { start_join: ['a'] },
+      { start_join: ['b'], retry_join: ['y'] },
+    );
+
+    expect(config.startJoin).toEqual(['a', 'b', 'c', 'a']);
+    expect(config.retryJoin).toEqual(['y', 'z']);
+  });
+
+  test('tags are merged by name, and -role replaces the tag role', async () => {
+    const { config, notices } = await resolve(
+      { tag: ['a=1', 'a=2=3', 'empty=', 'role=x'], role: 'web' },
+      { tags: { a: '0', b: '4' } },
+    );
+
+    expect(config.tags).toEqual({ a: '2=3', b: '4', empty: '', role: 'web' });
+    expect(notices).toEqual(["Deprecation warning: 'Role' has been replaced with 'Tags'"]);
+  });
+
+  test('a later false does not replace true', async () => {
+    const { config } = await resolve(
+      { replay: false },
+      { replay_on_join: true, leave_on_terminate: true },
+      { leave_on_terminate: false },
+    );
+
+    expect(config).toMatchObject({ replayOnJoin: true, leaveOnTerminate: true });
+  });
+
+  test('only the flag changes compression', async () => {
+    expect((await resolve({}, { enable_compression: false })).config.compression).toBe(true);
+    expect(
+      (await resolve({ 'disable-compression': true }, { enable_compression: true })).config
+        .compression,
+    ).toBe(false);
+  });
+
+  test.each([
+    [{}, 30_000, 5_000],
+    [{ retry_interval: '0s', broadcast_timeout: '' }, 30_000, 5_000],
+    [{ retry_interval: '2m', broadcast_timeout: '1500ms' }, 120_000, 1_500],
+    [{ retry_interval: '-1h', broadcast_timeout: '999ms' }, 1_000, 1_000],
+  ])('durations of %j', async (file, retryIntervalMs, broadcastTimeoutMs) => {
+    expect((await resolve({}, file)).config).toMatchObject({ retryIntervalMs, broadcastTimeoutMs });
+  });
+});
+
+describe('addresses', () => {
+  test.each([
+    ['127.0.0.1', { host: '127.0.0.1', port: 7946 }],
+    ['127.0.0.1:9000', { host: '127.0.0.1', port: 9000 }],
+    ['127.0.0.1:0', { host: '127.0.0.1', port: 0 }],
+    ['[::1]', { host: '::1', port: 7946 }],
+    ['[::1]:9000', { host: '::1', port: 9000 }],
+    ['localhost:9000', { host: '127.0.0.1', port: 9000 }],
+    [':9000', { host: '', port: 9000 }],
+  ])('%s', async (text, endpoint) => {
+    expect((await resolve({ bind: text })).config.bind).toEqual(endpoint);
+    expect((await resolve({ advertise: text })).config.advertise).toEqual(endpoint);
+  });
+
+  test('the address of an interface is used with the configured port, and printed', async () => {
+    const { config, notices } = await resolve({ iface: 'lo', bind: '0.0.0.0:9000' });
+
+    expect(config.bind).toEqual({ host: '127.0.0.1', port: 9000 });
+    expect(notices).toEqual(["Using interface 'lo' address '127.0.0.1'"]);
+  });
+
+  test('an address of the interface is used without a notice', async () => {
+    const { config, notices } = await resolve({ iface: 'lo', bind: '127.0.0.1:9000' });
+
+    expect(config.bind).toEqual({ host: '127.0.0.1', port: 9000 });
+    expect(notices).toEqual([]);
+  });
+});
+
+/** A value for each type of setting that is not the default. */
+const samples: Readonly<Record<string, unknown>> = {
+  text: 'x',
+  file: 'x',
+  address: '127.0.0.1:9000',
+  integer: 4,
+  duration: '90s',
+  boolean: true,
+  texts: ['user=x'],
+  tags: { a: 'b' },
+  handlers: [{ script: 'x', on: 'user' }],
+  tokens: [{ name: 'ci', sha256: 'a'.repeat(64), permissions: ['read'] }],
+  // These accept some texts only.
+  encrypt_key: 'YWJj',
+  interface: 'lo',
+  'mdns.interface': 'lo',
+  syslog_facility: 'LOCAL1',
+  http_addr: '127.0.0.1:7380',
+};
+
+const withField = settingRows.filter(([key, { field }]) => field && key !== 'enable_compression');
+
+test.each(withField)(
+  '%s in a file sets its field, and its flag does the same',
+  async (key, row) => {
+    const { field = '', type, choices, flag } = row;
+    const noKeys = join(dir, 'no-keys');
+    await writeFile(noKeys, '');
+    // These settings need each other, and files that exist.
+    const orders = { operators: noKeys, revoked_keys: noKeys, trust_domain: 'x', audit_log: 'x' };
+    const value = choices?.at(-1) ?? samples[key] ?? samples[type];
+    const [outer = '', inner] = key.split('.');
+    const file =
+      inner === undefined ? { [key]: value } : { discover: 'x', [outer]: { [inner]: value } };
+    const fieldOf = (config: AgentConfig) => config[field as keyof AgentConfig];
+
+    const fromFile = fieldOf((await resolve({}, key in orders ? orders : file)).config);
+
+    expect(fromFile).toBeDefined();
+    expect(fromFile).not.toEqual(fieldOf({ ...defaultConfig, node: hostname() }));
+    if (flag === undefined) return;
+    const given = type === 'tags' ? ['a=b'] : value;
+    const flags = { [flag.split('=')[0] ?? '']: given, ...(inner && { discover: 'x' }) };
+    expect(fieldOf((await resolve(flags)).config)).toEqual(fromFile);
+  },
+);

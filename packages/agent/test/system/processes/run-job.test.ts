@@ -1,0 +1,31 @@
+import { errorText } from '@tserf/core/internal';
+import { expect, test } from 'vitest';
+import { runJob } from '../../../src/system/processes/run-job.js';
+
+const module = new URL('../../fixtures/jobs.mjs', import.meta.url);
+const { signal } = new AbortController();
+
+test('a function runs in another thread, and its error arrives', async () => {
+  const add = runJob<(input: { a: number; b: number }) => number>;
+
+  expect(await add(module, 'add', { a: 1, b: 2 }, { signal })).toBe(3);
+  await expect(runJob(module, 'fail', undefined, { signal })).rejects.toThrow('no such column');
+});
+
+test('a job that never ends is ended at its timeout or by its plugin, and the next one gets its thread', async () => {
+  const plugin = new AbortController();
+  const [late, endless] = [
+    runJob(module, 'hang', undefined, { signal, timeoutMs: 2_000 }),
+    runJob(module, 'hang', undefined, { signal: plugin.signal }),
+  ].map((job) => job.catch(errorText));
+
+  expect(await runJob(module, 'add', { a: 1, b: 2 }, { signal })).toBe(3);
+
+  expect(await late).toBe('timed out after 2s');
+  plugin.abort(new Error('the plugin was stopped'));
+  expect(await endless).toBe('the plugin was stopped');
+});
+
+test('a job that needs too much memory ends without the agent', async () => {
+  await expect(runJob(module, 'hoard', undefined, { signal })).rejects.toThrow('memory');
+}, 120_000);

@@ -1,0 +1,209 @@
+import { setMaxListeners } from 'node:events';
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import {
+  type ProcessOptions,
+  runProcess,
+  shellProgram,
+} from '../../../src/system/processes/run-process.js';
+import { eventually, isRunning } from '../../running.js';
+
+let folder: string;
+beforeAll(() => {
+  folder = mkdtempSync(join(tmpdir(), 'tserf-processes-'));
+});
+afterAll(() => rmSync(folder, { recursive: true }));
+
+const platforms: [string, NodeJS.Platform][] = [['sockets', 'darwin']];
+if (process.platform === 'linux') platforms.unshift(['pipes', 'linux']);
+
+describe.each(platforms)('over %s', (kind, platform) => {
+  const { platform: own } = process;
+  beforeAll(() => void Object.defineProperty(process, 'platform', { value: platform }));
+  afterAll(() => void Object.defineProperty(process, 'platform', { value: own }));
+  const running = new AbortController();
+  setMaxListeners(0, running.signal);
+  afterAll(() => running.abort());
+
+  /** The defaults are those of a script in Serf's form. */
+  async function run(
+    script: string,
+    options: Partial<ProcessOptions> = {},
+    signal: AbortSignal = running.signal,
+  ) {
+    const { output, ...result } = await runProcess(
+      {
+        program: shellProgram(script),
+        environment: process.env,
+        input: new Uint8Array(),
+        outputLimitBytes: 8_192,
+        hasOwnGroup: false,
+        waitsForOutput: true,
+        ...options,
+      },
+      signal,
+    );
+    return { ...result, output: Buffer.from(output).toString() };
+  }
+
+  const limited = { hasOwnGroup: true, waitsForOutput: false } as const;
+
+  test('output and errors are read in the order in which they were written', async () => {
+    const script = 'cat; for i in 1 2 3; do echo out$i; echo err$i >&2; done; exit 3';
+
+    expect(await run(script, { input: Buffer.from('a\0b\n') })).toEqual({
+      end: { type: 'exited', code: 3 },
+      output: 'a\0b\nout1\nerr1\nout2\nerr2\nout3\nerr3\n',
+      writtenBytes: 34,
+      inputError: undefined,
+    });
+  });
+
+  test('the shell is /bin/sh, without arguments', async () => {
+    expect(await run('echo "$0 $#"')).toMatchObject({ output: '/bin/sh 0\n' });
+  });
+
+  test('a signal is reported by its name', async () => {
+    expect(await run('kill -SEGV $$')).toMatchObject({
+      end: { type: 'signalled', signal: 'SIGSEGV' },
+    });
+  });
+
+  test('a missing command gives the message and status of the shell', async () => {
+    const { end, output } = await run('/nonexistent/command');
+
+    expect(end).toEqual({ type: 'exited', code: 127 });
+    expect(output).toContain('not found');
+  });
+
+  test('a program without a shell gets its arguments as they are', async () => {
+    const program = { file: 'printf', args: ['%s|', 'a b', '$HOME', '*'] };
+
+    expect(await run('', { program })).toMatchObject({ output: 'a b|$HOME|*|' });
+  });
+
+  test('of ten megabytes of output, the last bytes and the total are kept', async () => {
+    const { output, writtenBytes } = await run('yes 0123456 | head -c 10000000; echo; echo end');
+
+    expect(writtenBytes).toBe(10_000_005);
+    expect(output).toHaveLength(8_192);
+    expect(output.endsWith('\nend\n')).toBe(true);
+  });
+
+  test('a process need not read its input, however large that is', async () => {
+    const input = new Uint8Array(1_000_000);
+
+    expect(await run('echo done', { input })).toMatchObject({
+      end: { type: 'exited', code: 0 },
+      output: 'done\n',
+    });
+    expect(await run('exec 0<&-; sleep 0.2; echo done', { input })).toMatchObject({
+      output: 'done\n',
+      inputError: 'broken pipe',
+    });
+  });
+
+  test('a megabyte of input arrives complete', async () => {
+    expect(await run('wc -c', { input: new Uint8Array(1_000_000) })).toMatchObject({
+      output: '1000000\n',
+    });
+  });
+
+  test('a process with a NUL byte in its environment is not started', async () => {
+    const { end } = await run('true', { environment: { A: 'x\0y' } });
+
+    expect(end).toEqual({ type: 'not started', reason: 'environment variable contains NUL' });
+  });
+
+  test('an unknown program is not started', async () => {
+    const { end } = await run('', { program: { file: '/nonexistent/program', args: [] } });
+
+    expect(end).toEqual(
+      kind === 'pipes'
+        ? { type: 'not started', reason: 'no such file or directory' }
+        : { type: 'exited', code: 127 },
+    );
+  });
+
+  test('output is read until every process that holds it has closed it', async () => {
+    const { output } = await run('(sleep 0.5; echo late) & echo early');
+
+    expect(output).toBe('early\nlate\n');
+  });
+
+  test('without a group of its own, an aborted process goes on by itself', async () => {
+    const file = join(folder, `aborted-${kind}`);
+    const aborter = new AbortController();
+    const result = run(`echo begun >${file}; sleep 0.5; echo over >>${file}`, {}, aborter.signal);
+    await eventually(() => existsSync(file));
+
+    aborter.abort();
+
+    expect(await result).toMatchObject({ end: { type: 'aborted' } });
+    await eventually(() => readFileSync(file, 'utf8') === 'begun\nover\n');
+  });
+
+  test('what a process leaves behind in its own group is ended, not waited for', async () => {
+    const file = join(folder, `grandchild-${kind}`);
+    const script = `(echo $$ >/dev/null; exec sleep 60) & echo $! >${file}; echo fg`;
+
+    expect(await run(script, limited)).toMatchObject({
+      end: { type: 'exited', code: 0 },
+      output: 'fg\n',
+    });
+    const pid = Number(readFileSync(file, 'utf8'));
+    await eventually(() => !isRunning(pid));
+  });
+
+  test.each([true, false])(
+    'an abort ends the whole group, also processes that ignore SIGTERM (waitsForOutput: %s)',
+    async (waitsForOutput) => {
+      const file = join(folder, `group-${kind}-${waitsForOutput}`);
+      const script = `trap '' TERM; sleep 60 & echo waiting; echo $! >${file}; sleep 60; sleep 60`;
+      const aborter = new AbortController();
+      const result = run(script, { hasOwnGroup: true, waitsForOutput }, aborter.signal);
+      await eventually(() => existsSync(file) && readFileSync(file, 'utf8') !== '');
+
+      aborter.abort();
+
+      expect((await result).output).toContain('waiting\n');
+      const pid = Number(readFileSync(file, 'utf8'));
+      await eventually(() => !isRunning(pid));
+    },
+  );
+
+  test('a process that is aborted before its start never runs', async () => {
+    const file = join(folder, `early-${kind}`);
+    const aborter = new AbortController();
+    const result = run(`echo >${file}`, limited, aborter.signal);
+
+    aborter.abort();
+
+    expect(await result).toMatchObject({ end: { type: 'aborted' } });
+    expect(await run('true', limited, aborter.signal)).toMatchObject({ end: { type: 'aborted' } });
+    expect(existsSync(file)).toBe(false);
+  });
+
+  test('many processes at once do not mix up their channels', async () => {
+    const runs = Array.from({ length: 20 }, (_, index) =>
+      run('cat', { input: Buffer.from(`number ${index}`) }),
+    );
+
+    const outputs = (await Promise.all(runs)).map(({ output }) => output);
+
+    expect(outputs).toEqual(Array.from({ length: 20 }, (_, index) => `number ${index}`));
+  });
+
+  if (kind === 'pipes') {
+    test('the standard channels are pipes that can be opened by name', async () => {
+      const script =
+        'cat /dev/stdin; echo err >/dev/stderr; echo out >/dev/stdout; test -p /dev/stdin && echo pipe';
+
+      expect(await run(script, { input: Buffer.from('in\n') })).toMatchObject({
+        output: 'in\nerr\nout\npipe\n',
+      });
+    });
+  }
+});
