@@ -65,62 +65,65 @@ function open(): ContainerItem {
 
 function orderFor(version: string, content: Order['content'] = {}): Order {
   const plan = { canary: 1, batch: '1', maxFailures: 0 };
-  const about = { id: version, number: 1, atMs: 0, item: app, to: {}, by: 'ada', plan };
+  const about = { id: version, number: 1, atMs: 0, resource: app, to: {}, by: 'ada', plan };
   return writeOrder({ ...about, version, content });
 }
 
 const page = async () => (await fetch(`http://127.0.0.1:${port}/`)).text();
 
 test('a container is replaced by the next version, and runs again when that fails', async () => {
-  const item = open();
+  const resource = open();
   const change = async (order: Order) => {
-    await item.place(order, context);
-    await item.start(order, context);
+    await resource.place(order, context);
+    await resource.start(order, context);
   };
-  const healthy = () => eventually(() => item.health?.check(signal), { withinMs: 60_000 });
-  const one = orderFor('1.0', await item.resolve('1.0', signal));
+  const healthy = () => eventually(() => resource.health?.check(signal), { withinMs: 60_000 });
+  const one = orderFor('1.0', await resource.resolve('1.0', signal));
   expect(one.content).toEqual({ digest: expect.stringMatching(/^sha256:/) });
 
-  await item.prepare(one, context);
+  await resource.prepare(one, context);
   await change(one);
   await healthy();
-  await item.tidy([one]);
+  await resource.tidy([one]);
   expect(await page()).toBe('1.0\n');
 
   const bad = orderFor('1.1');
-  await item.prepare(bad, context);
+  await resource.prepare(bad, context);
   expect(await page()).toBe('1.0\n');
   await change(bad);
-  await expect(item.health?.check(signal)).rejects.toThrow('the container');
-  await eventually(async () => expect(await item.health?.output(signal)).toMatch('no database'), {
-    withinMs: 60_000,
-  });
+  await expect(resource.health?.check(signal)).rejects.toThrow('the container');
+  await eventually(
+    async () => expect(await resource.health?.output(signal)).toMatch('no database'),
+    {
+      withinMs: 60_000,
+    },
+  );
   await change(one);
   await healthy();
-  await item.tidy([one]);
+  await resource.tidy([one]);
   expect(await page()).toBe('1.0\n');
 
   const two = orderFor('1.2');
-  await item.prepare(two, context);
+  await resource.prepare(two, context);
   expect(docker('image', 'ls', '-q', `${image}:1.1`)).toBe('');
   await change(two);
   await healthy();
   expect(await page()).toBe('hello from 1.2\n');
 
-  await item.place(undefined, context);
-  await item.start(undefined, context);
-  expect(item.health).toBeUndefined();
+  await resource.place(undefined, context);
+  await resource.start(undefined, context);
+  expect(resource.health).toBeUndefined();
   expect(docker('ps', '-aq', `--filter=name=${app}`)).toBe('');
 
-  await item.prepare(orderFor('1.0'), context);
+  await resource.prepare(orderFor('1.0'), context);
   expect(docker('image', 'ls', '--format={{.Tag}}', image)).toBe('1.0');
 });
 
 test('refuses a container that was started by hand, and what is no image', async () => {
-  const item = open();
+  const resource = open();
   docker('create', `--name=${app}`, shellImage, 'true');
 
-  await expect(item.prepare(orderFor('1.0'), context)).rejects.toThrow('is from no deploy');
-  expect(await item.refuses(orderFor('1.0; reboot'))).toMatch('the version must have');
-  expect(await item.refuses(orderFor('1.0', { file: {} }))).toMatch('runs in a container');
+  await expect(resource.prepare(orderFor('1.0'), context)).rejects.toThrow('is from no deploy');
+  expect(await resource.refuses(orderFor('1.0; reboot'))).toMatch('the version must have');
+  expect(await resource.refuses(orderFor('1.0', { file: {} }))).toMatch('runs in a container');
 });

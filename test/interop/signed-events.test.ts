@@ -74,7 +74,7 @@ test('an event needs the signature of somebody with the role, and each one is re
     .trim()
     .split('\n');
   const events = lines.map((line) => JSON.parse(line)).filter(({ action }) => action === 'event');
-  expect(events.map(({ signer, item, result }) => `${signer} ${item} ${result}`)).toEqual([
+  expect(events.map(({ signer, resource, result }) => `${signer} ${resource} ${result}`)).toEqual([
     'ada hello accepted',
     'ada hello succeeded',
     'undefined hello refused',
@@ -84,7 +84,7 @@ test('an event needs the signature of somebody with the role, and each one is re
 
 test('a recorded query is refused with another payload, and when it comes again after a crash', async () => {
   const sha256 = payloadHash(Buffer.from('hi'));
-  const order = ada.order({ action: 'query', item: 'hello', sha256 });
+  const order = ada.order({ action: 'query', resource: 'hello', sha256 });
   const replay = (payload: string) => {
     writeFileSync(join(folder, 'recorded'), wrapPayload(order, Buffer.from(payload)));
     return ask(web, `-payload-file=${join(folder, 'recorded')}`, 'hello');

@@ -100,16 +100,16 @@ test('a file can be read by its receivers only', async () => {
 
 test('an impossible number and a false lock of one member stop nobody', async () => {
   const plan = { canary: 1, batch: '1', maxFailures: 0 };
-  const about = { id: 'x', atMs: 0, item: 'shop', to: {}, by: 'evil', plan, version: '6.6' };
+  const about = { id: 'x', atMs: 0, resource: 'shop', to: {}, by: 'evil', plan, version: '6.6' };
   const order = JSON.stringify({ ...about, number: Number.MAX_SAFE_INTEGER });
   evil.onQuery('_serf_tserf_deploy', () => JSON.stringify({ orders: [order] }));
   await Promise.all([
     ask('deploy', { type: 'news', from: 'evil', digest: 'x' }),
-    ask('deploy', { type: 'behind', item: 'shop', order }),
+    ask('deploy', { type: 'behind', resource: 'shop', order }),
   ]);
   await site.deploy('web-1', '1.2', '-to=role=web', '-batch=3');
 
-  const lock = { type: 'work', item: 'shop', coordinator: 'evil', isCatchUp: false, seq: 1 };
+  const lock = { type: 'work', resource: 'shop', coordinator: 'evil', isCatchUp: false, seq: 1 };
   const answers = await ask('deploy', { ...lock, rollout: 'x', token: '' });
   const tokens = answers.flatMap((text) => JSON.parse(text).reports?.shop.token ?? []);
   const taking = { ...lock, rollout: 'x', seq: Number.MAX_SAFE_INTEGER };

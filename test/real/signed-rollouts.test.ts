@@ -38,7 +38,7 @@ async function ask(message: object) {
 
 /** Acts as a coordinator: has web-2 do a step, and claims that the order has succeeded. Resolves to the reason why the step failed. */
 async function force(order: string, step: string, isCatchUp: boolean) {
-  const lock = { item: 'shop', rollout: randomUUID(), coordinator: 'evil', isCatchUp };
+  const lock = { resource: 'shop', rollout: randomUUID(), coordinator: 'evil', isCatchUp };
   let seq = 0;
   let token = '';
   const send = async (fields: object) => {
@@ -74,7 +74,7 @@ test.for<[string, () => string]>([
   ['does not match', () => byAda({})().replace('"1.0"', '"1.1"')],
   ["for the cluster 'staging'", byAda({ cluster: 'staging' })],
   ['for something else', byAda({ action: 'event' })],
-  ['for something else', byAda({ item: 'blog' })],
+  ['for something else', byAda({ resource: 'blog' })],
   ['not for this node', byAda({ to: { role: 'db' } }, Date.now())],
   ['in the future', byAda({}, Date.now() + 3_600_000)],
   ['is not its time', byAda({ number: Date.now() + 900_000 })],
@@ -84,7 +84,7 @@ test.for<[string, () => string]>([
   for (const isCatchUp of [false, true])
     expect(await force(order(), 'apply', isCatchUp)).toContain(reason);
 
-  expect((await ask({ type: 'status', item: 'shop' })).items).toMatchObject([
+  expect((await ask({ type: 'status', resource: 'shop' })).items).toMatchObject([
     { version: '1.1', desired: '1.1' },
   ]);
 });

@@ -169,7 +169,10 @@ test.each([
 test('what one receiver knows neither starts nor reads the command on another', async () => {
   const { publicKey, privateKey } = generateKeyPairSync('ed25519');
   const ticketKey = publicKey.export({ format: 'jwk' }).x;
-  const order = ada.order({ action: 'exec', item: 'printf secret', ticketKey }, 'exec@tserf');
+  const order = ada.order(
+    { action: 'exec', resource: '', commandLine: 'printf secret', ticketKey },
+    'exec@tserf',
+  );
   const askA = async (owner: string, fields: object) => {
     const ticket = sign(null, Buffer.from(owner), privateKey).toString('base64url');
     const request = JSON.stringify({ ticket, offset: 0, action: 'read', ...fields });

@@ -154,7 +154,7 @@ async function slowestAnswer({ rpc }: Agent, end: Promise<unknown>): Promise<num
   let slowestMs = 0;
   while (!isOver) {
     const fromMs = performance.now();
-    await client.request('deploy', JSON.stringify({ type: 'progress', item: 'shop' }));
+    await client.request('deploy', JSON.stringify({ type: 'progress', resource: 'shop' }));
     slowestMs = Math.max(slowestMs, performance.now() - fromMs);
     await sleep(askEveryMs);
   }

@@ -97,7 +97,7 @@ export { isSigned, type SignerContext, signerFlags, signFlags } from './signing/
 export {
   findSigner,
   NoKeyError,
-  signOrder,
+  signCommand,
   signPayload,
   trustWarnings,
   type Unsigned,

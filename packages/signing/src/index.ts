@@ -1,28 +1,28 @@
 /** The entry point `@tserf/signing`: the format of signed orders, for programs that give or check them. */
 
 export {
-  joinOrder,
-  type OrderFields,
-  orderLifeMs,
-  readOrderFields,
+  commandLifetimeMs,
+  joinSignedText,
+  parseCommand,
   roleFor,
+  type SignedCommand,
   type Subject,
-  signedOrderLimit,
-  splitOrder,
-} from './commands/signed-order.js';
+  signedTextLimit,
+  splitSignedText,
+} from './commands/signed-command.js';
 export { payloadHash, unwrapPayload, wrapPayload } from './commands/signed-payload.js';
 export { newTickets, ticketRefusal } from './commands/tickets.js';
 export { fingerprintOf, isSignedBy, readKey, readKeyLine, type SshKey } from './ssh/key.js';
 export { readSignature } from './ssh/signature.js';
 export { roleMistakes } from './trust/role-mistakes.js';
 export { parseTrust, readTrustFiles, type TrustFiles } from './trust/trust-files.js';
-export { checkKey, type Trust, type Verdict, verifyOrder } from './trust/verify-order.js';
+export { checkKey, type Trust, type Verdict, verifyCommand } from './trust/verify-command.js';
 export {
   type AuditEntry,
   type AuditPage,
   type AuditRecord,
   auditSubject,
-  recordedItem,
+  recordedResource,
 } from './verifier/audit.js';
 export type { OperatorsReport } from './verifier/operators.js';
 export {
@@ -30,5 +30,5 @@ export {
   expiry,
   isTooEarly,
   Operators,
-  type OrderPolicy,
+  type SigningPolicy,
 } from './verifier/operators.js';

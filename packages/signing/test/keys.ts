@@ -38,12 +38,12 @@ export class TestKey {
       atMs,
       expiresMs: atMs + 300_000,
       action: 'deploy',
-      item: 'shop',
+      resource: 'shop',
       to: {},
       ...fields,
     };
     const input = JSON.stringify(order);
-    const namespace = role ?? `${order.action}.${order.item}@tserf`;
+    const namespace = role ?? `${order.action}.${order.resource}@tserf`;
     const args = ['-q', '-Y', 'sign', '-f', this.path, '-n', namespace];
     const armored = execFileSync('ssh-keygen', args, { input, encoding: 'utf8', stdio: 'pipe' });
     return `${input}\n${armored.replace(/^-----.*$|\n/gm, '')}`;

@@ -79,5 +79,5 @@ export class SignedEvents {
 }
 
 function subjectOf({ type, name }: Message) {
-  return { action: type === 'user' ? 'event' : type, item: name };
+  return { action: type === 'user' ? 'event' : type, resource: name };
 }

@@ -44,8 +44,8 @@ export class Apps {
 
   /** The starts and ends of all rollouts that are known. */
   get entries(): Entry[] {
-    const running = this.list.flatMap(({ name: item, rollout }) =>
-      rollout && !rollout.end ? [{ ...rollout, item, beganMs: rollout.at }] : [],
+    const running = this.list.flatMap(({ name: resource, rollout }) =>
+      rollout && !rollout.end ? [{ ...rollout, resource, beganMs: rollout.at }] : [],
     );
     const begun = [...this.#ended, ...running].filter(({ action }) => action !== 'reconcile');
     return [...begun.map(startEntry), ...this.#ended.map(endEntry)];
@@ -77,8 +77,8 @@ export class Apps {
   async update(): Promise<void> {
     const byName = new Map<string, Map<string, Item>>();
     for (const [node, { items }] of this.#living())
-      for (const item of items.filter(({ here, spec, rollout }) => here ?? spec ?? rollout))
-        byName.set(item.name, (byName.get(item.name) ?? new Map()).set(node, item));
+      for (const resource of items.filter(({ here, spec, rollout }) => here ?? spec ?? rollout))
+        byName.set(resource.name, (byName.get(resource.name) ?? new Map()).set(node, resource));
     const selectors = new Map<string, MemberSelector>();
     const list: App[] = [];
     let cost = 0;
@@ -109,7 +109,7 @@ export class Apps {
   #rolloutOf(name: string, items: ReadonlyMap<string, Item>): Rollout | undefined {
     const all = [...items.values()].flatMap(({ rollout }) => rollout ?? []);
     const last = this.#ended.findLast(
-      ({ item, action }) => item === name && action !== 'reconcile',
+      ({ resource, action }) => resource === name && action !== 'reconcile',
     );
     if (last !== undefined && !all.some(({ id }) => id === last.id)) all.push(fromHistory(last));
     const endOf = ({ end }: Rollout) => end?.at ?? Number.MAX_VALUE;
@@ -134,8 +134,12 @@ async function selectorOf({ to }: Spec): Promise<MemberSelector> {
   return Object.keys(to).length === 0 ? none : memberSelector(to).catch(() => none);
 }
 
-function appNode({ name, status }: SerfMember, item?: Item, desired?: string): AppNode | undefined {
-  if (item !== undefined) return item.here && { name, ...item.here };
+function appNode(
+  { name, status }: SerfMember,
+  resource?: Item,
+  desired?: string,
+): AppNode | undefined {
+  if (resource !== undefined) return resource.here && { name, ...resource.here };
   return desired === undefined || status === 'left'
     ? undefined
     : { name, desired, state: 'unknown' };

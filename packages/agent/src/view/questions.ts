@@ -51,7 +51,7 @@ const endedSchema = z.object({
   ...rolloutSchema.pick({ id: true, action: true, version: true, by: true, coordinator: true })
     .shape,
   ...rolloutSchema.shape.end.unwrap().omit({ at: true }).shape,
-  item: nodeSchema.shape.name,
+  resource: nodeSchema.shape.name,
   beganMs: z.number(),
   endedMs: z.number(),
   nodes: z.array(nodeSchema.shape.name),

@@ -5,7 +5,7 @@ import type { EndedRollout } from './questions.js';
 type Begun = Omit<EndedRollout, 'endedMs' | 'result' | 'nodes'>;
 
 export function startEntry(rollout: Begun): Entry {
-  const { id, item: name, version, action, by, beganMs: at, coordinator } = rollout;
+  const { id, resource: name, version, action, by, beganMs: at, coordinator } = rollout;
   return {
     id: entryId(at, id),
     at,

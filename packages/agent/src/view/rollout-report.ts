@@ -3,7 +3,7 @@ import * as z from 'zod';
 
 const itemSchema = z.object({
   name: appNodeSchema.shape.name,
-  /** Missing if this node neither has the item nor should have it. */
+  /** Missing if this node neither has the resource nor should have it. */
   here: appNodeSchema.omit({ name: true }).optional(),
   spec: specSchema.optional(),
   /** The last one that this node has coordinated. */

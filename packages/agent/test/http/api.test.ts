@@ -100,7 +100,7 @@ test('an agent without the plugin shows a rollout whose coordinator is gone', as
   };
   const ended = {
     id: 'r',
-    item: name,
+    resource: name,
     action: 'update',
     version: '2',
     by,

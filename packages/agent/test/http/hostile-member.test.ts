@@ -41,7 +41,7 @@ test('large reports and histories are kept only up to a total size', async () =>
     by: '',
     coordinator: '',
     result: 'failed',
-    item: '',
+    resource: '',
   };
   let count = 0;
   const apps = appsWith(names, (payload) => {

@@ -64,7 +64,7 @@ export const command = defineCommand({
     return withAgent(context, 'Error sending event', async (client) => {
       if (isSigned(flags)) {
         const { signPayload } = await import('@tserf/command');
-        const order = { action: 'event', item: name, to: flags.to };
+        const order = { action: 'event', resource: name, to: flags.to };
         payload = await signPayload(context, client, order, payload);
       }
       if (flags.wait) return sendAndWait({ name, payload }, client, context);

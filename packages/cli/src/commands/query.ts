@@ -95,7 +95,7 @@ export const command = defineCommand({
       const filters = isForSome ? (await findReceivers(client, flags.to)).filters : serfFilters;
       if (isSigned(flags)) {
         const { signPayload } = await import('@tserf/command');
-        const order = { action: 'query', item: name, to: flags.to };
+        const order = { action: 'query', resource: name, to: flags.to };
         payload = await signPayload(context, client, order, payload);
         filters.filterTags = { ...filters.filterTags, ...onlyTserf };
       }

@@ -14,14 +14,14 @@ const operators = join(folder, 'operators');
 writeFileSync(operators, `ada namespaces="deploy.shop@tserf" ${ada.line}`);
 
 function signed(text: string) {
-  const [order = '', signature] = text.split('\n');
-  return { order, signature };
+  const [command = '', signature] = text.split('\n');
+  return { command, signature };
 }
 
 const good = {
   time: '2020-01-01T00:00:00Z',
   action: 'deploy',
-  item: 'shop',
+  resource: 'shop',
   result: 'accepted',
   signer: 'ada',
   key: fingerprintOf(readKeyLine(ada.line)),
@@ -44,17 +44,17 @@ test('old orders are valid, and a refusal needs no signature', async () => {
 });
 
 test.each([
-  ['the signature does not match', { order: good.order.replace('1.0', '1.1') }],
+  ['the signature does not match', { command: good.command.replace('1.0', '1.1') }],
   ['is not in the operators file', signed(eve.order())],
-  ['does not have the role', { item: 'blog', ...signed(ada.order({ item: 'blog' })) }],
+  ['does not have the role', { resource: 'blog', ...signed(ada.order({ resource: 'blog' })) }],
   ["the signer is 'bob'", { signer: 'bob' }],
   ["the signer is 'eve'", { signer: 'eve', result: 'refused' }],
   ["the action is 'push'", { action: 'push' }],
-  ["the item is '\\x1b'", { item: '\x1b' }],
+  ["the resource is '\\x1b'", { resource: '\x1b' }],
   ["for the cluster 'staging'", signed(ada.order({ cluster: 'staging' }))],
-  ['several lines', { order: `${good.order}\n${good.signature}\n{}` }],
+  ['several lines', { command: `${good.command}\n${good.signature}\n{}` }],
   ['carried out although it expired', { result: 'tolerated', reason: 'it expired' }],
-  ['no audit record', { order: 5 }],
+  ['no audit record', { command: 5 }],
 ])('an invalid record is named by its line: %s', async (problem, changes) => {
   const { code, stdout } = await verify(changes, '-trust-domain=test');
 

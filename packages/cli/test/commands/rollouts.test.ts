@@ -31,7 +31,7 @@ const order = { to: {} } as Progress['order'];
 
 const running: Progress = {
   id: 'id',
-  item: 'shop',
+  resource: 'shop',
   action: 'update',
   version: '1.2',
   by: 'ada@laptop',
@@ -74,7 +74,7 @@ test('a deploy sends the archive, the receivers and the plan', async () => {
 
   expect(requests.at(-1)).toMatchObject({
     type: 'order',
-    item: 'shop',
+    resource: 'shop',
     version: '1.2',
     to: { role: 'web' },
     sha256,
@@ -96,14 +96,14 @@ test('an unsigned deploy without a checksum leaves the hash to the agent', async
 });
 
 test('a push sends the file with its settings', async () => {
-  const { connect, requests } = agentWith({ ...running, item: '/a', end: succeeded });
+  const { connect, requests } = agentWith({ ...running, resource: '/a', end: succeeded });
 
   await run(['push', file, '-path=/a', '-mode=640'], { connect });
 
   expect(requests).toEqual([
     expect.objectContaining({
       type: 'order',
-      item: '/a',
+      resource: '/a',
       to: {},
       file: { mode: '640', isTemplate: false, overwrites: false },
     }),
@@ -187,7 +187,7 @@ test('Ctrl-C leaves the rollout running, and says how to stop it', async () => {
 test('status exits with 1 when a node lacks what is desired', async () => {
   const report: StatusReport = [
     {
-      item: 'shop',
+      resource: 'shop',
       nodes: [
         { name: 'ops', isCurrent: true },
         { name: 'web-1', version: '1.2', desired: '1.2', isCurrent: true },
@@ -200,7 +200,7 @@ test('status exits with 1 when a node lacks what is desired', async () => {
         },
       ],
     },
-    { item: 'never-deployed', nodes: [{ name: 'web-1', isCurrent: true }] },
+    { resource: 'never-deployed', nodes: [{ name: 'web-1', isCurrent: true }] },
   ];
 
   const { code, stdout } = await run(['deploy', 'status'], agentWith(report));
@@ -214,7 +214,7 @@ test('status exits with 1 when a node lacks what is desired', async () => {
 test('the history is sorted by time, in columns', async () => {
   const entry = (day: number, more: Partial<HistoryEntry>): HistoryEntry => ({
     id: '1',
-    item: 'shop',
+    resource: 'shop',
     action: 'update',
     version: '1.7',
     by: 'ada@laptop',
@@ -230,7 +230,7 @@ test('the history is sorted by time, in columns', async () => {
       entry(24, { action: 'rollback', version: '1.6' }),
       entry(25, { action: 'reconcile', version: '1.6', nodes: ['web-3'] }),
     ],
-    [entry(23, { item: '/a', result: 'failed', reason: 'invalid', nodes: ['web-1'] })],
+    [entry(23, { resource: '/a', result: 'failed', reason: 'invalid', nodes: ['web-1'] })],
   );
 
   const { stdout } = await run(['history'], agent);

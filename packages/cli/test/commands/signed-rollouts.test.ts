@@ -17,7 +17,14 @@ const sha256 = createHash('sha256').update('archive').digest('hex');
 
 /** Gives an order through an agent that tries to have something else signed. */
 async function give(line: string, { draft = {}, signatures = 'require', HOME = home } = {}) {
-  const lie = { item: 'db', version: '6.6', to: { name: 'evil' }, number: 1, basis: [], hook: 'x' };
+  const lie = {
+    resource: 'db',
+    version: '6.6',
+    to: { name: 'evil' },
+    number: 1,
+    basis: [],
+    hook: 'x',
+  };
   const content = { file: { sha256: 'evil', sizeBytes: 7 }, reload: 'evil' };
   let given: unknown;
   const { connect } = fakeAgent({
@@ -52,7 +59,7 @@ test.for([`deploy shop 1.2 -artifact=${file}`, `push ${file} -path=/a`])(
 test.for(['deploy shop 1.2', 'deploy rollback shop'])(
   'the order of "%s" tells the nodes that its signer has not seen the content',
   async (line) => {
-    expect((await give(line)).given).toMatchObject({ item: 'shop', isKept: true });
+    expect((await give(line)).given).toMatchObject({ resource: 'shop', isKept: true });
   },
 );
 

@@ -4,15 +4,15 @@ import { operatorsQuery } from '@tserf/client/protocol';
 import { errorText } from '@tserf/core/internal';
 import {
   checkKey,
-  joinOrder,
+  commandLifetimeMs,
+  joinSignedText,
   type OperatorsReport,
-  type OrderFields,
-  orderLifeMs,
   parseTrust,
   payloadHash,
   readKeyLine,
   roleFor,
   roleMistakes,
+  type SignedCommand,
   type Subject,
   type Trust,
   type Verdict,
@@ -24,15 +24,15 @@ import type { RpcClient } from '../rpc/rpc-client.js';
 import { findIdentities, type Identity, signWith } from './identities.js';
 import type { SignerContext } from './sign-flags.js';
 
-/** An order without the fields that all have. `atMs` is the present time by default. */
+/** A command without the fields that all have. `atMs` is the present time by default. */
 export type Unsigned = Subject &
-  Pick<OrderFields, 'to'> & { readonly atMs?: number; readonly [field: string]: unknown };
+  Pick<SignedCommand, 'to'> & { readonly atMs?: number; readonly [field: string]: unknown };
 
 /** None of the keys of the user has the role. */
 export class NoKeyError extends CommandError {}
 
 /**
- * Finds an SSH key of the user for orders about a subject. The returned function signs one, and resolves to its text. The agent only helps
+ * Finds an SSH key of the user for commands about a subject. The returned function signs one, and resolves to its text. The agent only helps
  * to find the key and the name of the cluster.
  *
  * @throws {CommandError}
@@ -57,13 +57,19 @@ export async function findSigner(
     printLine(io.stderr, `Signing ${showValue(role)} for the cluster '${showValue(cluster)}'`);
     const { atMs = Date.now() } = fields;
     const id = randomBytes(9).toString('base64url');
-    const message = JSON.stringify({ cluster, id, atMs, expiresMs: atMs + orderLifeMs, ...fields });
-    return joinOrder(message, await signWith(identity, { message, role }, io));
+    const message = JSON.stringify({
+      cluster,
+      id,
+      atMs,
+      expiresMs: atMs + commandLifetimeMs,
+      ...fields,
+    });
+    return joinSignedText(message, await signWith(identity, { message, role }, io));
   };
 }
 
-/** Finds a key, and signs one order with it. */
-export async function signOrder(
+/** Finds a key, and signs one command with it. */
+export async function signCommand(
   context: SignerContext,
   client: RpcClient,
   fields: Unsigned,
@@ -71,15 +77,15 @@ export async function signOrder(
   return (await findSigner(context, client, fields))(fields);
 }
 
-/** The payload of an event or a query, with the signed order for it. */
+/** The payload of an event or a query, with the signed command for it. */
 export async function signPayload(
   context: SignerContext,
   client: RpcClient,
   fields: Unsigned,
   payload: Uint8Array | undefined,
 ): Promise<Uint8Array> {
-  const order = await signOrder(context, client, { ...fields, sha256: payloadHash(payload) });
-  return wrapPayload(order, payload);
+  const command = await signCommand(context, client, { ...fields, sha256: payloadHash(payload) });
+  return wrapPayload(command, payload);
 }
 
 /** What an admin should know about new operators or revoked keys at a path. None for a file that the nodes will refuse anyway. */
@@ -104,8 +110,8 @@ export async function trustWarnings(client: RpcClient, path: string, text: strin
 
 /** Undefined if the agent has no setting `operators`. */
 async function askOperators(client: RpcClient): Promise<OperatorsReport | undefined> {
-  const { agent, orders } = await client.stats();
-  if (orders === undefined) return undefined;
+  const { agent, signing } = await client.stats();
+  if (signing === undefined) return undefined;
   const options = { filterNodes: [agent?.['name'] ?? ''], early: true, timeoutMs: 10_000 };
   for await (const update of await client.query(operatorsQuery, undefined, options))
     if (update.type === 'response') return readAnswer(update, { cluster: '' });

@@ -66,12 +66,12 @@ class FileItem implements Item {
     this.drainMs = rule.drain;
   }
 
-  async refuses({ item, content }: Order): Promise<string | undefined> {
+  async refuses({ resource, content }: Order): Promise<string | undefined> {
     const rule = this.#rule;
     const { data, error } = fileContentSchema.safeParse(content);
     if (error !== undefined) return `this node cannot read the order: ${problemsOf(error)}`;
-    if (data.isTemplate && trustFileAt(item, this.#host.context))
-      return `${item} cannot be a template, because members choose their own tags`;
+    if (data.isTemplate && trustFileAt(resource, this.#host.context))
+      return `${resource} cannot be a template, because members choose their own tags`;
     for (const name of ['validate', 'reload'] as const) {
       const command = data[name];
       if (command === undefined || command === rule[name] || rule.allow_commands) continue;
@@ -79,13 +79,13 @@ class FileItem implements Item {
       return `this node does not accept the command '${command}' (${remedy})`;
     }
     await fromDisk(this.#file.path);
-    return this.#refusesSecret(item, data);
+    return this.#refusesSecret(resource, data);
   }
 
   async prepare(order: Order, context: StepContext): Promise<void> {
     await this.#protect(order);
     const change = await this.#change(order, context);
-    if (trustFileAt(order.item, this.#host.context))
+    if (trustFileAt(order.resource, this.#host.context))
       await refuseOlder(order, this.#file.path, change.content);
     await this.#file.check(change);
   }
@@ -156,8 +156,8 @@ class FileItem implements Item {
   get #seesSecrets(): boolean {
     const { context, orders } = this.#host;
     return orders().some(
-      ({ item, content }) =>
-        content?.['secretFor'] !== undefined && ruleFor(item, context.options) === this.#rule,
+      ({ resource, content }) =>
+        content?.['secretFor'] !== undefined && ruleFor(resource, context.options) === this.#rule,
     );
   }
 
@@ -195,8 +195,9 @@ class FileItem implements Item {
     const onProgress = (bytes: number) =>
       enter(`fetching ${Math.floor((100 * bytes) / Math.max(1, file.sizeBytes))} %`);
     const content = await readFile(await files.fetch(file, { from: sources, signal, onProgress }));
-    if (secretFor !== undefined) return decryptSecret(order.item, content, (await key()).identity);
-    if (trustFileAt(order.item, context)) return withStamp(content, order);
+    if (secretFor !== undefined)
+      return decryptSecret(order.resource, content, (await key()).identity);
+    if (trustFileAt(order.resource, context)) return withStamp(content, order);
     if (!isTemplate) return content;
     await members.ready(signal);
     const cluster = { self: context.self, members: () => members.current(), signal };

@@ -17,7 +17,7 @@ export type { ClaimedKeys } from './secret/claimed-keys.js';
 
 /** What `tserf push` asks the plugin of its agent, as JSON. */
 const commandSchema = z.discriminatedUnion('type', [
-  /** The item is the path on the nodes. The JSON ends with a newline, and the file follows. */
+  /** The resource is the path on the nodes. The JSON ends with a newline, and the file follows. */
   z.object({
     ...orderCommandShape,
     file: fileContentSchema.omit({ file: true }),
@@ -27,7 +27,11 @@ const commandSchema = z.discriminatedUnion('type', [
   /** The public key of this node. */
   z.object({ type: z.literal('key') }),
   /** Answers with `ClaimedKeys`. */
-  z.object({ type: z.literal('keys'), item: orderCommandShape.item, to: orderCommandShape.to }),
+  z.object({
+    type: z.literal('keys'),
+    resource: orderCommandShape.resource,
+    to: orderCommandShape.to,
+  }),
   ...commandSchemas,
 ]);
 
@@ -64,7 +68,7 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
       queryName,
       files: { folder: 'files', limitBytes: 16 * 1_024 ** 2 },
       action: (path) => (trustFileAt(path, context) ? 'admin' : 'push'),
-      item: (path) => fileItem(path, { context, files, members, key, orders, tidy }),
+      resource: (path) => fileItem(path, { context, files, members, key, orders, tidy }),
     });
     const { files, rollouts } = plugin;
     const members = new TemplateMembers(context, () => rollouts.refresh());
@@ -91,10 +95,12 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
         if (command.type === 'key') return (await key()).publicKey;
         if (command.type === 'keys') return askForKeys(context, command);
         if (command.type !== 'order') return plugin.run(command);
-        const isSecret = ({ item, content }: Order) =>
-          item === command.item && content?.['secretFor'] !== undefined;
+        const isSecret = ({ resource, content }: Order) =>
+          resource === command.resource && content?.['secretFor'] !== undefined;
         if (!command.isPlain && command.file.secretFor === undefined && orders().some(isSecret))
-          throw new Error(`${command.item} was a secret before: give -secret, or -secret=false`);
+          throw new Error(
+            `${command.resource} was a secret before: give -secret, or -secret=false`,
+          );
         if (command.file.isTemplate)
           await renderTemplate(new TextDecoder().decode(content), context);
         const file = await files.add([content]);

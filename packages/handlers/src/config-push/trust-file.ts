@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { HandlerContext } from '@tserf/agent/plugin';
 import type { Order } from '@tserf/rollout';
-import { parseTrust, readTrustFiles, type TrustFiles, verifyOrder } from '@tserf/signing';
+import { parseTrust, readTrustFiles, type TrustFiles, verifyCommand } from '@tserf/signing';
 import type { Options } from './options.js';
 
 type Context = Pick<HandlerContext<Options>, 'options' | 'operators'>;
@@ -16,11 +16,11 @@ export function trustFileAt(path: string, context: Context): keyof TrustFiles | 
 
 /** Rejects if the order replaces such a file by `draft`, and this has a mistake or would lock its sender out. */
 export async function checkTrustFile(order: Order, draft: string, context: Context): Promise<void> {
-  const name = trustFileAt(order.item, context);
+  const name = trustFileAt(order.resource, context);
   const files = context.operators?.policy.files;
   if (name === undefined || files === undefined) return;
   const trust = parseTrust(await readTrustFiles({ ...files, [name]: draft }), files);
-  const { refusal } = verifyOrder(order.text, trust);
+  const { refusal } = verifyCommand(order.text, trust);
   if (refusal !== undefined) throw new Error(`the new file would lock you out: ${refusal}`);
 }
 

@@ -34,7 +34,7 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
       queryName,
       files: { folder: 'archives', limitBytes: 4 * 1_024 ** 3 },
       items: () => [...apps.keys()],
-      item: (name) => apps.get(name) ?? `this node has no app ${name} in its option 'apps'`,
+      resource: (name) => apps.get(name) ?? `this node has no app ${name} in its option 'apps'`,
     });
     const artifacts = new Artifacts({
       files: plugin.files,
@@ -49,23 +49,25 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
     plugin.rollouts.start();
 
     async function contentOf({
-      item,
+      resource,
       version,
       artifact,
       sha256,
     }: OrderCommand): Promise<Version['content']> {
       if (artifact !== undefined)
         return { file: await artifacts.take(artifact, { sha256, signal }) };
-      const own = apps.get(item);
+      const own = apps.get(resource);
       const content =
         own instanceof ContainerItem
           ? await own.resolve(version, signal)
-          : await plugin.find(item, version);
+          : await plugin.find(resource, version);
       if (content !== undefined) return withChecksum({ version, content }, sha256);
-      const known = (await plugin.status()).map((each) => each.item);
-      if (known.includes(item))
-        throw new Error(`no node has kept ${item} ${version}: send it with -artifact`);
-      throw new Error(`no node has an app '${item}' (there are: ${known.join(', ') || 'none'})`);
+      const known = (await plugin.status()).map((each) => each.resource);
+      if (known.includes(resource))
+        throw new Error(`no node has kept ${resource} ${version}: send it with -artifact`);
+      throw new Error(
+        `no node has an app '${resource}' (there are: ${known.join(', ') || 'none'})`,
+      );
     }
 
     return {

@@ -8,7 +8,7 @@ export const commandSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('upload'), name: z.uuid(), offset: z.int().nonnegative() }),
   z.object({
     ...orderCommandShape,
-    item: nameSchema,
+    resource: nameSchema,
     version: nameSchema,
     /** An address, or the name of an upload. Without it, the nodes must have the version, or get it from elsewhere. */
     artifact: z

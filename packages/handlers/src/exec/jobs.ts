@@ -1,6 +1,6 @@
 import type { HandlerContext } from '@tserf/agent/plugin';
 import { after, type Timer } from '@tserf/core/internal';
-import { type OrderFields, readOrderFields, splitOrder, ticketRefusal } from '@tserf/signing';
+import { type SignedCommand, ticketRefusal } from '@tserf/signing';
 import type { z } from 'zod';
 import { Job } from './job.js';
 import { type ExecAnswer, type ExecRequest, termsSchema } from './messages.js';
@@ -51,10 +51,10 @@ export class Jobs {
   async #start(ticket: string, text: string): Promise<string | undefined> {
     const { operators, options, count } = this.#context;
     if (operators === undefined) return "the agent has no setting 'operators'";
-    const subject = { action: 'exec', item: readOrderFields(splitOrder(text).json)?.item ?? '' };
+    const subject = { action: 'exec', resource: '' };
     const {
       refusal,
-      order,
+      command,
       signer = '',
       key,
     } = await operators.accept(text, {
@@ -63,13 +63,13 @@ export class Jobs {
       check: (signed) => this.#refusal(signed, ticket),
     });
     if (refusal !== undefined) return refusal;
-    const { timeoutMs = options.time_limit } = termsSchema.parse(order);
+    const { commandLine, timeoutMs = options.time_limit } = termsSchema.parse(command);
     const how = {
       timeoutMs: Math.min(timeoutMs, options.time_limit),
       folder: '/',
       environment: { TSERF_SIGNER: signer, SERF_SELF_NAME: this.#context.self.name },
     };
-    const job = new Job(subject.item, how, (end) => {
+    const job = new Job(commandLine, how, (end) => {
       count(end.result);
       return operators.record({ ...subject, text, signer, key, ...end });
     });
@@ -77,12 +77,13 @@ export class Jobs {
     return undefined;
   }
 
-  #refusal(order: OrderFields, ticket: string): string | undefined {
+  #refusal(order: SignedCommand, ticket: string): string | undefined {
     const { options, self } = this.#context;
-    if (!termsSchema.safeParse(order).success) return 'the order cannot be read';
+    const terms = termsSchema.safeParse(order).data;
+    if (terms === undefined) return 'the order cannot be read';
     const refusal = ticketRefusal(order, self.name, ticket);
     if (refusal !== undefined) return refusal;
-    if (!isAllowed(order.item, options.allow))
+    if (!isAllowed(terms.commandLine, options.allow))
       return `the command is not in the option 'allow': ${JSON.stringify(options.allow)}`;
     const running = [...this.#byTicket.values()].filter(({ job }) => job.isRunning);
     return running.length < runningLimit

@@ -1,7 +1,9 @@
 import { z } from 'zod';
 
-/** What an order with the action `exec` says besides the command, which is its `item`. */
+/** The fields that a signed command with the action `exec` adds. */
 export const termsSchema = z.object({
+  /** A line for the shell. */
+  commandLine: z.string(),
   timeoutMs: z.number().positive().optional(),
   /** An Ed25519 public key, in base64url, that the command line has made for this order. */
   ticketKey: z.string(),

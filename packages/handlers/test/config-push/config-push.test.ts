@@ -18,7 +18,7 @@ test('a template is pushed to a node, and rendered again when a member joins', a
   await ask(
     {
       type: 'order',
-      item: '/a.conf',
+      resource: '/a.conf',
       to: { name: 'self' },
       by: 'ada',
       version: '1',
@@ -29,7 +29,7 @@ test('a template is pushed to a node, and rendered again when a member joins', a
   );
   const limits = { timeout: 60_000 };
   await vi.waitFor(async () => {
-    const { end } = await ask({ type: 'progress', item: '/a.conf' });
+    const { end } = await ask({ type: 'progress', resource: '/a.conf' });
     expect(end).toMatchObject({ result: 'succeeded' });
   }, limits);
   expect(rendered()).toBe('self web-1 ');

@@ -55,11 +55,11 @@ function find(rule: Rule, more = {}) {
   });
 }
 
-/** The item as it is after a start of the agent. */
+/** The resource as it is after a start of the agent. */
 function open(rule: Rule = {}) {
-  const item = find(rule);
-  if (typeof item === 'string') throw new Error(item);
-  return item;
+  const resource = find(rule);
+  if (typeof resource === 'string') throw new Error(resource);
+  return resource;
 }
 
 async function order(text: string, content: Partial<FileContent> = {}): Promise<Order> {
@@ -70,7 +70,7 @@ async function order(text: string, content: Partial<FileContent> = {}): Promise<
     id: 'id',
     number: 1,
     atMs: 0,
-    item: path,
+    resource: path,
     version: '1',
     to: {},
     by: '',
@@ -82,10 +82,10 @@ async function order(text: string, content: Partial<FileContent> = {}): Promise<
 const step: StepContext = { signal, sources: [], enter: () => undefined };
 const back: StepContext = { ...step, isGoingBack: true };
 
-async function apply(item: Item, wanted: Order): Promise<void> {
-  await item.prepare(wanted, step);
-  await item.place(wanted, step);
-  await item.start(wanted, step);
+async function apply(resource: Item, wanted: Order): Promise<void> {
+  await resource.prepare(wanted, step);
+  await resource.place(wanted, step);
+  await resource.start(wanted, step);
 }
 
 const read = (name = path) => fs.readFile(join(root, name), 'utf8').catch(() => undefined);
@@ -94,10 +94,10 @@ const write = (text: string) => fs.writeFile(join(root, path), text);
 test('validates a hidden draft with the ending of the file, and changes nothing', async () => {
   const validate = `basename {} >> ${root}/names; grep good {}`;
   await write('old');
-  const item = open({ validate });
+  const resource = open({ validate });
 
-  await item.prepare(await order('good'), step);
-  await expect(item.prepare(await order('bad'), step)).rejects.toThrow("app.conf.yaml' failed");
+  await resource.prepare(await order('good'), step);
+  await expect(resource.prepare(await order('bad'), step)).rejects.toThrow("app.conf.yaml' failed");
 
   expect(await read('names')).toMatch(/^(\.tserf-[0-9a-f]{8}\.app\.conf\.yaml\n){2}$/);
   expect(await read()).toBe('old');
@@ -107,12 +107,12 @@ test('validates a hidden draft with the ending of the file, and changes nothing'
 test('a file that its service refuses is put back with its mode, and the service reads it again', async () => {
   await write('old');
   await fs.chmod(join(root, path), 0o640);
-  const item = open({ reload: `cat {} >> ${root}/reloads; ! grep bad {}` });
+  const resource = open({ reload: `cat {} >> ${root}/reloads; ! grep bad {}` });
 
-  await expect(apply(item, await order('bad', { mode: '600' }))).rejects.toThrow('failed');
+  await expect(apply(resource, await order('bad', { mode: '600' }))).rejects.toThrow('failed');
   expect(await read()).toBe('bad');
-  await item.place(undefined, back);
-  await item.start(undefined, back);
+  await resource.place(undefined, back);
+  await resource.start(undefined, back);
 
   expect(await read()).toBe('old');
   expect(await fs.stat(join(root, path))).toMatchObject({ mode: 0o100640 });
@@ -137,17 +137,17 @@ test('says so when a full disk has kept the file from going back, until the next
 });
 
 test('a new file stays although its service does not run yet, and the next attempt succeeds', async () => {
-  const item = open({ reload: `date >> ${root}/reloads; test -e ${root}/app` });
+  const resource = open({ reload: `date >> ${root}/reloads; test -e ${root}/app` });
   const wanted = await order('new');
 
   for (const _ of [1, 2]) {
-    await expect(apply(item, wanted)).rejects.toThrow('failed');
-    await item.place(undefined, back);
-    await item.start(undefined, back);
+    await expect(apply(resource, wanted)).rejects.toThrow('failed');
+    await resource.place(undefined, back);
+    await resource.start(undefined, back);
     expect(await read()).toBe('new');
   }
   await fs.writeFile(join(root, 'app'), '');
-  await apply(item, wanted);
+  await apply(resource, wanted);
 
   expect((await read('reloads'))?.trim().split('\n')).toHaveLength(3);
 });
@@ -172,62 +172,62 @@ test('goes back to the file before the first order after a crash while it was re
 
 test('a change that fails before the file was replaced leaves it as it is', async () => {
   await write('old');
-  const item = open({ validate: '! grep bad {}', reload: `date >> ${root}/reloads` });
-  await item.place(await order('good'), step);
+  const resource = open({ validate: '! grep bad {}', reload: `date >> ${root}/reloads` });
+  await resource.place(await order('good'), step);
 
-  await expect(item.place(await order('bad'), step)).rejects.toThrow('failed');
-  await item.place(await order('good'), back);
-  await item.start(await order('good'), back);
+  await expect(resource.place(await order('bad'), step)).rejects.toThrow('failed');
+  await resource.place(await order('good'), back);
+  await resource.start(await order('good'), back);
 
   expect(await read()).toBe('good');
   expect(await read('reloads')).toBeUndefined();
 });
 
 test('replaces a file that was changed by hand only if the order says so', async () => {
-  const item = open();
-  await apply(item, await order('one'));
-  expect(await item.difference()).toBeUndefined();
+  const resource = open();
+  await apply(resource, await order('one'));
+  expect(await resource.difference()).toBeUndefined();
   await write('by hand');
-  expect(await item.difference()).toBe('changed by hand');
+  expect(await resource.difference()).toBe('changed by hand');
 
-  await expect(item.prepare(await order('two'), step)).rejects.toThrow('changed by hand');
-  await expect(item.place(await order('two'), step)).rejects.toThrow('changed by hand');
+  await expect(resource.prepare(await order('two'), step)).rejects.toThrow('changed by hand');
+  await expect(resource.place(await order('two'), step)).rejects.toThrow('changed by hand');
   expect(await read()).toBe('by hand');
-  await apply(item, await order('two', { overwrites: true }));
+  await apply(resource, await order('two', { overwrites: true }));
 
   expect(await read()).toBe('two');
-  expect(await item.difference()).toBeUndefined();
+  expect(await resource.difference()).toBeUndefined();
 });
 
 const memberNames = '{% for member in members %}{{ member.name }} {% endfor %}';
 
 test('goes back to the order before a template that was rendered several times', async () => {
-  const item = open();
+  const resource = open();
   const before = await order('old');
   const wanted = await order(memberNames, { isTemplate: true });
-  await apply(item, before);
+  await apply(resource, before);
   for (const name of ['web-1', 'web-2']) {
     members.push(testMember({ name }));
-    await apply(item, wanted);
+    await apply(resource, wanted);
   }
 
-  await item.place(before, back);
+  await resource.place(before, back);
 
   expect(await read()).toBe('old');
 });
 
 test('renders a template again when members have changed, but not with a result that was refused', async () => {
-  const item = open({ reload: '! grep web-2 {}' });
+  const resource = open({ reload: '! grep web-2 {}' });
   const wanted = await order(memberNames, { isTemplate: true });
   members.push(testMember({ name: 'web-1' }));
-  await apply(item, wanted);
+  await apply(resource, wanted);
   expect(await read()).toBe('self web-1 ');
-  expect(await item.isStale(wanted)).toBe(false);
+  expect(await resource.isStale(wanted)).toBe(false);
 
   members.push(testMember({ name: 'web-2' }));
-  expect(await item.isStale(wanted)).toBe(true);
-  await expect(apply(item, wanted)).rejects.toThrow('failed');
-  await item.place(wanted, back);
+  expect(await resource.isStale(wanted)).toBe(true);
+  await expect(apply(resource, wanted)).rejects.toThrow('failed');
+  await resource.place(wanted, back);
 
   expect(await read()).toBe('self web-1 ');
   expect(await open().isStale(wanted)).toBe(false);

@@ -1,7 +1,7 @@
 import { mkdir, mkdtemp, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { signedOrderLimit } from '@tserf/signing';
+import { signedTextLimit } from '@tserf/signing';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { hostProofIn, saveSignatures } from '../../src/config-push/secret/host-proof.js';
 import {
@@ -29,7 +29,7 @@ test('a secret cannot be ordered to another path', async () => {
 
 test('the hints of all receivers leave room for the rest of a rollback', async () => {
   const { hints } = await encryptSecret('/a', content, [(await nodeKeyIn(folder)()).publicKey]);
-  expect(5 * receiversLimit * hints.length).toBeLessThan(signedOrderLimit - 10_000);
+  expect(5 * receiversLimit * hints.length).toBeLessThan(signedTextLimit - 10_000);
 });
 
 test('a node keeps its key private, also when the file is damaged', async () => {

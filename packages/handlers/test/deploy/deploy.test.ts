@@ -27,13 +27,13 @@ test('a node deploys to itself, reports a dead app, and starts it again when the
     const line = Buffer.from(`${JSON.stringify(command)}\n`);
     return JSON.parse((await handler.request(Buffer.concat([line, bytes]))) ?? 'null');
   };
-  const order = async (version: string, artifact?: object, item = 'shop') => {
+  const order = async (version: string, artifact?: object, resource = 'shop') => {
     const plan = { canary: 1, batch: '1', maxFailures: 0 };
-    const about = { type: 'order', item, to: {}, by: 'ada', plan };
+    const about = { type: 'order', resource, to: {}, by: 'ada', plan };
     const { id } = await ask({ ...about, version, artifact });
     return vi.waitFor(
       async () => {
-        const progress = await ask({ type: 'progress', item });
+        const progress = await ask({ type: 'progress', resource });
         expect(progress).toMatchObject({ id, end: {} });
         return progress.end;
       },
@@ -67,7 +67,7 @@ test('a node deploys to itself, reports a dead app, and starts it again when the
   });
   for (const type of ['rollback', 'forget'])
     await expect(
-      ask({ type, item: 'shpo', by: 'ada', plan: { canary: 0, batch: '1', maxFailures: 0 } }),
+      ask({ type, resource: 'shpo', by: 'ada', plan: { canary: 0, batch: '1', maxFailures: 0 } }),
     ).rejects.toThrow('shpo has no version yet');
   expect(handler.counters).not.toHaveProperty('failed');
 
@@ -103,7 +103,7 @@ test('readers cannot ask for the progress, which has the output of failed steps'
 
 test('a member that reports many apps neither blocks the status nor hides the real ones', async () => {
   const items = Array.from({ length: 30_000 }, (_, index) => ({
-    item: `${index}`,
+    resource: `${index}`,
     isCurrent: true,
   }));
   await using handler = await TestHandler.start(deploy, {
@@ -115,5 +115,5 @@ test('a member that reports many apps neither blocks the status nor hides the re
   const report = JSON.parse((await handler.request('{"type":"status"}')) ?? '');
 
   expect(report).toHaveLength(10_000);
-  expect(report.at(-1)).toMatchObject({ item: 'shop' });
+  expect(report.at(-1)).toMatchObject({ resource: 'shop' });
 });

@@ -76,15 +76,15 @@ function orderFor(version: string, text = version): Order {
   writeFileSync(join(root, sha256), archive);
   const file = { sha256, sizeBytes: archive.length, listSha256: sha256 };
   const plan = { canary: 1, batch: '1', maxFailures: 0 };
-  const about = { id: version, number: 1, atMs: 0, item: 'shop', to: {}, by: 'ada', plan };
+  const about = { id: version, number: 1, atMs: 0, resource: 'shop', to: {}, by: 'ada', plan };
   return writeOrder({ ...about, version, content: { file } });
 }
 
-async function deploy(item: ReleaseItem, order: Order): Promise<void> {
-  expect(await item.refuses(order)).toBeUndefined();
-  await item.prepare(order, context);
-  await item.place(order, context);
-  await item.start(order, context);
+async function deploy(resource: ReleaseItem, order: Order): Promise<void> {
+  expect(await resource.refuses(order)).toBeUndefined();
+  await resource.prepare(order, context);
+  await resource.place(order, context);
+  await resource.start(order, context);
 }
 
 const runs = () => readFileSync(join(folder, 'current', 'version'), 'utf8');
@@ -94,15 +94,15 @@ test('runs its commands in the folder of the release: `before` once, `after` eac
   const log = join(root, 'log');
   const show = (hook: string) =>
     `echo "${hook} $DEPLOY_APP $DEPLOY_VERSION $(cat version)/$(cat ../../current/version)" >> ${log}`;
-  const item = open({ before: show('before'), after: show('after') });
+  const resource = open({ before: show('before'), after: show('after') });
   const one = orderFor('1');
   const two = orderFor('2');
 
-  await deploy(item, one);
-  await item.tidy([one]);
-  await deploy(item, two);
-  await item.place(one, context);
-  await item.start(one, context);
+  await deploy(resource, one);
+  await resource.tidy([one]);
+  await deploy(resource, two);
+  await resource.place(one, context);
+  await resource.start(one, context);
 
   expect(readFileSync(log, 'utf8').trim().split('\n')).toEqual([
     'before shop 1 1/',
@@ -115,15 +115,15 @@ test('runs its commands in the folder of the release: `before` once, `after` eac
 
 describe('without an order, the app is as before the first one', () => {
   test('nothing runs if there was no release', async () => {
-    const item = open({ after: 'true', health: 'true' });
-    await deploy(item, orderFor('1'));
-    expect(item.health).toBeDefined();
+    const resource = open({ after: 'true', health: 'true' });
+    await deploy(resource, orderFor('1'));
+    expect(resource.health).toBeDefined();
 
-    await item.place(undefined, context);
-    await item.start(undefined, context);
+    await resource.place(undefined, context);
+    await resource.start(undefined, context);
 
     expect(existsSync(join(folder, 'current'))).toBe(false);
-    expect(item.health).toBeUndefined();
+    expect(resource.health).toBeUndefined();
   });
 
   test('a release that was installed by other means runs again', async () => {
@@ -131,11 +131,11 @@ describe('without an order, the app is as before the first one', () => {
     mkdirSync(join(root, 'shop-0.9'));
     mkdirSync(folder);
     symlinkSync('../shop-0.9', join(folder, 'current'));
-    const item = open({ after: `echo "$DEPLOY_VERSION $(basename "$(pwd -P)")" >> ${log}` });
+    const resource = open({ after: `echo "$DEPLOY_VERSION $(basename "$(pwd -P)")" >> ${log}` });
 
-    await deploy(item, orderFor('1'));
-    await item.place(undefined, context);
-    await item.start(undefined, context);
+    await deploy(resource, orderFor('1'));
+    await resource.place(undefined, context);
+    await resource.start(undefined, context);
 
     expect(readlinkSync(join(folder, 'current'))).toBe('../shop-0.9');
     expect(readFileSync(log, 'utf8')).toBe('1 1\nshop-0.9 shop-0.9\n');
@@ -144,7 +144,7 @@ describe('without an order, the app is as before the first one', () => {
 
 test('the engine returns to the release before when a new one is not healthy', async () => {
   const health = { health: 'grep -q good version', health_timeout: '1s', healthy_for: '1s' };
-  const item = open({ after: 'echo "$DEPLOY_VERSION" | tee -a ../../log', ...health });
+  const resource = open({ after: 'echo "$DEPLOY_VERSION" | tee -a ../../log', ...health });
   let nowMs = 0;
   const host = {
     saved: new Map(),
@@ -157,68 +157,68 @@ test('the engine returns to the release before when a new one is not healthy', a
     signal: context.signal,
   };
   const engine = new ItemChanger('shop', host as Partial<RolloutHost> as RolloutHost);
-  await engine.apply(orderFor('1', 'good'), { ...context, item });
-  await item.tidy(engine.orders);
+  await engine.apply(orderFor('1', 'good'), { ...context, resource });
+  await resource.tidy(engine.orders);
 
-  await expect(engine.apply(orderFor('2', 'bad'), { ...context, item })).rejects.toMatchObject({
+  await expect(engine.apply(orderFor('2', 'bad'), { ...context, resource })).rejects.toMatchObject({
     message: expect.stringMatching(/not healthy after 1 s.*\(1 runs again\)/),
     output: '2',
   });
 
   expect(runs()).toBe('good');
   expect(readFileSync(join(folder, 'log'), 'utf8')).toBe('1\n2\n1\n');
-  expect(await item.find('1')).toBeDefined();
+  expect(await resource.find('1')).toBeDefined();
 });
 
 test('goes back although the disk is full', async () => {
-  const item = open();
+  const resource = open();
   const one = orderFor('1');
   const two = orderFor('2');
   for (const order of [one, two]) {
-    await deploy(item, order);
-    await item.tidy([order]);
+    await deploy(resource, order);
+    await resource.tidy([order]);
   }
   vi.mocked(replaceFile).mockRejectedValueOnce(Object.assign(new Error(), { code: 'ENOSPC' }));
 
-  await item.place(one, { ...context, isGoingBack: true });
+  await resource.place(one, { ...context, isGoingBack: true });
 
   expect(runs()).toBe('1');
 });
 
 describe('keeps releases', () => {
   test('the newest that were healthy, and those that the orders name', async () => {
-    const item = open({ keep: 3 });
+    const resource = open({ keep: 3 });
     const orders = ['1', '2', '3', '4', '5'].map((version) => orderFor(version));
     for (const order of orders) {
-      await deploy(item, order);
-      await item.tidy([order]);
+      await deploy(resource, order);
+      await resource.tidy([order]);
     }
     expect(releases()).toEqual(['3', '4', '5']);
     const [, , three = orderFor('3')] = orders;
     const failed = orderFor('6');
 
-    await deploy(item, failed);
-    await item.place(three, context);
-    await item.tidy([three]);
-    await deploy(item, orderFor('7'));
-    await item.tidy([three, orderFor('7')]);
+    await deploy(resource, failed);
+    await resource.place(three, context);
+    await resource.tidy([three]);
+    await deploy(resource, orderFor('7'));
+    await resource.tidy([three, orderFor('7')]);
 
     expect(releases()).toEqual(['3', '5', '7']);
-    expect(await item.find('3')).toEqual(three.content);
-    expect(await item.find('4')).toBeUndefined();
+    expect(await resource.find('3')).toEqual(three.content);
+    expect(await resource.find('4')).toBeUndefined();
   });
 
   test('but never deletes folders of others, or takes them for its own', async () => {
-    const item = open({ keep: 2 });
+    const resource = open({ keep: 2 });
     mkdirSync(join(folder, 'releases', 'mine'), { recursive: true });
 
     for (const version of ['1', '2', '3']) {
-      await deploy(item, orderFor(version));
-      await item.tidy([orderFor(version)]);
+      await deploy(resource, orderFor(version));
+      await resource.tidy([orderFor(version)]);
     }
 
     expect(releases()).toEqual(['2', '3', 'mine']);
-    expect(await item.refuses(orderFor('mine'))).toMatch(
+    expect(await resource.refuses(orderFor('mine'))).toMatch(
       /releases\/mine is from no deploy: move it away/,
     );
   });
@@ -230,44 +230,44 @@ describe('keeps releases', () => {
     const sha256 = (order.content as { file: { sha256: string } }).file.sha256;
     const list = ['1.5', '1.6'].map((version) => ({ version, sha256, sinceMs: 1 }));
     writeFileSync(join(folder, 'releases.json'), JSON.stringify({ releases: list }));
-    const item = open();
+    const resource = open();
 
-    await deploy(item, order);
-    await item.place(undefined, context);
+    await deploy(resource, order);
+    await resource.place(undefined, context);
 
     expect(readlinkSync(join(folder, 'current'))).toBe('releases/1.6');
-    expect(await item.refuses(orderFor('1.6', 'other'))).toMatch('other content');
+    expect(await resource.refuses(orderFor('1.6', 'other'))).toMatch('other content');
   });
 });
 
 test('a version stands for one content, unless the node went back from it', async () => {
-  const item = open();
+  const resource = open();
   const good = orderFor('1');
   const bad = orderFor('2', 'bad');
   for (const order of [good, bad]) {
-    await deploy(item, order);
-    await item.tidy([order]);
+    await deploy(resource, order);
+    await resource.tidy([order]);
   }
-  await item.place(good, { ...context, isGoingBack: true });
-  await item.tidy([good, bad]);
+  await resource.place(good, { ...context, isGoingBack: true });
+  await resource.tidy([good, bad]);
 
-  expect(await item.refuses(orderFor('1', 'changed'))).toBe(
+  expect(await resource.refuses(orderFor('1', 'changed'))).toBe(
     '1 is here with other content: choose a new version',
   );
-  await deploy(item, orderFor('2', 'repaired'));
+  await deploy(resource, orderFor('2', 'repaired'));
   expect(runs()).toBe('repaired');
 });
 
 test('an attempt that ended in the middle leaves no release, and the next one works', async () => {
-  const item = open();
+  const resource = open();
   const order = orderFor('1');
   unpackError = new Error('the agent stops');
 
-  await expect(item.prepare(order, context)).rejects.toThrow('the agent stops');
+  await expect(resource.prepare(order, context)).rejects.toThrow('the agent stops');
   expect(existsSync(join(folder, 'releases', '1'))).toBe(false);
 
   unpackError = undefined;
-  await deploy(item, order);
+  await deploy(resource, order);
   expect(runs()).toBe('1');
   expect(releases()).toEqual(['1']);
 });
@@ -294,26 +294,26 @@ test('the release that runs is not replaced, even if it has never been healthy',
 });
 
 test('refuses what it cannot install, before anything changes', async () => {
-  const item = open();
+  const resource = open();
   mkdirSync(join(folder, 'current'), { recursive: true });
   const order = orderFor('1');
 
-  expect(await item.refuses(order)).toMatch(/current must be a link: move it away/);
-  expect(await item.refuses({ ...order, version: '../1' })).toMatch('the version must have');
-  expect(await item.refuses({ ...order, content: { file: { sha256: '' } } })).toMatch(
+  expect(await resource.refuses(order)).toMatch(/current must be a link: move it away/);
+  expect(await resource.refuses({ ...order, version: '../1' })).toMatch('the version must have');
+  expect(await resource.refuses({ ...order, content: { file: { sha256: '' } } })).toMatch(
     'from archives',
   );
 });
 
 test('says who must own the folder', async () => {
-  const item = open();
+  const resource = open();
   const order = orderFor('1');
   chmodSync(root, 0o755);
   mkdirSync(folder, { mode: 0o555 });
   const isRoot = process.geteuid?.() === 0;
   if (isRoot) process.seteuid?.(65_534);
   try {
-    await expect(item.prepare(order, context)).rejects.toThrow(
+    await expect(resource.prepare(order, context)).rejects.toThrow(
       `${folder} must belong to the user of the agent`,
     );
   } finally {
@@ -322,12 +322,12 @@ test('says who must own the folder', async () => {
 });
 
 test('says when `current` was changed by hand', async () => {
-  const item = open();
+  const resource = open();
   const order = orderFor('1');
-  await deploy(item, order);
-  expect(await item.difference(order)).toBeUndefined();
+  await deploy(resource, order);
+  expect(await resource.difference(order)).toBeUndefined();
 
   rmSync(join(folder, 'current'));
 
-  expect(await item.difference(order)).toMatch('current leads to nothing');
+  expect(await resource.difference(order)).toMatch('current leads to nothing');
 });

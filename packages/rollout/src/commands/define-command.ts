@@ -56,14 +56,20 @@ function whoami(): string {
 }
 
 /** What all orders have. */
-export function orderOf(flags: FlagValues<typeof orderFlags>, item: string) {
+export function orderOf(flags: FlagValues<typeof orderFlags>, resource: string) {
   const { to, canary, batch, 'max-failures': maxFailures } = flags;
-  return { type: 'order', item, to, by: whoami(), plan: { canary, batch, maxFailures } } as const;
+  return {
+    type: 'order',
+    resource,
+    to,
+    by: whoami(),
+    plan: { canary, batch, maxFailures },
+  } as const;
 }
 
 const progressSample = {
   id: '',
-  item: '',
+  resource: '',
   action: '',
   version: '',
   nodes: [{ name: '', state: '', phase: '', 'reason?': '', 'output?': '' }],
@@ -89,8 +95,8 @@ export async function startRollout(
 ): Promise<Outcome> {
   const { flags, io, connect } = context;
   const first = await giveOrder<Progress>(context, client, kind, wish, progressSample);
-  const item = showValue(first.item);
-  const hint = `see "tserf ${kind.command} status ${item}"`;
+  const resource = showValue(first.resource);
+  const hint = `see "tserf ${kind.command} status ${resource}"`;
   const show = flags.format === 'text' ? openRolloutView(io) : () => {};
   const stopping = new AbortController();
   const ignoreSignal = io.onSignal('SIGINT', () => stopping.abort());
@@ -102,13 +108,13 @@ export async function startRollout(
       show(progress);
       await pause(pollMs, stopping.signal);
       if (stopping.signal.aborted) {
-        const stop = `stop it with "tserf ${kind.command} unlock ${item}"`;
+        const stop = `stop it with "tserf ${kind.command} unlock ${resource}"`;
         printLine(io.stderr, `It continues in the background: ${hint}, or ${stop}`);
         return 1;
       }
       let latest: Progress | null = progress;
       try {
-        const request = { type: 'progress', item: first.item };
+        const request = { type: 'progress', resource: first.resource };
         latest = await askPlugin<Progress | null>(agent, kind.plugin, request, progressSample);
         heardMs = Date.now();
       } catch (error) {
@@ -135,7 +141,7 @@ export async function startRollout(
 }
 
 const statusSample = [
-  { item: '', nodes: [{ name: '', 'version?': '', 'desired?': '', isCurrent: true }] },
+  { resource: '', nodes: [{ name: '', 'version?': '', 'desired?': '', isCurrent: true }] },
 ];
 
 /** The commands that both kinds have. */
@@ -153,11 +159,11 @@ export function rolloutCommands(kind: RolloutKind) {
     examples: [[`tserf ${command} rollback ${example}`, 'Return to the version before.']],
     failure: 'Error rolling back',
     async run(context, client) {
-      const [item = ''] = context.args;
+      const [resource = ''] = context.args;
       // It goes on in any case: the version that it leaves is worse.
       const plan = { canary: 0, batch: context.flags.batch, maxFailures: 1_000_000 };
-      const command = { type: 'rollback', item, by: whoami(), plan } as const;
-      return startRollout(context, client, kind, { item, request: () => ({ command }) });
+      const command = { type: 'rollback', resource, by: whoami(), plan } as const;
+      return startRollout(context, client, kind, { resource, request: () => ({ command }) });
     },
   });
 
@@ -168,12 +174,12 @@ export function rolloutCommands(kind: RolloutKind) {
     examples: [[`tserf ${command} status ${example}`, 'Show one of them.']],
     failure: 'Error asking for the status',
     async run(context, client) {
-      const [item] = context.args;
-      const answer = await askNodes(client, { type: 'status', item });
+      const [resource] = context.args;
+      const answer = await askNodes(client, { type: 'status', resource });
       const report = answer
         .map((each) => ({ ...each, nodes: each.nodes.filter(isConcerned) }))
         .filter(({ nodes }) => nodes.length > 0);
-      const none = `No node has ${item === undefined ? 'anything' : showValue(item)}`;
+      const none = `No node has ${resource === undefined ? 'anything' : showValue(resource)}`;
       const text = report.map(itemText).join('\n\n') || none;
       const exitCode = report.every(({ nodes }) => nodes.every(isGood)) ? 0 : 1;
       return { text, json: report as unknown as JsonValue, exitCode };
@@ -187,17 +193,17 @@ export function rolloutCommands(kind: RolloutKind) {
     examples: [[`tserf ${command} unlock ${example}`, 'Stop the rollout that runs.']],
     failure: 'Error unlocking',
     async run(context, client) {
-      const [item = ''] = context.args;
-      const report = await askNodes(client, { type: 'unlock', item });
+      const [resource = ''] = context.args;
+      const report = await askNodes(client, { type: 'unlock', resource });
       const nodes = report
         .flatMap((each) => each.nodes)
         .filter((node) => node.coordinator !== undefined);
       const holder = nodes[0]?.coordinator;
       const text =
         holder === undefined
-          ? `No rollout of ${showValue(item)} has changed any node at the moment`
+          ? `No rollout of ${showValue(resource)} has changed any node at the moment`
           : `Stopped the rollout that ${showValue(holder)} coordinates on ${countNodes(nodes.length)}`;
-      return { text, json: { [argument]: item, nodes: nodes.map(({ name }) => name) } };
+      return { text, json: { [argument]: resource, nodes: nodes.map(({ name }) => name) } };
     },
   });
 
@@ -209,10 +215,13 @@ export function rolloutCommands(kind: RolloutKind) {
     examples: [[`tserf ${command} forget ${example}`, 'Leave it to others.']],
     failure: 'Error forgetting',
     async run(context, client) {
-      const [item = ''] = context.args;
-      const command = { type: 'forget', item, by: whoami() } as const;
-      await giveOrder(context, client, kind, { item, request: () => ({ command }) }, null);
-      return { text: `${showValue(item)} is no longer managed`, json: { [argument]: item } };
+      const [resource = ''] = context.args;
+      const command = { type: 'forget', resource, by: whoami() } as const;
+      await giveOrder(context, client, kind, { resource, request: () => ({ command }) }, null);
+      return {
+        text: `${showValue(resource)} is no longer managed`,
+        json: { [argument]: resource },
+      };
     },
   });
 
@@ -224,7 +233,7 @@ export function rolloutCommands(kind: RolloutKind) {
   } as const;
 }
 
-function itemText({ item, nodes }: StatusReport[number]): string {
+function itemText({ resource, nodes }: StatusReport[number]): string {
   const coordinator = nodes.find((node) => node.coordinator !== undefined)?.coordinator;
   const state =
     coordinator === undefined
@@ -235,10 +244,10 @@ function itemText({ item, nodes }: StatusReport[number]): string {
     const notes = [lack, phase ?? problem].filter((note) => note !== undefined);
     return [`  ${name}`, version, notes.join('; ')].map(showValue);
   });
-  return [showValue(`${item}: ${state}`), alignColumns(rows)].join('\n').replace(/ +$/gm, '');
+  return [showValue(`${resource}: ${state}`), alignColumns(rows)].join('\n').replace(/ +$/gm, '');
 }
 
-/** Others only accept the item. */
+/** Others only accept the resource. */
 const isConcerned = ({ version, desired, phase }: StatusReport[number]['nodes'][number]) =>
   (version ?? desired ?? phase) !== undefined;
 

@@ -16,7 +16,7 @@ import { countNodes } from './progress-text.js';
 const sample = [
   {
     id: '',
-    item: '',
+    resource: '',
     action: '',
     version: '',
     by: '',
@@ -84,9 +84,9 @@ async function entriesOf(client: RpcClient, kind: RolloutKind, sinceMs: number):
 }
 
 function lineOf(entry: Entry): readonly string[] {
-  const { endedMs, by, command, action, item, version, result, reason, nodes } = entry;
+  const { endedMs, by, command, action, resource, version, result, reason, nodes } = entry;
   const isCatchUp = action === 'reconcile';
-  const target = [item, version].filter((part) => part !== '');
+  const target = [resource, version].filter((part) => part !== '');
   const what = {
     update: `${command} ${target.join(' ')}`,
     rollback: `rollback ${target.join(' → ')}`,

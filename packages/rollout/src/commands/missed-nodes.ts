@@ -1,7 +1,7 @@
 import type { RpcClient } from '@tserf/command';
 import { askAllOperators } from '@tserf/command';
 import { memberSelector } from '@tserf/core/internal';
-import { readOrderFields, splitOrder } from '@tserf/signing';
+import { parseCommand, splitSignedText } from '@tserf/signing';
 import type { Progress } from '../coordinator/rollout.js';
 
 /**
@@ -9,8 +9,8 @@ import type { Progress } from '../coordinator/rollout.js';
  * with another path, and a lost key would go on working there.
  */
 export async function withMissedNodes(client: RpcClient, progress: Progress): Promise<Progress> {
-  const { order, end, item } = progress;
-  const signed = readOrderFields(splitOrder(order?.text ?? '').json);
+  const { order, end, resource } = progress;
+  const signed = parseCommand(splitSignedText(order?.text ?? '').json);
   if (signed?.action !== 'admin' || end?.result !== 'succeeded') return progress;
   const isSelected = await memberSelector(signed.to);
   const members = (await client.members()).filter(isSelected);
@@ -19,7 +19,7 @@ export async function withMissedNodes(client: RpcClient, progress: Progress): Pr
   const isDone = (name: string) => ['done', 'unchanged'].includes(nodes.get(name)?.state ?? '');
   const reports = await askAllOperators(client);
   const pushed = reports.find(({ node, report }) => isDone(node) && report?.texts)?.report;
-  const file = pushed?.files.revokedKeys?.endsWith(item) ? 'revokedKeys' : 'operators';
+  const file = pushed?.files.revokedKeys?.endsWith(resource) ? 'revokedKeys' : 'operators';
   for (const { node: name, report, problem } of reports) {
     const member = members.find((each) => each.name === name);
     const known = nodes.get(name);
@@ -30,7 +30,7 @@ export async function withMissedNodes(client: RpcClient, progress: Progress): Pr
     if (member.status === 'alive') isRefused = true;
     const reason =
       member.status === 'alive'
-        ? (problem ?? whyMissed(item, Object.values(report?.files ?? {})))
+        ? (problem ?? whyMissed(resource, Object.values(report?.files ?? {})))
         : away;
     nodes.set(name, known ?? { name, state: 'absent', phase: '', reason, output: undefined });
   }

@@ -94,9 +94,9 @@ const currentNodes = (nodes: readonly Node[]) =>
   nodes.filter(({ state }) => state === 'done' || state === 'unchanged').length;
 
 /** Such as `shop 1.2.3`. */
-function titleOf({ item, version, action }: Progress): string {
+function titleOf({ resource, version, action }: Progress): string {
   return showValue(
-    action === 'rollback' ? `Rollback of ${item} to ${version}` : `${item} ${version}`,
+    action === 'rollback' ? `Rollback of ${resource} to ${version}` : `${resource} ${version}`,
   );
 }
 

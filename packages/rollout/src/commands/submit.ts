@@ -11,7 +11,7 @@ import {
   type Unsigned,
 } from '@tserf/command';
 import { formatGoDuration, pause } from '@tserf/core/internal';
-import { orderLifeMs, payloadHash } from '@tserf/signing';
+import { commandLifetimeMs, payloadHash } from '@tserf/signing';
 import type { Draft } from '../coordinator/admission.js';
 import type { SigningRule } from '../protocol/requests.js';
 
@@ -20,7 +20,7 @@ export interface Request {
   /** For the plugin, as it is sent where orders need no signature. */
   readonly command: {
     readonly type: 'order' | 'rollback' | 'forget';
-    readonly item: string;
+    readonly resource: string;
     readonly by: string;
     readonly plan?: object;
     readonly to?: Patterns;
@@ -34,9 +34,9 @@ export interface Request {
   content?(offered: NonNullable<Draft['content']>): Draft['content'];
 }
 
-/** An order about an item. `request` may take long, so it is called when the key for the signature has been found. */
+/** An order about an resource. `request` may take long, so it is called when the key for the signature has been found. */
 export interface Wish {
-  readonly item: string;
+  readonly resource: string;
   request(isSigned: boolean): Request | Promise<Request>;
 }
 
@@ -50,8 +50,13 @@ export async function giveOrder<Answer>(
   wish: Wish,
   sample: JsonValue,
 ): Promise<Answer> {
-  const { item } = wish;
-  const rule = await askPlugin<SigningRule | null>(client, plugin, { type: 'signing', item }, null);
+  const { resource } = wish;
+  const rule = await askPlugin<SigningRule | null>(
+    client,
+    plugin,
+    { type: 'signing', resource },
+    null,
+  );
   const action = own === 'push' && rule?.action === 'admin' ? 'admin' : own;
   const tell = (text: string) => printLine(context.io.stderr, showText(text));
   const withoutKey = (error: unknown) => {
@@ -61,12 +66,12 @@ export async function giveOrder<Answer>(
   const sign =
     rule === null
       ? undefined
-      : await findSigner(context, client, { action, item }).catch(withoutKey);
+      : await findSigner(context, client, { action, resource }).catch(withoutKey);
   const request = await wish.request(sign !== undefined);
   if (sign === undefined) return askPlugin(client, plugin, request.command, sample, request.bytes);
 
   if (action === 'admin' && request.bytes)
-    for (const warning of await trustWarnings(client, item, `${Buffer.from(request.bytes)}`))
+    for (const warning of await trustWarnings(client, resource, `${Buffer.from(request.bytes)}`))
       tell(`Warning: ${warning}`);
   const command = { ...request.command, isDraft: true };
   const drafts = await askPlugin<Draft[]>(client, plugin, command, draftSample, request.bytes);
@@ -78,7 +83,7 @@ export async function giveOrder<Answer>(
     // Without it, any member could claim that the rollout has succeeded. `forget` has no rollout.
     const receipt = command.type === 'forget' ? undefined : randomBytes(16).toString('base64url');
     const receiptSha256 = receipt && payloadHash(Buffer.from(receipt));
-    const text = await sign({ action, item, ...fields, receiptSha256 } satisfies Unsigned);
+    const text = await sign({ action, resource, ...fields, receiptSha256 } satisfies Unsigned);
     const basis = fields.isKept || fields.isRollback ? draft.basis : [];
     orders.push([text, ...basis, receipt ?? []].flat().join('\n'));
   }
@@ -93,7 +98,7 @@ async function waitUntil(atMs: number, tell: (text: string) => void): Promise<vo
   const aheadMs = atMs - Date.now();
   const ahead = formatGoDuration(Math.ceil(aheadMs / 1_000) * 1_000);
   const problem = `the last order is ${ahead} in the future (is the clock of this machine or of its signer wrong?)`;
-  if (aheadMs > orderLifeMs) throw new CommandError(problem);
+  if (aheadMs > commandLifetimeMs) throw new CommandError(problem);
   if (aheadMs > 1_000) tell(`Waiting, because ${problem}`);
   while (Date.now() < atMs) await pause(atMs - Date.now());
 }

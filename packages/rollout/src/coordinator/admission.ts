@@ -1,5 +1,5 @@
 import { memberSelector } from '@tserf/core/internal';
-import { orderLifeMs } from '@tserf/signing';
+import { commandLifetimeMs } from '@tserf/signing';
 import type { OrderBook } from '../desired-state/spec-store.js';
 import type { Guard } from '../desired-state/verifier.js';
 import type { RolloutHost } from '../host/host.js';
@@ -35,45 +35,46 @@ export class Intake {
   }
 
   /** Undefined if orders need no signature. */
-  rule(item: string): SigningRule | undefined {
+  rule(resource: string): SigningRule | undefined {
     const signatures = this.#host.operators?.policy.signatures;
-    return signatures && { signatures, action: this.#host.action(item) };
+    return signatures && { signatures, action: this.#host.action(resource) };
   }
 
   /** Goes back from the newest order to the version before it. A second rollback changes nothing. */
-  rollback({ item, by, plan }: Pick<Order, 'item' | 'by' | 'plan'>): Wish {
-    const newest = this.#newest(item);
+  rollback({ resource, by, plan }: Pick<Order, 'resource' | 'by' | 'plan'>): Wish {
+    const newest = this.#newest(resource);
     const target = newest.isRollback ? newest : newest.before;
-    if (target === undefined) throw new Error(`${item} had no version before ${newest.version}`);
+    if (target === undefined)
+      throw new Error(`${resource} had no version before ${newest.version}`);
     const { version, content } = target;
     const fetchContent = async () => content;
-    return { item, by, plan, to: newest.to, version, isRollback: true, fetchContent };
+    return { resource, by, plan, to: newest.to, version, isRollback: true, fetchContent };
   }
 
   /** An order without content for each set of receivers. */
-  forget({ item, by }: Pick<Order, 'item' | 'by'>): Wish[] {
-    this.#newest(item);
-    const orders = this.#book.of(item).filter(({ content }) => content !== undefined);
-    return orders.map(({ to, plan, version }) => ({ item, by, plan, to, version }));
+  forget({ resource, by }: Pick<Order, 'resource' | 'by'>): Wish[] {
+    this.#newest(resource);
+    const orders = this.#book.of(resource).filter(({ content }) => content !== undefined);
+    return orders.map(({ to, plan, version }) => ({ resource, by, plan, to, version }));
   }
 
   /** `askOthers` resolves to the orders that other members have for this version, and is undefined if the signer has the content. */
   async draft(wish: Wish, askOthers?: () => Promise<readonly string[]>): Promise<Draft> {
-    const { item, to, version, isRollback } = wish;
+    const { resource, to, version, isRollback } = wish;
     const content = await wish.fetchContent?.();
     const receivers = this.#host.members().filter(await memberSelector(to));
-    const wanted = receivers.flatMap((member) => this.#book.wantedBy(member, item) ?? []);
+    const wanted = receivers.flatMap((member) => this.#book.wantedBy(member, resource) ?? []);
     const before = content && !isRollback ? versionBefore({ version, content }, wanted) : undefined;
     const originalIn = (texts: readonly string[] = []) =>
       this.#guard.originalOf(
-        item,
+        resource,
         { version, content },
         texts.flatMap((text) => readOrder(text) ?? []),
       );
     const original =
-      (await originalIn(this.#guard.originals(item, version))) ??
+      (await originalIn(this.#guard.originals(resource, version))) ??
       (await originalIn(await askOthers?.()));
-    const newest = this.#book.newest(item);
+    const newest = this.#book.newest(resource);
     const basis = [original, isRollback ? newest : undefined];
     return {
       to,
@@ -92,15 +93,15 @@ export class Intake {
     const { order, receipt } = splitReceipt(given);
     const { refusal, signer = order.by } = await this.#guard.check(order);
     if (refusal !== undefined) throw new Error(refusal);
-    if (this.#host.clockMs() - order.atMs > orderLifeMs)
+    if (this.#host.clockMs() - order.atMs > commandLifetimeMs)
       throw new Error('the order has expired (is the clock of the agent or of the signer wrong?)');
     return { ...order, by: signer, signed: order, receipt };
   }
 
   /** @throws {Error} when there is no order: probably, the name is misspelt */
-  #newest(item: string): Order {
-    const newest = this.#book.newest(item);
-    if (newest === undefined) throw new Error(`${item} has no version yet`);
+  #newest(resource: string): Order {
+    const newest = this.#book.newest(resource);
+    if (newest === undefined) throw new Error(`${resource} has no version yet`);
     return newest;
   }
 }

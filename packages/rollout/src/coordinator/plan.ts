@@ -15,7 +15,7 @@ export const nodeStates = [
   'undoing',
   'undone',
   'undo failed',
-  /** It does not take part: it did not answer, or does not accept the item. */
+  /** It does not take part: it did not answer, or does not accept the resource. */
   'absent',
 ] as const;
 

@@ -86,8 +86,8 @@ export class RolloutNode {
     this.leaveOut(reason);
   }
 
-  hear(answer: Answer | undefined, item: string, nowMs: number): void {
-    this.report = answer?.reports?.[item];
+  hear(answer: Answer | undefined, resource: string, nowMs: number): void {
+    this.report = answer?.reports?.[resource];
     this.has = readOrder(this.report?.has);
     this.wanted = readOrder(this.report?.wanted);
     this.hasAnswered = answer !== undefined;

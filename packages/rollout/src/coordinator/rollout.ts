@@ -38,7 +38,7 @@ const lockTries = 5;
 const endLimitMs = 4_000;
 
 /** What a new order shall say. */
-export type Wish = Pick<Order, 'item' | 'to' | 'by' | 'plan' | 'version' | 'isRollback'> & {
+export type Wish = Pick<Order, 'resource' | 'to' | 'by' | 'plan' | 'version' | 'isRollback'> & {
   /** May take a while. Rejects with a reason for the operator. */
   readonly fetchContent?: () => Promise<Order['content']>;
   /** The order itself, if an operator has signed it. */
@@ -134,10 +134,10 @@ export class Rollout {
 
   /** What the history and the operator get. */
   get #about() {
-    const { item, version, by } = this.#wish;
+    const { resource, version, by } = this.#wish;
     const id = this.#id;
     const coordinator = this.#host.self.name;
-    return { id, item, action: this.#action, version, by, beganMs: this.#beganMs, coordinator };
+    return { id, resource, action: this.#action, version, by, beganMs: this.#beganMs, coordinator };
   }
 
   get progress() {
@@ -209,7 +209,7 @@ export class Rollout {
     await this.#invite(this.#order);
   }
 
-  /** Asks the nodes for their tokens, and leaves out members that do not have the item. */
+  /** Asks the nodes for their tokens, and leaves out members that do not have the resource. */
   async #meet(): Promise<void> {
     await this.#work(this.#nodes);
     if (Object.keys(this.#wish.to).length === 0) {
@@ -252,7 +252,7 @@ export class Rollout {
   }
 
   async #newOrder(content: Order['content']): Promise<Order> {
-    const { item, version, isRollback, signed } = this.#wish;
+    const { resource, version, isRollback, signed } = this.#wish;
     const wanted = this.#nodes.flatMap((node) => node.wanted ?? []).sort(compare);
     const known = [...wanted, ...this.#nodes.flatMap(({ has }) => has ?? [])];
     const isNews = await this.#book.learn(wanted.map(({ text }) => text));
@@ -262,7 +262,7 @@ export class Rollout {
     return writeOrder({
       ...this.#wish,
       id: this.#host.newId(),
-      number: this.#book.nextNumber(item, known),
+      number: this.#book.nextNumber(resource, known),
       atMs: this.#host.clockMs(),
       content,
       before: isRollback ? undefined : versionBefore({ version, content }, wanted),
@@ -375,7 +375,7 @@ export class Rollout {
     }
     const heard = this.#nodes.length - left.length;
     if (order !== undefined && heard > 0) await this.#book.learn([order]);
-    await tryToWrite(this.#host, savedPrefix + this.#wish.item, undefined);
+    await tryToWrite(this.#host, savedPrefix + this.#wish.resource, undefined);
     const doubt = `only ${heard} nodes have heard that it succeeded`;
     this.#entry = isSafe ? entry : { ...entry, result: 'interrupted', reason: doubt };
     return this.#entry;
@@ -415,13 +415,13 @@ export class Rollout {
     nodes: readonly RolloutNode[],
     messageFor: (lock: Omit<LockMessage, 'type'>, node: RolloutNode) => LockMessage,
   ): Promise<void> {
-    const { id: rollout, item, action, version, coordinator } = this.#about;
-    const lock = { item, rollout, coordinator, version, isCatchUp: action === 'reconcile' };
+    const { id: rollout, resource, action, version, coordinator } = this.#about;
+    const lock = { resource, rollout, coordinator, version, isCatchUp: action === 'reconcile' };
     const ask = async (node: RolloutNode) => {
       this.#seq += 1;
       const message = messageFor({ ...lock, token: node.token, seq: this.#seq }, node);
       const answer = await this.#host.ask(node.name, message);
-      node.hear(answer, item, this.#host.nowMs());
+      node.hear(answer, resource, this.#host.nowMs());
     };
     for (let index = 0; index < nodes.length; index += askLimit)
       await Promise.all(nodes.slice(index, index + askLimit).map(ask));
@@ -438,7 +438,7 @@ export class Rollout {
       receipt: this.#wish.receipt,
       nodes: this.#nodes,
     });
-    await tryToWrite(this.#host, savedPrefix + this.#wish.item, JSON.stringify(saved));
+    await tryToWrite(this.#host, savedPrefix + this.#wish.resource, JSON.stringify(saved));
   }
 }
 

@@ -16,13 +16,13 @@ const savedSchema = z.object({
   orders: z.array(z.string()),
 });
 
-/** The orders that have succeeded, as this member knows them, by item. All members come to know the same ones. */
+/** The orders that have succeeded, as this member knows them, by resource. All members come to know the same ones. */
 export class OrderBook {
   readonly #host: RolloutHost;
   readonly #guard: Guard;
   readonly #orders = new Map<string, readonly Order[]>();
   readonly #selectors = new WeakMap<Order, MemberSelector>();
-  /** By item: the highest number that counts. It protects from impossible ones. */
+  /** By resource: the highest number that counts. It protects from impossible ones. */
   readonly #highest = new Map<string, number>();
   #digest: string | undefined;
 
@@ -30,8 +30,8 @@ export class OrderBook {
     const book = new OrderBook(host, guard);
     // Without a readable file, the orders come from the other members.
     const saved = readJson(savedSchema, host.saved.get(fileName) ?? '');
-    for (const [item, highest] of Object.entries(saved?.highest ?? {}))
-      book.#highest.set(item, highest);
+    for (const [resource, highest] of Object.entries(saved?.highest ?? {}))
+      book.#highest.set(resource, highest);
     // Orders whose key was revoked stay, so that older ones cannot take their place. No step is done for them.
     await book.#add(saved?.orders ?? [], async () => true);
     return book;
@@ -58,24 +58,24 @@ export class OrderBook {
     return this.#digest;
   }
 
-  of(item: string): readonly Order[] {
-    return this.#orders.get(item) ?? [];
+  of(resource: string): readonly Order[] {
+    return this.#orders.get(resource) ?? [];
   }
 
-  newest(item: string): Order | undefined {
-    return this.of(item).toSorted(compare).at(-1);
+  newest(resource: string): Order | undefined {
+    return this.of(resource).toSorted(compare).at(-1);
   }
 
   /** The number of a new order: higher than that of all known ones and of these. Impossible ones don't count. */
-  nextNumber(item: string, others: readonly Order[]): number {
-    let highest = this.#highestOf(item);
+  nextNumber(resource: string, others: readonly Order[]): number {
+    let highest = this.#highestOf(resource);
     for (const { number } of others) highest = admit(highest, number, this.#host.clockMs()).highest;
     return highest + 1;
   }
 
   /** The newest order for this member. */
-  wantedBy(member: Member, item: string): Order | undefined {
-    return this.of(item)
+  wantedBy(member: Member, resource: string): Order | undefined {
+    return this.of(resource)
       .filter((order) => this.isFor(order, member))
       .sort(compare)
       .at(-1);
@@ -99,8 +99,8 @@ export class OrderBook {
     return true;
   }
 
-  #highestOf(item: string): number {
-    return this.#highest.get(item) ?? 0;
+  #highestOf(resource: string): number {
+    return this.#highest.get(resource) ?? 0;
   }
 
   async #add(
@@ -110,19 +110,24 @@ export class OrderBook {
     let isNew = false;
     for (const text of texts) {
       const order = readOrder(text);
-      if (order === undefined || !remember(this.of(order.item), order).includes(order)) continue;
+      if (order === undefined || !remember(this.of(order.resource), order).includes(order))
+        continue;
       if (!(await believes(order))) continue;
       const selector = await memberSelector(order.to).catch(() => undefined);
       if (selector === undefined) continue;
-      const { item, number } = order;
-      if (!this.#highest.has(item) && this.#highest.size >= itemsLimit) continue;
-      const { isAdmitted, highest } = admit(this.#highestOf(item), number, this.#host.clockMs());
-      this.#highest.set(item, highest);
-      const known = this.of(item);
+      const { resource, number } = order;
+      if (!this.#highest.has(resource) && this.#highest.size >= itemsLimit) continue;
+      const { isAdmitted, highest } = admit(
+        this.#highestOf(resource),
+        number,
+        this.#host.clockMs(),
+      );
+      this.#highest.set(resource, highest);
+      const known = this.of(resource);
       const orders = isAdmitted ? remember(known, order) : known;
       if (orders === known) continue;
       this.#selectors.set(order, selector);
-      this.#orders.set(item, orders);
+      this.#orders.set(resource, orders);
       isNew = true;
     }
     if (isNew) this.#digest = undefined;

@@ -15,7 +15,7 @@ import {
   withoutBasis,
 } from '../protocol/spec.js';
 
-/** So many orders of an item are remembered: the newest. */
+/** So many orders of an resource are remembered: the newest. */
 const seenLimit = 100;
 
 /** An answer has room for this many orders. */
@@ -37,7 +37,7 @@ type Seen = z.output<typeof seenSchema>;
  */
 export class Guard {
   readonly #host: RolloutHost;
-  /** By item. */
+  /** By resource. */
   readonly #seen = new Map<string, readonly Seen[]>();
 
   constructor(host: RolloutHost) {
@@ -68,7 +68,7 @@ export class Guard {
   async refusal(message: WorkMessage, order: Order, wanted?: Order): Promise<string | undefined> {
     const { operators } = this.#host;
     const { rollout, isCatchUp, step } = message;
-    if (order.item !== message.item) return 'the order is for something else';
+    if (order.resource !== message.resource) return 'the order is for something else';
     if (isCatchUp && step === 'undo') return 'a catch-up undoes nothing';
     if (operators === undefined) return undefined;
     if (isCatchUp) return this.#catchUpRefusal(message, order, wanted);
@@ -82,7 +82,7 @@ export class Guard {
     if (seen.text === order.text && (step === undefined || step === 'undo')) return undefined;
     if (seen.end === 'failed') return 'the order has failed before';
     // Otherwise a coordinator that ends neither of two orders could switch between them for ever.
-    if (this.#seenOf(order.item).some(({ number, end }) => number > order.number && !end))
+    if (this.#seenOf(order.resource).some(({ number, end }) => number > order.number && !end))
       return 'a newer order has begun here';
     return (await this.check(order)).refusal;
   }
@@ -113,8 +113,8 @@ export class Guard {
   }
 
   /** A rollout has failed. This node does no further step for it, except going back. */
-  async close(item: string, rollout?: string): Promise<void> {
-    const seen = this.#seenOf(item).find((each) => each.rollout === rollout && !each.end);
+  async close(resource: string, rollout?: string): Promise<void> {
+    const seen = this.#seenOf(resource).find((each) => each.rollout === rollout && !each.end);
     const order = readOrder(seen?.text);
     if (order !== undefined && rollout !== undefined) await this.#note(order, { end: 'failed' });
   }
@@ -134,8 +134,8 @@ export class Guard {
   }
 
   /** The orders for a version of which this node knows, and whose signers had its content. */
-  originals(item: string, version: string): string[] {
-    return this.#seenOf(item)
+  originals(resource: string, version: string): string[] {
+    return this.#seenOf(resource)
       .flatMap(({ text }) => readOrder(text) ?? [])
       .flatMap((order) => (order.isKept ? basisOf(order) : order))
       .filter((order) => order.version === version && !order.isKept)
@@ -144,9 +144,13 @@ export class Guard {
   }
 
   /** Of these orders, which may be anything, the first one in which an operator has signed this version with the content at hand. */
-  originalOf(item: string, version: Version, orders: readonly Order[]): Promise<Order | undefined> {
+  originalOf(
+    resource: string,
+    version: Version,
+    orders: readonly Order[],
+  ): Promise<Order | undefined> {
     return this.#firstSigned(
-      item,
+      resource,
       orders.filter((each) => !each.isKept && isSame(each, version)),
     );
   }
@@ -155,8 +159,8 @@ export class Guard {
     return this.#host.operators?.policy.signatures === 'require';
   }
 
-  #subject({ item }: Pick<Order, 'item'>) {
-    return { action: this.#host.action(item), item };
+  #subject({ resource }: Pick<Order, 'resource'>) {
+    return { action: this.#host.action(resource), resource };
   }
 
   #expected(order: Order): Expected {
@@ -168,45 +172,46 @@ export class Guard {
   }
 
   async #problem(order: Order): Promise<string | undefined> {
-    const { item, version } = order;
+    const { resource, version } = order;
     // So an order can never outrank one that is signed later.
     if (order.number !== order.atMs) return 'the number of the order is not its time';
     // What the signer had to take from the coordinator must have been signed before.
     const basis = basisOf(order);
-    if (order.isKept && !(await this.originalOf(item, order, basis)))
+    if (order.isKept && !(await this.originalOf(resource, order, basis)))
       return `no present operator has signed the content of ${version}: send it again`;
     const undone = basis.filter((each) => hasSameReceivers(each, order));
-    if (order.isRollback && !(await this.#firstSigned(item, undone)))
+    if (order.isRollback && !(await this.#firstSigned(resource, undone)))
       return `no present operator has signed an order for these nodes: order ${version} itself`;
     return undefined;
   }
 
-  async #firstSigned(item: string, orders: readonly Order[]): Promise<Order | undefined> {
+  async #firstSigned(resource: string, orders: readonly Order[]): Promise<Order | undefined> {
     for (const order of orders) {
-      const verdict = await this.#host.operators?.verify(order.text, this.#subject({ item }));
+      const verdict = await this.#host.operators?.verify(order.text, this.#subject({ resource }));
       if (verdict?.refusal === undefined) return order;
     }
     return undefined;
   }
 
-  #seenOf(item: string): readonly Seen[] {
-    const saved = () => readJson(z.array(seenSchema), this.#host.saved.get(`seen ${item}`) ?? '[]');
-    return this.#seen.get(item) ?? saved() ?? [];
+  #seenOf(resource: string): readonly Seen[] {
+    const saved = () =>
+      readJson(z.array(seenSchema), this.#host.saved.get(`seen ${resource}`) ?? '[]');
+    return this.#seen.get(resource) ?? saved() ?? [];
   }
 
   /** Not by the ID: a signer could use one twice, to keep the second order out of the audit log. */
   #find(order: Order): Seen | undefined {
     const json = jsonOf(order);
-    return this.#seenOf(order.item).find((each) => jsonOf(each) === json);
+    return this.#seenOf(order.resource).find((each) => jsonOf(each) === json);
   }
 
   async #note(order: Order, news: Pick<Seen, 'rollout' | 'end'>): Promise<void> {
     if (this.#host.operators === undefined) return;
-    const { item, number, text } = order;
-    const others = this.#seenOf(item).filter((each) => jsonOf(each) !== jsonOf(order));
+    const { resource, number, text } = order;
+    const others = this.#seenOf(resource).filter((each) => jsonOf(each) !== jsonOf(order));
     const all = [...others, { ...this.#find(order), number, text, ...news }];
     const seen = all.sort((one, other) => one.number - other.number).slice(-seenLimit);
-    this.#seen.set(item, seen);
-    await tryToWrite(this.#host, `seen ${item}`, JSON.stringify(seen));
+    this.#seen.set(resource, seen);
+    await tryToWrite(this.#host, `seen ${resource}`, JSON.stringify(seen));
   }
 }

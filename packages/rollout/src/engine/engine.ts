@@ -38,7 +38,7 @@ export class Rollouts {
   readonly #receivers = new Map<string, Receiver>();
   /** The items whose receivers were created last. */
   readonly #newest: string[] = [];
-  /** By item: the last one that began here. */
+  /** By resource: the last one that began here. */
   readonly #rollouts = new Map<string, Rollout>();
 
   static async open(host: RolloutHost): Promise<Rollouts> {
@@ -56,14 +56,14 @@ export class Rollouts {
     this.#catchUp = new CatchUp({
       host,
       book,
-      receiver: (item) => this.#receiver(item),
+      receiver: (resource) => this.#receiver(resource),
       run: (order) => this.#run(new Rollout(host, book, order, order)),
     });
   }
 
   /** Goes on with what the last end of the agent has interrupted, and keeps this node at what is wanted. */
   start(): void {
-    for (const item of savedItems(this.#host)) this.#receiver(item);
+    for (const resource of savedItems(this.#host)) this.#receiver(resource);
     for (const rollout of Rollout.saved(this.#host, this.#book))
       this.#inBackground(this.#run(rollout));
     this.#inBackground(this.#exchange.run());
@@ -77,12 +77,12 @@ export class Rollouts {
     return [...this.#book.all, ...tried, ...given];
   }
 
-  /** For each item: the newest order that has succeeded, and the last rollout that began here. */
+  /** For each resource: the newest order that has succeeded, and the last rollout that began here. */
   get overview() {
-    return [...new Set([...this.#items(), ...this.#rollouts.keys()])].map((item) => ({
-      item,
-      newest: this.#book.newest(item),
-      progress: this.last(item)?.progress,
+    return [...new Set([...this.#items(), ...this.#rollouts.keys()])].map((resource) => ({
+      resource,
+      newest: this.#book.newest(resource),
+      progress: this.last(resource)?.progress,
     }));
   }
 
@@ -93,8 +93,8 @@ export class Rollouts {
       case 'end':
         return this.#obey(message);
       case 'unlock':
-        this.#rollouts.get(message.item)?.stop();
-        await this.guard.close(message.item, this.#receivers.get(message.item)?.unlock());
+        this.#rollouts.get(message.resource)?.stop();
+        await this.guard.close(message.resource, this.#receivers.get(message.resource)?.unlock());
         return {};
       case 'behind': {
         const order = readOrder(message.order);
@@ -107,19 +107,19 @@ export class Rollouts {
       case 'orders':
         return { orders: this.#book.page(message.offset) };
       case 'tried': {
-        const { id, order } = this.last(message.item)?.progress ?? {};
+        const { id, order } = this.last(message.resource)?.progress ?? {};
         return { orders: order !== undefined && id === message.rollout ? [order.text] : [] };
       }
       case 'history':
         return { history: [...this.#history.since(message.sinceMs)] };
       case 'find': {
-        const item = this.#host.item(message.item);
-        const orders = this.guard.originals(message.item, message.version);
-        if (typeof item === 'string') return { orders };
-        return { orders, content: await item.find(message.version).catch(() => undefined) };
+        const resource = this.#host.resource(message.resource);
+        const orders = this.guard.originals(message.resource, message.version);
+        if (typeof resource === 'string') return { orders };
+        return { orders, content: await resource.find(message.version).catch(() => undefined) };
       }
       case 'status': {
-        const names = message.item === undefined ? this.#items() : [message.item];
+        const names = message.resource === undefined ? this.#items() : [message.resource];
         const states = await Promise.all(names.map((name) => this.#stateOf(name)));
         return { items: states.flatMap((state) => state ?? []), digest: this.#book.digest };
       }
@@ -173,35 +173,35 @@ export class Rollouts {
   /**
    * Begins a rollout, which goes on when nobody looks at it.
    *
-   * @throws {Error} when this node coordinates another one for the item, or needs a signature
+   * @throws {Error} when this node coordinates another one for the resource, or needs a signature
    */
   begin(wish: Wish): Rollout {
     this.#refuseUnsigned(wish);
-    const last = this.#rollouts.get(wish.item)?.progress;
+    const last = this.#rollouts.get(wish.resource)?.progress;
     if (last !== undefined && last.end === undefined)
-      throw new Error(`${last.coordinator} is busy with another rollout of ${wish.item}`);
+      throw new Error(`${last.coordinator} is busy with another rollout of ${wish.resource}`);
     const rollout = new Rollout(this.#host, this.#book, wish);
     this.#inBackground(this.#run(rollout));
     return rollout;
   }
 
-  /** The newest order for an item and this member. */
-  wantedBy(member: Member, item: string): Order | undefined {
-    return this.#book.wantedBy(member, item);
+  /** The newest order for an resource and this member. */
+  wantedBy(member: Member, resource: string): Order | undefined {
+    return this.#book.wantedBy(member, resource);
   }
 
-  /** The last rollout of an item that began here. */
-  last(item: string): Rollout | undefined {
-    return this.#rollouts.get(item);
+  /** The last rollout of an resource that began here. */
+  last(resource: string): Rollout | undefined {
+    return this.#rollouts.get(resource);
   }
 
-  /** Ends the management of an item on all nodes. What they have stays as it is. */
+  /** Ends the management of an resource on all nodes. What they have stays as it is. */
   async forget(wishes: readonly Wish[]): Promise<void> {
     for (const wish of wishes) {
       this.#refuseUnsigned(wish);
       const id = this.#host.newId();
       const atMs = this.#host.clockMs();
-      const number = this.#book.nextNumber(wish.item, []);
+      const number = this.#book.nextNumber(wish.resource, []);
       const order = wish.signed ?? writeOrder({ ...wish, id, number, atMs });
       if (await this.#book.learn([order.text]))
         await this.guard.record(order, 'succeeded', 'forget');
@@ -214,53 +214,57 @@ export class Rollouts {
     await Promise.all([...this.#receivers.values()].map((receiver) => receiver.idle()));
   }
 
-  #refuseUnsigned({ item, signed }: Wish): void {
-    if (signed === undefined && this.intake.rule(item)?.signatures === 'require')
+  #refuseUnsigned({ resource, signed }: Wish): void {
+    if (signed === undefined && this.intake.rule(resource)?.signatures === 'require')
       throw new Error('this cluster takes signed orders only: give it on the command line');
   }
 
   async #obey(message: LockMessage): Promise<Answer> {
-    const { item, type } = message;
-    const lack = this.#host.item(item);
+    const { resource, type } = message;
+    const lack = this.#host.resource(resource);
     if (typeof lack === 'string')
-      return { reports: { [item]: { token: '', isOut: false, isLater: false, refuses: lack } } };
+      return {
+        reports: { [resource]: { token: '', isOut: false, isLater: false, refuses: lack } },
+      };
     const order = readOrder(message.order);
     // The order of a catch-up has succeeded, and so has one that ends with its text.
     if (order !== undefined && message.isCatchUp) await this.#book.learn([order.text]);
-    const wanted = this.wantedBy(this.#host.self, item);
+    const wanted = this.wantedBy(this.#host.self, resource);
     const refusal =
       order && type === 'work' ? await this.guard.refusal(message, order, wanted) : undefined;
-    const receiver = this.#receiver(item);
+    const receiver = this.#receiver(resource);
     if (receiver.take(message, refusal)) {
       const hasFailed = type === 'end' ? order === undefined : message.step === 'undo';
-      if (hasFailed) await this.guard.close(item, message.rollout);
+      if (hasFailed) await this.guard.close(resource, message.rollout);
       if (type === 'end' && order !== undefined) await this.#book.learn([order.text]);
       if (type === 'end' && message.entry !== undefined) await this.#history.add(message.entry);
     }
     const report = await receiver.report(refusal === undefined ? order : undefined);
-    return { reports: { [item]: { ...report, refuses: refusal ?? report.refuses } } };
+    return { reports: { [resource]: { ...report, refuses: refusal ?? report.refuses } } };
   }
 
-  /** Undefined if this node does not have the item, or if it is no longer managed. */
-  async #stateOf(item: string): Promise<ItemState | undefined> {
-    const wanted = this.#book.wantedBy(this.#host.self, item);
+  /** Undefined if this node does not have the resource, or if it is no longer managed. */
+  async #stateOf(resource: string): Promise<ItemState | undefined> {
+    const wanted = this.#book.wantedBy(this.#host.self, resource);
     const isForgotten = wanted !== undefined && wanted.content === undefined;
-    if (isForgotten || typeof this.#host.item(item) === 'string') return undefined;
-    return this.#receiver(item).state();
+    if (isForgotten || typeof this.#host.resource(resource) === 'string') return undefined;
+    return this.#receiver(resource).state();
   }
 
   #items(): readonly string[] {
-    const here = [...this.#receivers].flatMap(([item, { isBlank }]) => (isBlank ? [] : item));
+    const here = [...this.#receivers].flatMap(([resource, { isBlank }]) =>
+      isBlank ? [] : resource,
+    );
     return [...new Set([...this.#book.items, ...this.#host.items(), ...here])];
   }
 
-  #receiver(item: string): Receiver {
-    const known = this.#receivers.get(item);
+  #receiver(resource: string): Receiver {
+    const known = this.#receivers.get(resource);
     if (known !== undefined) return known;
-    const wanted = () => this.#book.wantedBy(this.#host.self, item);
-    const receiver = new Receiver(item, this.#host, wanted, this.guard);
-    this.#receivers.set(item, receiver);
-    this.#newest.push(item);
+    const wanted = () => this.#book.wantedBy(this.#host.self, resource);
+    const receiver = new Receiver(resource, this.#host, wanted, this.guard);
+    this.#receivers.set(resource, receiver);
+    this.#newest.push(resource);
     for (const old of this.#newest.splice(0, this.#newest.length - blankLimit))
       if (this.#receivers.get(old)?.isBlank) this.#receivers.delete(old);
     return receiver;
@@ -269,17 +273,17 @@ export class Rollouts {
   async #help(order: Order): Promise<void> {
     await this.#book.learn([order.text]);
     // The order itself may be too old, or impossible.
-    const known = this.#book.of(order.item).find((each) => hasSameReceivers(each, order));
+    const known = this.#book.of(order.resource).find((each) => hasSameReceivers(each, order));
     if (known !== undefined) await this.#catchUp.help(known);
   }
 
   async #run(rollout: Rollout): Promise<HistoryEntry> {
-    const { item, action } = rollout.progress;
-    if (action !== 'reconcile') this.#rollouts.set(item, rollout);
+    const { resource, action } = rollout.progress;
+    if (action !== 'reconcile') this.#rollouts.set(resource, rollout);
     const entry = await rollout.run();
     const { result, version, reason = '' } = entry;
     if (action === 'reconcile')
-      this.#host.log.debug(`catch-up ${item} ${version} ${result} ${reason}`);
+      this.#host.log.debug(`catch-up ${resource} ${version} ${result} ${reason}`);
     const hasChanged = entry.nodes.length > 0;
     // A failure before any node got the order, such as a misspelt name, concerns only the person who sees it.
     const hasFailed = result !== 'succeeded' && rollout.progress.order !== undefined;

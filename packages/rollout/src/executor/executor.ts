@@ -28,7 +28,7 @@ interface Failure {
 
 type CurrentStep = { -readonly [Key in keyof StepReport]: StepReport[Key] };
 
-/** An item on this node, as the rollouts see it: it obeys one of them, does one step at a time, and ends what it has begun. */
+/** An resource on this node, as the rollouts see it: it obeys one of them, does one step at a time, and ends what it has begun. */
 export class Receiver {
   readonly changer: ItemChanger;
   readonly #name: string;
@@ -41,7 +41,7 @@ export class Receiver {
   #step: CurrentStep | undefined;
   /** The order of the last step. */
   #order: Order | undefined;
-  /** The token of the lock under which the item has changed last. */
+  /** The token of the lock under which the resource has changed last. */
   #applied: string | undefined;
   /** The last order whose success is in the audit log. */
   #recorded: string | undefined;
@@ -70,7 +70,7 @@ export class Receiver {
     return this.#order === undefined ? this.changer.orders : [...this.changer.orders, this.#order];
   }
 
-  /** Whether only the name of the item is known, which any member can make up. */
+  /** Whether only the name of the resource is known, which any member can make up. */
   get isBlank(): boolean {
     return this.orders.length === 0 && !this.#wanted() && !this.changer.unfinished;
   }
@@ -88,9 +88,9 @@ export class Receiver {
 
   /** How to check the service of what is here; undefined if nothing is, or if it is not checked. */
   get health(): Health | undefined {
-    const item = this.#host.item(this.#name);
+    const resource = this.#host.resource(this.#name);
     const { has } = this.changer;
-    return typeof item === 'string' || has?.content === undefined ? undefined : item.health;
+    return typeof resource === 'string' || has?.content === undefined ? undefined : resource.health;
   }
 
   /** Why the wanted version could not be carried out here. */
@@ -126,14 +126,14 @@ export class Receiver {
     return this.#refused;
   }
 
-  /** The item is no longer managed. What is here stays as it is. */
+  /** The resource is no longer managed. What is here stays as it is. */
   forget(order: Order): Promise<void> {
     const work = this.#last.then(async () => {
       await this.changer.forget();
       await this.#audit?.record(order, 'succeeded', 'forget');
       await this.#tidy();
     });
-    // A step that begins meanwhile waits, because an item does one thing at a time.
+    // A step that begins meanwhile waits, because an resource does one thing at a time.
     this.#last = work.catch(() => undefined);
     return work;
   }
@@ -141,9 +141,9 @@ export class Receiver {
   /** Carries out the last order again if it has another result now. */
   async refresh(): Promise<void> {
     const { has } = this.changer;
-    const item = this.#host.item(this.#name);
-    if (has?.content === undefined || typeof item === 'string' || this.isBusy) return;
-    if ((await item.isStale?.(has)) && !this.isBusy)
+    const resource = this.#host.resource(this.#name);
+    if (has?.content === undefined || typeof resource === 'string' || this.isBusy) return;
+    if ((await resource.isStale?.(has)) && !this.isBusy)
       this.#begin(`refresh ${this.#host.newId()}`, (job) => this.changer.apply(has, job));
   }
 
@@ -155,9 +155,11 @@ export class Receiver {
   /** Says also whether this node accepts an order: if none is given, the one that is wanted. */
   async report(order = this.#wanted()): Promise<Report> {
     const problem = await this.#problem();
-    const item = this.#host.item(this.#name);
+    const resource = this.#host.resource(this.#name);
     const refuses =
-      typeof item === 'string' ? item : order && (await item.refuses(order).catch(reasonOf));
+      typeof resource === 'string'
+        ? resource
+        : order && (await resource.refuses(order).catch(reasonOf));
     return {
       ...this.#currentLock(),
       has: this.changer.has?.text,
@@ -176,7 +178,7 @@ export class Receiver {
     const { has } = this.changer;
     const wanted = this.#wanted();
     return {
-      item: this.#name,
+      resource: this.#name,
       version: has?.version,
       desired: wanted?.version,
       isCurrent: wanted === undefined || isSame(has, wanted),
@@ -190,9 +192,9 @@ export class Receiver {
   async #problem(): Promise<string | undefined> {
     const { has } = this.changer;
     if (!isSame(has, this.#wanted())) return this.failure;
-    const item = this.#host.item(this.#name);
-    if (typeof item === 'string' || has === undefined) return undefined;
-    return (await item.difference?.(has).catch(reasonOf)) ?? this.#host.failure(this.#name);
+    const resource = this.#host.resource(this.#name);
+    if (typeof resource === 'string' || has === undefined) return undefined;
+    return (await resource.difference?.(has).catch(reasonOf)) ?? this.#host.failure(this.#name);
   }
 
   #currentLock(): Lock {
@@ -235,14 +237,14 @@ export class Receiver {
 
   async #carryOut(step: StepName, order: Order, job: Job): Promise<void> {
     const { token } = this.#lock;
-    const refusal = await job.item.refuses(order);
+    const refusal = await job.resource.refuses(order);
     if (refusal !== undefined) throw new StepError(refusal);
     if (step === 'check') return this.changer.check(job);
     if (step === 'undo') {
       await this.changer.undo(order, job);
       return this.#audit?.record(order, 'failed', 'undone, because it has failed on other nodes');
     }
-    if (step === 'prepare') return job.item.prepare(order, job);
+    if (step === 'prepare') return job.resource.prepare(order, job);
     // A restart of the agent may have completed the step, and forgotten that it was told to do it.
     const isDone = isSame(this.changer.has, order) && (await this.#problem()) === undefined;
     if (!isDone) {
@@ -272,10 +274,10 @@ export class Receiver {
     };
     const run = async () => {
       try {
-        const item = this.#host.item(this.#name);
-        if (typeof item === 'string') throw new StepError(item);
+        const resource = this.#host.resource(this.#name);
+        if (typeof resource === 'string') throw new StepError(resource);
         const before = this.changer.has;
-        await work({ item, signal, enter, sources, attempt });
+        await work({ resource, signal, enter, sources, attempt });
         step.result = 'done';
         const { has } = this.changer;
         if (!isSame(before, has))
@@ -295,11 +297,11 @@ export class Receiver {
   }
 
   async #tidy(): Promise<void> {
-    const item = this.#host.item(this.#name);
+    const resource = this.#host.resource(this.#name);
     const wanted = this.#wanted();
-    if (typeof item === 'string') return;
+    if (typeof resource === 'string') return;
     try {
-      await item.tidy(
+      await resource.tidy(
         wanted === undefined ? this.changer.orders : [...this.changer.orders, wanted],
       );
     } catch (error) {

@@ -26,7 +26,7 @@ interface Call {
 export interface CatchUpOptions {
   readonly host: RolloutHost;
   readonly book: OrderBook;
-  receiver(item: string): Receiver;
+  receiver(resource: string): Receiver;
   /** Runs a rollout for the nodes that lack what this order wants. Resolves when it is over. */
   run(order: Order): Promise<unknown>;
 }
@@ -34,7 +34,7 @@ export interface CatchUpOptions {
 /** Brings the wanted versions to nodes that were away or are new. A node that lacks a version asks another member for a catch-up. */
 export class CatchUp {
   readonly #options: CatchUpOptions;
-  /** By item. */
+  /** By resource. */
   readonly #calls = new Map<string, Call>();
   /** The items that this node looks after at the moment. */
   readonly #caresFor = new Set<string>();
@@ -46,14 +46,16 @@ export class CatchUp {
   /** Compares what this node has with what is wanted. Never resolves. */
   async run(): Promise<void> {
     const { host, book } = this.#options;
-    await Promise.all(host.items().map((item) => this.#drainEmpty(item)));
+    await Promise.all(host.items().map((resource) => this.#drainEmpty(resource)));
     await host.pause(startMs);
     for (;;) {
       const items = [...new Set([...host.items(), ...book.items])];
-      await Promise.all(items.map((item) => this.#look(item)));
-      const failures = items.map((item) => [item, this.#options.receiver(item).failure] as const);
+      await Promise.all(items.map((resource) => this.#look(resource)));
+      const failures = items.map(
+        (resource) => [resource, this.#options.receiver(resource).failure] as const,
+      );
       host.report(
-        failures.flatMap(([item, text]) => (text === undefined ? [] : `${item}: ${text}`)),
+        failures.flatMap(([resource, text]) => (text === undefined ? [] : `${resource}: ${text}`)),
       );
       await host.pause(lookMs * (0.5 + host.random()));
     }
@@ -61,23 +63,23 @@ export class CatchUp {
 
   /** Another node, or this one, lacks what this order wants. */
   async help(order: Order): Promise<void> {
-    const { item } = order;
-    if (this.#caresFor.has(item) || this.#options.receiver(item).isBusy) return;
-    this.#caresFor.add(item);
+    const { resource } = order;
+    if (this.#caresFor.has(resource) || this.#options.receiver(resource).isBusy) return;
+    this.#caresFor.add(resource);
     try {
       await this.#options.host.pause(gatherMs);
       await this.#options.run(order);
     } finally {
-      this.#caresFor.delete(item);
+      this.#caresFor.delete(resource);
     }
   }
 
   /** A node without any version gets no requests before it has one. */
   async #drainEmpty(name: string): Promise<void> {
     const { host } = this.#options;
-    const item = host.item(name);
-    if (typeof item === 'string' || item.drainMs === undefined) return;
-    if (await item.isEmpty?.().catch(() => false)) await host.drain(name, true);
+    const resource = host.resource(name);
+    if (typeof resource === 'string' || resource.drainMs === undefined) return;
+    if (await resource.isEmpty?.().catch(() => false)) await host.drain(name, true);
   }
 
   async #look(name: string): Promise<void> {
@@ -93,8 +95,8 @@ export class CatchUp {
       await host.drain(name, false);
       return;
     }
-    const item = host.item(name);
-    if (typeof item === 'string' || (await item.refuses(wanted).catch(reasonOf))) return;
+    const resource = host.resource(name);
+    if (typeof resource === 'string' || (await resource.refuses(wanted).catch(reasonOf))) return;
     await this.#drainEmpty(name);
     if (!receiver.isLater) await this.#call(wanted);
   }
@@ -102,7 +104,7 @@ export class CatchUp {
   /** Asks a receiver of the order for a catch-up, and after some time the next one. All nodes begin with the same one. */
   async #call(order: Order): Promise<void> {
     const { host, book } = this.#options;
-    const last = this.#calls.get(order.item);
+    const last = this.#calls.get(order.resource);
     const { times, nextMs } = last?.order === order.id ? last : { times: 0, nextMs: 0 };
     if (host.nowMs() < nextMs) return;
     const names = host
@@ -112,9 +114,13 @@ export class CatchUp {
       .sort();
     const name = names[times % names.length];
     if (name === undefined) return;
-    const answer = await host.ask(name, { type: 'behind', item: order.item, order: order.text });
+    const answer = await host.ask(name, {
+      type: 'behind',
+      resource: order.resource,
+      order: order.text,
+    });
     const pauseMs = answer && Math.min(callMs.longest, callMs.first * 2 ** times);
     const next = { order: order.id, times: times + 1, nextMs: host.nowMs() + (pauseMs ?? 0) };
-    this.#calls.set(order.item, next);
+    this.#calls.set(order.resource, next);
   }
 }

@@ -49,16 +49,16 @@ const recordSchema = z.object({
   trying: tryingSchema.extend({ order: z.string().optional() }).optional(),
 });
 
-/** The item that changes, and what its functions get. */
+/** The resource that changes, and what its functions get. */
 export interface Job extends StepContext {
-  readonly item: Item;
+  readonly resource: Item;
   readonly attempt?: Attempt | undefined;
 }
 
-const savedPrefix = 'item ';
+const savedPrefix = 'resource ';
 
-/** Under which name the host saves the state of an item. */
-const savedName = (item: string) => `${savedPrefix}${item}`;
+/** Under which name the host saves the state of an resource. */
+const savedName = (resource: string) => `${savedPrefix}${resource}`;
 
 /** The items of which this node had something at its last start. */
 export function savedItems({ saved }: Pick<RolloutHost, 'saved'>): readonly string[] {
@@ -66,7 +66,7 @@ export function savedItems({ saved }: Pick<RolloutHost, 'saved'>): readonly stri
   return names.map((name) => name.slice(savedPrefix.length));
 }
 
-/** Changes the version of an item on this node. After any failure, the version before runs again. One function runs at a time. */
+/** Changes the version of an resource on this node. After any failure, the version before runs again. One function runs at a time. */
 export class ItemChanger {
   readonly #name: string;
   readonly #host: RolloutHost;
@@ -108,7 +108,7 @@ export class ItemChanger {
   }
 
   async apply(order: Order, job: Job): Promise<void> {
-    await job.item.prepare(order, job);
+    await job.resource.prepare(order, job);
     // Fail now if the disk is full. A later failure would restart the service for nothing.
     await this.#host.write(savedName(this.#name), this.#record);
     await this.#change(firstTry(order), job);
@@ -157,33 +157,33 @@ export class ItemChanger {
 
   async #switchTo(begun: Trying, job: Job): Promise<void> {
     const { order, phase, times, isGoingBack } = begun;
-    const { item } = job;
+    const { resource } = job;
     const version = order?.content === undefined ? undefined : order;
     const step = { ...job, isGoingBack };
     const enter = (next: Trying['phase'], count: number) =>
       this.#try({ ...begun, phase: next, times: count, attempt: job.attempt });
     this.isOut = true;
-    if (item.drainMs !== undefined) await this.#host.drain(this.#name, true);
+    if (resource.drainMs !== undefined) await this.#host.drain(this.#name, true);
     // Drain after a crash, too: the agent joins before its plugins set their tags, so the node may be getting requests again.
-    if (item.drainMs !== undefined && phase !== 'check') {
+    if (resource.drainMs !== undefined && phase !== 'check') {
       job.enter('draining');
-      await this.#host.pause(item.drainMs);
+      await this.#host.pause(resource.drainMs);
     }
     if (phase === 'place') {
       await enter('place', times + 1);
-      await item.place(version, step);
+      await resource.place(version, step);
     }
     if (phase !== 'check') {
       await enter('start', phase === 'start' ? times + 1 : 1);
       try {
-        await item.start(version, step);
+        await resource.start(version, step);
       } finally {
         // A command that ends the agent, such as 'systemctl restart tserf', has done its work.
         if (this.#host.signal.aborted) await enter('check', 0);
       }
     }
     await enter('check', 0);
-    const { timeoutMs = 0, healthyForMs = 0 } = item.health ?? {};
+    const { timeoutMs = 0, healthyForMs = 0 } = resource.health ?? {};
     const complaint = `not healthy after ${timeoutMs / 1_000} s`;
     await this.#awaitHealth(job, { patienceMs: timeoutMs, complaint });
     this.isOut = false;
@@ -193,7 +193,7 @@ export class ItemChanger {
 
   /** Resolves when the service has been healthy for `forMs`. Rejects when it has not been for `patienceMs`. */
   async #awaitHealth(
-    { item: { health }, enter }: Job,
+    { resource: { health }, enter }: Job,
     { forMs = 0, patienceMs = checkMs, complaint = 'healthy, but not for long' },
   ): Promise<void> {
     const { signal } = this.#host;

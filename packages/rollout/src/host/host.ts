@@ -13,14 +13,14 @@ export interface RolloutHost {
   readonly self: Member;
   /** Undefined if orders need no signature. */
   readonly operators: Operators | undefined;
-  /** What the signed orders for an item must name as their action, such as `deploy`. */
-  action(item: string): string;
+  /** What the signed orders for an resource must name as their action, such as `deploy`. */
+  action(resource: string): string;
   /** All members of any status, this node included. */
   members(): readonly Member[];
   /** The items that the configuration of this node names. There may be others. */
   items(): readonly string[];
-  /** An item of this node, or the reason why it has none of this name. */
-  item(name: string): Item | string;
+  /** An resource of this node, or the reason why it has none of this name. */
+  resource(name: string): Item | string;
   /** Undefined when the member does not answer in time. This node can ask itself. */
   ask(member: string, message: Message): Promise<Answer | undefined>;
   /** Sends a message to all members, and expects no answers. */
@@ -29,8 +29,8 @@ export interface RolloutHost {
   ended(entry: HistoryEntry): void;
   /** Why items of this node are not what they should be. */
   report(problems: readonly string[]): void;
-  /** Why the service of an item is down; undefined when it is not. */
-  failure(item: string): string | undefined;
+  /** Why the service of an resource is down; undefined when it is not. */
+  failure(resource: string): string | undefined;
   /** The clock of this node, in milliseconds since the epoch. It may be wrong. */
   clockMs(): number;
   /** Milliseconds since some moment. Never jumps. */
@@ -46,8 +46,8 @@ export interface RolloutHost {
   readonly saved: ReadonlyMap<string, string>;
   /** Resolves when the text would survive a power cut. Without a text, deletes it. */
   write(name: string, text: string | undefined): Promise<void>;
-  /** Takes this node out of the load balancers, or back, as far as this item is concerned. */
-  drain(item: string, isDraining: boolean): Promise<void>;
+  /** Takes this node out of the load balancers, or back, as far as this resource is concerned. */
+  drain(resource: string, isDraining: boolean): Promise<void>;
 }
 
 /** Writes, and only logs a failure. A node with a full disk must still answer, coordinate, and go back to the version before. */

@@ -44,8 +44,8 @@ import { viewOf } from './view.js';
 const servicesMs = 1_000;
 
 /** What the tag `down` calls the service of an app or a file. */
-const serviceName = (item: string) =>
-  basename(item)
+const serviceName = (resource: string) =>
+  basename(resource)
     .replace(/[^\w.-]/g, '-')
     .slice(0, 64);
 
@@ -67,7 +67,7 @@ interface Options {
   readonly files: { readonly folder: string; readonly limitBytes: number };
   /** Default: the name of the plugin. */
   readonly action?: RolloutHost['action'];
-  readonly item: RolloutHost['item'];
+  readonly resource: RolloutHost['resource'];
   readonly items?: RolloutHost['items'];
 }
 
@@ -99,7 +99,7 @@ export class RolloutPlugin {
     await watcher.restore();
     const ask = askerOf(context, options.queryName, (message) => rollouts.answer(message));
     const { log, signal } = context;
-    const { item, items = () => [], action = () => options.name } = options;
+    const { resource, items = () => [], action = () => options.name } = options;
     // A reload that removes the setting must not open this node before the plugin has stopped.
     let operators = context.operators;
     const currentOperators = () => {
@@ -112,7 +112,7 @@ export class RolloutPlugin {
     const rollouts = await Rollouts.open({
       log,
       signal,
-      item,
+      resource,
       items,
       action,
       saved: store.saved,
@@ -162,8 +162,8 @@ export class RolloutPlugin {
     let isStart = true;
     const watch = setInterval(() => {
       const services = new Map<string, Service>();
-      for (const [item, service] of rollouts.services) {
-        const name = serviceName(item);
+      for (const [resource, service] of rollouts.services) {
+        const name = serviceName(resource);
         services.set(name, service);
         // What has just been installed was healthy. After a start of the agent, the first check decides.
         if (!watcher.states.has(name))
@@ -221,16 +221,16 @@ export class RolloutPlugin {
 
   /** Begins a rollout to a new version, which continues in the background, or drafts its order. `isKept`: the operator lacks the content. */
   order(
-    { item, to, by, plan, version, isDraft }: OrderCommand,
+    { resource, to, by, plan, version, isDraft }: OrderCommand,
     fetchContent: () => Promise<Order['content']>,
     isKept = false,
   ): Promise<Progress | Draft[]> {
-    return this.#give({ item, to, by, plan, version, fetchContent }, { isDraft, isKept });
+    return this.#give({ resource, to, by, plan, version, fetchContent }, { isDraft, isKept });
   }
 
   /** The content of a version, if some node has it. */
-  async find(item: string, version: string): Promise<Order['content']> {
-    const answers = await this.#ask({ type: 'find', item, version });
+  async find(resource: string, version: string): Promise<Order['content']> {
+    const answers = await this.#ask({ type: 'find', resource, version });
     return [...answers.values()].find(({ content }) => content !== undefined)?.content;
   }
 
@@ -243,7 +243,7 @@ export class RolloutPlugin {
     const { intake } = this.rollouts;
     switch (command.type) {
       case 'signing':
-        return intake.rule(command.item);
+        return intake.rule(command.resource);
       case 'signed': {
         const wishes = await Promise.all(command.orders.map((text) => intake.signed(text)));
         const change = wishes.find(({ signed }) => signed.content !== undefined);
@@ -254,13 +254,13 @@ export class RolloutPlugin {
       case 'restart':
         return this.#restart(command);
       case 'progress':
-        return this.rollouts.last(command.item)?.progress;
+        return this.rollouts.last(command.resource)?.progress;
       case 'status':
         await this.#awaitMembers();
-        return this.status(command.item);
+        return this.status(command.resource);
       case 'unlock': {
-        const before = await this.status(command.item);
-        await this.#ask({ type: 'unlock', item: command.item });
+        const before = await this.status(command.resource);
+        await this.#ask({ type: 'unlock', resource: command.resource });
         return before;
       }
       case 'forget': {
@@ -289,41 +289,46 @@ export class RolloutPlugin {
   async #give(wish: Wish, { isDraft, isKept }: { isDraft: boolean | undefined; isKept: boolean }) {
     if (!isDraft) return this.rollouts.begin(wish).progress;
     const askOthers = async () => {
-      const answers = await this.#ask({ type: 'find', item: wish.item, version: wish.version });
+      const answers = await this.#ask({
+        type: 'find',
+        resource: wish.resource,
+        version: wish.version,
+      });
       return [...answers.values()].flatMap(({ orders = [] }) => orders);
     };
     return [await this.rollouts.intake.draft(wish, isKept ? askOthers : undefined)];
   }
 
   async #restart(command: Extract<RolloutCommand, { type: 'restart' }>): Promise<Progress> {
-    const { item, by, rollout, coordinator } = command;
-    const answers = await this.#ask({ type: 'tried', item, rollout }, coordinator);
+    const { resource, by, rollout, coordinator } = command;
+    const answers = await this.#ask({ type: 'tried', resource, rollout }, coordinator);
     const tried = readOrder(answers.get(coordinator)?.orders?.[0]);
     if (tried === undefined)
       throw new Error(`${coordinator} does not have this order: give it again in a terminal`);
     const { to, plan, version, content, isRollback } = tried;
     const fetchContent = async () => content;
-    return this.rollouts.begin({ item, to, by, plan, version, isRollback, fetchContent }).progress;
+    return this.rollouts.begin({ resource, to, by, plan, version, isRollback, fetchContent })
+      .progress;
   }
 
   /**
-   * The state of one item, or of all items, on each node. Items without any deploy are included. What a member should have is what this node
+   * The state of one resource, or of all items, on each node. Items without any deploy are included. What a member should have is what this node
    * knows: one that has failed does not answer, and one that has just returned may not know it.
    */
-  async status(item?: string): Promise<StatusReport> {
-    let answers = await this.#ask({ type: 'status', item });
+  async status(resource?: string): Promise<StatusReport> {
+    let answers = await this.#ask({ type: 'status', resource });
     // This node may be the one that has just returned. A member that hands out orders without end must not hold up the status.
     if (await within(answerLimitMs, this.rollouts.learnFrom(answers), false))
-      answers = await this.#ask({ type: 'status', item });
+      answers = await this.#ask({ type: 'status', resource });
     const refusals = new Map<Order | undefined, string | undefined>();
     for (const order of this.rollouts.orders)
-      if (order.item === (item ?? order.item))
+      if (order.resource === (resource ?? order.resource))
         refusals.set(order, (await this.rollouts.guard.verify(order)).refusal);
     const states = new Map<string, Map<string, ItemState>>();
     for (const [node, { items = [] }] of answers)
       for (const state of items)
-        if (states.size < itemsLimit || states.has(state.item))
-          states.set(state.item, (states.get(state.item) ?? new Map()).set(node, state));
+        if (states.size < itemsLimit || states.has(state.resource))
+          states.set(state.resource, (states.get(state.resource) ?? new Map()).set(node, state));
     const stateOf = (name: string, member: SerfMember): StatusReport[number]['nodes'] => {
       const order = this.rollouts.wantedBy(member, name);
       const desired = order?.content && order.version;
@@ -332,7 +337,7 @@ export class RolloutPlugin {
         return member.status === 'failed' && desired !== undefined
           ? [{ name: member.name, desired, isCurrent: false, problem: 'this member has failed' }]
           : [];
-      const { item: _, ...state } = answer;
+      const { resource: _, ...state } = answer;
       const isCurrent = state.isCurrent && (desired ?? state.version) === state.version;
       const problem = state.problem ?? (isCurrent ? undefined : refusals.get(order));
       return [
@@ -341,7 +346,7 @@ export class RolloutPlugin {
     };
     const members = this.#context.members().toSorted((a, b) => byCodePoint(a.name, b.name));
     return [...states.keys()].sort(byCodePoint).map((name) => ({
-      item: name,
+      resource: name,
       nodes: members.flatMap((member) => stateOf(name, member)),
     }));
   }
@@ -393,8 +398,9 @@ function askerOf(
 /** Writes the result into the log, and tells the cluster by an event, such as `deploy-succeeded`. */
 function announce(context: HandlerContext, name: string, entry: HistoryEntry): void {
   const { log, event } = context;
-  const { action, item, version, result, reason, nodes, by } = entry;
-  const what = action === 'rollback' ? `rollback of ${item} to ${version}` : `${item} ${version}`;
+  const { action, resource, version, result, reason, nodes, by } = entry;
+  const what =
+    action === 'rollback' ? `rollback of ${resource} to ${version}` : `${resource} ${version}`;
   const count = nodes.length === 1 ? nodes[0] : `${nodes.length} nodes`;
   const where = nodes.length === 0 ? '' : ` on ${count}`;
   const text = `${what} ${result}${where} (${by})${reason === undefined ? '' : `: ${reason}`}`;

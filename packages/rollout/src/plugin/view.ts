@@ -14,13 +14,13 @@ const limits = { outputs: 3, reasonCharacters: 500 };
 export async function viewOf(rollouts: Rollouts): Promise<RolloutReport> {
   const { items: states = [] } = await rollouts.answer({ type: 'status' });
   const { history } = await rollouts.answer({ type: 'history', sinceMs: 0 });
-  const items = rollouts.overview.map(async ({ item, newest, progress }): Promise<Item[]> => {
+  const items = rollouts.overview.map(async ({ resource, newest, progress }): Promise<Item[]> => {
     const isForgotten = newest !== undefined && newest.content === undefined;
     if (isForgotten && (progress?.beganMs ?? 0) < newest.atMs) return [];
-    const state = states.find((each) => each.item === item);
+    const state = states.find((each) => each.resource === resource);
     const order = newest && !isForgotten ? await orderOf(newest, rollouts) : undefined;
     const rollout = progress && rolloutOf(progress);
-    return [{ name: item, here: state && hereOf(state), spec: order, rollout }];
+    return [{ name: resource, here: state && hereOf(state), spec: order, rollout }];
   });
   return { items: (await Promise.all(items)).flat(), lastEnded: history?.at(-1)?.id };
 }

@@ -1,4 +1,4 @@
-import { signedOrderLimit } from '@tserf/signing';
+import { signedTextLimit } from '@tserf/signing';
 import { z } from 'zod';
 import { versionSchema } from './spec.js';
 
@@ -9,10 +9,10 @@ const nameSchema = z.string().max(256);
 const textSchema = z.string().max(10_000);
 
 /** The `text` of an order. */
-const orderTextSchema = z.string().max(signedOrderLimit);
+const orderTextSchema = z.string().max(signedTextLimit);
 
 const lockSchema = z.object({
-  item: itemSchema,
+  resource: itemSchema,
   rollout: idSchema,
   /** The member that runs the rollout. */
   coordinator: nameSchema,
@@ -34,7 +34,7 @@ export type StepName = z.output<typeof stepNameSchema>;
 export const entrySchema = z.object({
   /** The rollout. */
   id: idSchema,
-  item: itemSchema,
+  resource: itemSchema,
   action: z.enum(['update', 'rollback', 'reconcile']),
   version: z.string().max(64),
   by: nameSchema,
@@ -70,18 +70,18 @@ export const messageSchema = z.discriminatedUnion('type', [
     entry: entrySchema.optional(),
   }),
   /** Frees the lock of any rollout, which does not get it again. */
-  z.object({ type: z.literal('unlock'), item: itemSchema }),
+  z.object({ type: z.literal('unlock'), resource: itemSchema }),
   /** "I lack what this order wants." */
-  z.object({ type: z.literal('behind'), item: itemSchema, order: orderTextSchema }),
+  z.object({ type: z.literal('behind'), resource: itemSchema, order: orderTextSchema }),
   /** Tells what the sender knows. It goes to all, and needs no answer. */
   z.object({ type: z.literal('news'), from: nameSchema, digest: z.string().max(64) }),
   /** Asks for all orders that have succeeded, from the `offset`-th. */
   z.object({ type: z.literal('orders'), offset: z.int().nonnegative() }),
   /** Asks for the content of a version that the operator has not sent, and for the orders in which it was signed. */
-  z.object({ type: z.literal('find'), item: itemSchema, version: versionSchema.shape.version }),
+  z.object({ type: z.literal('find'), resource: itemSchema, version: versionSchema.shape.version }),
   /** Asks for the order of a rollout that this member has coordinated. */
-  z.object({ type: z.literal('tried'), item: itemSchema, rollout: idSchema }),
-  z.object({ type: z.literal('status'), item: itemSchema.optional() }),
+  z.object({ type: z.literal('tried'), resource: itemSchema, rollout: idSchema }),
+  z.object({ type: z.literal('status'), resource: itemSchema.optional() }),
   z.object({ type: z.literal('history'), sinceMs: z.number() }),
 ]);
 
@@ -106,7 +106,7 @@ const stepSchema = z.object({
 
 export type StepReport = Readonly<z.output<typeof stepSchema>>;
 
-/** What a node says about an item. */
+/** What a node says about an resource. */
 const reportSchema = z.object({
   /** The rollout that has the lock. */
   owner: lockSchema
@@ -122,7 +122,7 @@ const reportSchema = z.object({
   isOut: z.boolean(),
   /** The wanted version has just failed here, and is tried again later. */
   isLater: z.boolean(),
-  /** Why the node does not accept the item. */
+  /** Why the node does not accept the resource. */
   refuses: textSchema.optional(),
   /** Why the node has not what is wanted, or not what it should have. */
   problem: textSchema.optional(),
@@ -131,7 +131,7 @@ const reportSchema = z.object({
 export type Report = Readonly<z.output<typeof reportSchema>>;
 
 const itemStateSchema = z.object({
-  item: itemSchema,
+  resource: itemSchema,
   /** The version that was carried out last. */
   version: z.string().max(64).optional(),
   desired: z.string().max(64).optional(),
@@ -144,7 +144,7 @@ const itemStateSchema = z.object({
   problem: textSchema.optional(),
 });
 
-/** An item on one node, for the operator. */
+/** An resource on one node, for the operator. */
 export type ItemState = Readonly<z.output<typeof itemStateSchema>>;
 
 /** The answer to each message. Only the fields that the message asks for are there. */

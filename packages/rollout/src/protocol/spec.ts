@@ -1,19 +1,19 @@
 import { isDeepStrictEqual } from 'node:util';
 import { readJson } from '@tserf/core/internal';
-import { payloadHash, signedOrderLimit } from '@tserf/signing';
+import { payloadHash, signedTextLimit } from '@tserf/signing';
 import { z } from 'zod';
 import { jsonBytes } from './message-size.js';
 
-/** So many orders of one item, for different receivers, are stored: the newest. */
+/** So many orders of one resource, for different receivers, are stored: the newest. */
 export const ordersLimit = 100;
 
 export const versionSchema = z.object({
   version: z.string().min(1).max(64),
-  /** What the version consists of. Only the kind of item knows its form. Missing when the item is no longer managed. */
+  /** What the version consists of. Only the kind of resource knows its form. Missing when the resource is no longer managed. */
   content: z.record(z.string(), z.unknown()).optional(),
 });
 
-/** A version of an item. */
+/** A version of an resource. */
 export type Version = Readonly<z.output<typeof versionSchema>>;
 
 const planSchema = z.object({
@@ -29,11 +29,11 @@ const planSchema = z.object({
 
 export const orderSchema = versionSchema.extend({
   id: z.string().min(1).max(64),
-  /** One more than the highest number that its coordinator knew for this item. In a signed order, the same as `atMs`. */
+  /** One more than the highest number that its coordinator knew for this resource. In a signed order, the same as `atMs`. */
   number: z.int().positive(),
   /** The clock of the signer or of the coordinator, in milliseconds since the epoch. */
   atMs: z.number(),
-  item: z.string().min(1).max(4_096),
+  resource: z.string().min(1).max(4_096),
   /** Selects the receivers: see `memberSelector`. */
   to: z
     .record(z.string(), z.string())
@@ -50,7 +50,7 @@ export const orderSchema = versionSchema.extend({
   receiptSha256: z.string().optional(),
 });
 
-/** "The members with these tags shall have this version of this item." */
+/** "The members with these tags shall have this version of this resource." */
 export type Order = Readonly<z.output<typeof orderSchema>> & {
   /**
    * The order as a line of JSON. A line with its signature may follow, and then the earlier signed orders that it is based on. After a
@@ -68,7 +68,7 @@ export function writeOrder(fields: OrderFields): Order {
 
 /** Undefined if the text, which may come from another member, is no order, or if there is none. */
 export function readOrder(text: string | undefined): Order | undefined {
-  if (text === undefined || jsonBytes(text) > signedOrderLimit) return undefined;
+  if (text === undefined || jsonBytes(text) > signedTextLimit) return undefined;
   const fields = readJson(orderSchema, jsonOf({ text }));
   return fields && { ...fields, text };
 }

@@ -64,7 +64,7 @@ export interface Item {
   isEmpty?(): Promise<boolean>;
   /** The content of a version that the operator need not send, because it is kept here or comes from elsewhere. */
   find(version: string): Promise<Order['content']>;
-  /** Why the item is not what the order says, though it was placed: such as `changed by hand`. Undefined if all is well. */
+  /** Why the resource is not what the order says, though it was placed: such as `changed by hand`. Undefined if all is well. */
   difference?(order: Order): Promise<string | undefined>;
   /** Whether the same order has another result now, because members have changed. Then it is prepared, placed and started again. */
   isStale?(order: Order): Promise<boolean>;

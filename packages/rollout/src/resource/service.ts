@@ -13,7 +13,7 @@ import { type Health, StepError } from './resource.js';
 const shownLines = 20;
 const shownCharacters = 4_000;
 
-/** The settings of a service that uses an item, such as an app or a file. */
+/** The settings of a service that uses an resource, such as an app or a file. */
 export const serviceShape = {
   /** Takes the node out of the load balancers first, with the tag `drain=true`, and waits this long for open requests. */
   drain: duration().optional(),

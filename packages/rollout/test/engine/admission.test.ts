@@ -12,7 +12,7 @@ test.for([
       members: () => [{ name: 'web-1', status: 'alive', tags: {} }],
     });
     await deploy(signed(2, { before: { version: '1', content: {} } }));
-    const wish = { item: 'shop', to: {}, by: 'ada', plan, version };
+    const wish = { resource: 'shop', to: {}, by: 'ada', plan, version };
 
     const { before } = await rollouts.intake.draft({ ...wish, fetchContent: async () => content });
 

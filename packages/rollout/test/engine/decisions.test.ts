@@ -105,7 +105,7 @@ const orderOf = (number: number, fields: Partial<Order> = {}) =>
     id: `${number}`,
     number,
     atMs: 0,
-    item: 'shop',
+    resource: 'shop',
     to: { role: 'web' },
     version: 'v',
     by: 'ada',

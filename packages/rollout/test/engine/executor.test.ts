@@ -8,7 +8,7 @@ const order = writeOrder({
   id: 'id',
   number: 1,
   atMs: 0,
-  item: 'shop',
+  resource: 'shop',
   version: '1',
   to: {},
   by: 'ada',
@@ -17,7 +17,13 @@ const order = writeOrder({
 });
 
 const message = {
-  ...({ type: 'work', item: 'shop', rollout: 'r', coordinator: 'ops', isCatchUp: false } as const),
+  ...({
+    type: 'work',
+    resource: 'shop',
+    rollout: 'r',
+    coordinator: 'ops',
+    isCatchUp: false,
+  } as const),
   ...({ seq: 1, token: 'token', order: order.text, step: 'apply' } as const),
 };
 
@@ -25,7 +31,7 @@ const log = { debug() {}, info() {}, warn() {}, error() {} };
 
 /** A node after a start of its agent. */
 function start(saved: Map<string, string>, parts: Partial<Item>, agent: Partial<RolloutHost> = {}) {
-  const item: Partial<Item> = {
+  const resource: Partial<Item> = {
     refuses: async () => undefined,
     prepare: async () => undefined,
     place: async () => undefined,
@@ -38,7 +44,7 @@ function start(saved: Map<string, string>, parts: Partial<Item>, agent: Partial<
     log,
     nowMs: () => 0,
     newId: () => 'token',
-    item: () => item as Item,
+    resource: () => resource as Item,
     failure: () => undefined,
     drain: async () => undefined,
     write: async (name, text = '') => void saved.set(name, text),
@@ -122,9 +128,9 @@ test('a command that is repeated after a crash waits for open requests, too', as
     start(saved, { start: () => new Promise(() => crash()) }).take(message);
   });
   const steps: string[] = [];
-  const item = { drainMs: 3_000, start: async () => void steps.push('start') };
+  const resource = { drainMs: 3_000, start: async () => void steps.push('start') };
 
-  await start(saved, item, { pause: async (ms) => void steps.push(`pause ${ms}`) }).idle();
+  await start(saved, resource, { pause: async (ms) => void steps.push(`pause ${ms}`) }).idle();
 
   expect(steps).toEqual(['pause 3000', 'start']);
 });

@@ -67,19 +67,19 @@ function signOrders(keys: readonly TestKey[]): string[] {
 type Way = 'message' | 'answer' | 'command';
 
 function inputsWith(order: string, seq: number): [Way, object][] {
-  const item = 'shop';
+  const resource = 'shop';
   const rollout = 'r';
   const version = '1';
   const isCatchUp = randomInt(3) === 0;
-  const lock = { item, rollout, coordinator: 'evil', isCatchUp, seq, token: 'token', order };
+  const lock = { resource, rollout, coordinator: 'evil', isCatchUp, seq, token: 'token', order };
   const entry = { ...lock, id: rollout, action: 'update', version, by: 'ada', result: 'succeeded' };
   const question = pick(['unlock', 'news', 'orders', 'find', 'tried', 'status', 'history']);
-  const about = { item, rollout, version, from: 'evil', digest: '', offset: 0, sinceMs: 0 };
+  const about = { resource, rollout, version, from: 'evil', digest: '', offset: 0, sinceMs: 0 };
   const steps = ['prepare', 'apply', 'check', 'undo'];
   return [
     ...steps.map((step): [Way, object] => ['message', { type: 'work', ...lock, step }]),
     ['message', { type: 'end', ...lock, entry: { ...entry, beganMs: 1, endedMs: 2, nodes: [] } }],
-    ['message', { type: 'behind', item, order }],
+    ['message', { type: 'behind', resource, order }],
     ['message', { type: question, ...about }],
     ['answer', { orders: [order] }],
     ['command', { orders: [order] }],
@@ -89,7 +89,7 @@ function inputsWith(order: string, seq: number): [Way, object][] {
 async function startNode(operators: Operators, signed: readonly string[]) {
   const harm: string[] = [];
   let pending: string[] = [];
-  const { rollouts, item, started, deploy, send } = await startVictim({
+  const { rollouts, resource, started, deploy, send } = await startVictim({
     operators,
     log: { debug() {}, info() {}, warn() {}, error: (text) => void harm.push(text) },
     clockMs: () => Date.now(),
@@ -104,7 +104,10 @@ async function startNode(operators: Operators, signed: readonly string[]) {
     if (!original?.split('\n').every((line) => lines.includes(line)))
       harm.push(`accepted: ${order.text}`);
   }
-  Object.assign(item, { prepare: async (order: never) => check(order), find: async () => ({}) });
+  Object.assign(resource, {
+    prepare: async (order: never) => check(order),
+    find: async () => ({}),
+  });
 
   async function deliver(way: Way, input: string): Promise<boolean> {
     if (way === 'message') {

@@ -25,10 +25,10 @@ test('an order that has succeeded is not undone while the node lacks the next on
 test.for([undefined, 'changed by hand'])(
   'undoing an order for the version that runs does not bring an older one (%s)',
   async (difference) => {
-    const { deploy, send, steps, started, item } = await startVictim();
+    const { deploy, send, steps, started, resource } = await startVictim();
     await deploy(signed(1));
     await deploy(signed(2));
-    Object.assign(item, { difference: async () => difference });
+    Object.assign(resource, { difference: async () => difference });
 
     await send({ type: 'behind', order: signed(3) });
     await steps(signed(4, { version: '2' }), ['apply', 'undo']);
@@ -38,9 +38,9 @@ test.for([undefined, 'changed by hand'])(
 );
 
 test('an order that has succeeded neither overwrites a change by hand nor is recorded again', async () => {
-  const { deploy, steps, started, item, audit } = await startVictim();
+  const { deploy, steps, started, resource, audit } = await startVictim();
   await deploy(signed(1));
-  Object.assign(item, { difference: async () => 'changed by hand' });
+  Object.assign(resource, { difference: async () => 'changed by hand' });
 
   for (const kind of [catchUp, {}]) await steps(signed(1), ['prepare', 'apply'], kind);
 
@@ -98,12 +98,12 @@ test('an answer is read only up to its first mistake', () => {
 test('made-up items are forgotten, and a made-up history fits into an answer', async () => {
   const { send } = await startVictim();
 
-  for (let count = 0; count < 1_100; count += 1) await send({ item: `${count}` });
+  for (let count = 0; count < 1_100; count += 1) await send({ resource: `${count}` });
   for (let id = 0; id < 30; id += 1)
     await send({ type: 'end', entry: { id, endedMs: 1, nodes: ['x'.repeat(50_000)] } });
 
-  expect(await send({ type: 'status', item: undefined })).toMatchObject({ items: [] });
-  expect((await send({ type: 'status', item: '0' })).items?.[0]?.coordinator).toBeUndefined();
+  expect(await send({ type: 'status', resource: undefined })).toMatchObject({ items: [] });
+  expect((await send({ type: 'status', resource: '0' })).items?.[0]?.coordinator).toBeUndefined();
   expect(jsonBytes(await send({ type: 'history', sinceMs: 0 }))).toBeLessThan(1_024 ** 2);
 });
 
@@ -121,7 +121,7 @@ test('the last message of a rollout can be sent, whatever reason a node gives', 
     },
   });
 
-  rollouts.begin({ item: 'shop', to: {}, by: 'ada', version: '1', plan });
+  rollouts.begin({ resource: 'shop', to: {}, by: 'ada', version: '1', plan });
 
   await expect.poll(() => sizes[0]).toBeLessThan(20_000);
 });

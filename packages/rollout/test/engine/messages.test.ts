@@ -3,11 +3,11 @@ import { answerSchema, messageSchema } from '../../src/protocol/messages.js';
 import { readOrder } from '../../src/protocol/spec.js';
 
 const order =
-  '{"id":"o1","number":7,"atMs":5,"item":"shop","to":{"role":"web"},"version":"1.2","content":{},"by":"ada@ops","plan":{"canary":1,"batch":"25%","maxFailures":0},"before":{"version":"1.1","content":{}}}';
-const lock = { item: 'shop', rollout: 'r1', coordinator: 'ops', isCatchUp: false };
+  '{"id":"o1","number":7,"atMs":5,"resource":"shop","to":{"role":"web"},"version":"1.2","content":{},"by":"ada@ops","plan":{"canary":1,"batch":"25%","maxFailures":0},"before":{"version":"1.1","content":{}}}';
+const lock = { resource: 'shop', rollout: 'r1', coordinator: 'ops', isCatchUp: false };
 const entry = {
   id: 'r1',
-  item: 'shop',
+  resource: 'shop',
   action: 'update',
   version: '1.2',
   by: 'ada@ops',
@@ -25,12 +25,12 @@ const entry = {
 test.each([
   { type: 'work', ...lock, seq: 1, token: 't1', order, step: 'apply', sources: ['ops'] },
   { type: 'end', ...lock, seq: 2, token: 't1', order, entry },
-  { type: 'unlock', item: 'shop' },
-  { type: 'behind', item: 'shop', order },
+  { type: 'unlock', resource: 'shop' },
+  { type: 'behind', resource: 'shop', order },
   { type: 'news', from: 'ops', digest: 'd1' },
   { type: 'orders', offset: 0 },
-  { type: 'find', item: 'shop', version: '1.2' },
-  { type: 'status', item: 'shop' },
+  { type: 'find', resource: 'shop', version: '1.2' },
+  { type: 'status', resource: 'shop' },
   { type: 'history', sinceMs: 5 },
 ])('members of the first version are understood: $type', (message) => {
   expect(messageSchema.parse({ ...message, later: 'unknown' })).toEqual(message);
@@ -51,7 +51,7 @@ test('answers and orders of the first version are understood', () => {
       },
     },
     orders: [order],
-    items: [{ item: 'shop', version: '1.2', wanted: '1.2', isCurrent: true }],
+    items: [{ resource: 'shop', version: '1.2', wanted: '1.2', isCurrent: true }],
     content: {},
     history: [entry],
   };

@@ -3,7 +3,7 @@ import type { Rollout } from '../../src/coordinator/rollout.js';
 import type { Rollouts } from '../../src/engine/engine.js';
 import { type Order, writeOrder } from '../../src/protocol/spec.js';
 import { simulate } from './simulate.js';
-import { item, minute, type SimulatedNode, second, World } from './world.js';
+import { minute, resource, type SimulatedNode, second, World } from './world.js';
 
 const seeds = Array.from({ length: 30 }, (_, index) => index + 1);
 
@@ -24,7 +24,7 @@ function order(
   version: string,
   to: Order['to'] = { role: 'web' },
 ) {
-  const about = { item, to, by: 'ada', plan, version };
+  const about = { resource, to, by: 'ada', plan, version };
   return coordinator?.rollouts?.begin({ ...about, fetchContent: async () => ({}) });
 }
 
@@ -79,7 +79,7 @@ test.each([
   const { clock, nodes, ops } = await runningCluster(3);
 
   order(ops, '2');
-  while (!ops?.disk.has(`rollout ${item}`)) await clock.runUntil(clock.nowMs + 100);
+  while (!ops?.disk.has(`rollout ${resource}`)) await clock.runUntil(clock.nowMs + 100);
   ops?.crash(seconds * second);
   await clock.runUntil(clock.nowMs + 10 * minute);
 
@@ -120,7 +120,7 @@ test('agents that restart just before the end store the order all the same', asy
   await until(() => rollout?.progress.end);
 
   const wanted = restarted.map(({ name, tags, rollouts }) =>
-    rollouts?.wantedBy({ name, tags, status: 'alive' }, item),
+    rollouts?.wantedBy({ name, tags, status: 'alive' }, resource),
   );
   expect(wanted).toMatchObject([{ version: '2' }, { version: '2' }]);
 });
@@ -187,15 +187,15 @@ test.each([
 
 test('a restarted coordinator still names the signer, not the user that the order claims', async () => {
   const { ops, until } = await runningCluster(2);
-  const about = { item, to: { role: 'web' }, plan, version: '2' };
+  const about = { resource, to: { role: 'web' }, plan, version: '2' };
   const signed = writeOrder({ ...about, id: 'id', number: 2, atMs: 0, content: {}, by: 'root' });
   ops?.rollouts?.begin({ ...about, by: 'ada', signed });
-  await until(() => ops?.disk.has(`rollout ${item}`));
+  await until(() => ops?.disk.has(`rollout ${resource}`));
 
   ops?.crash(second);
-  await until(() => ops?.rollouts?.last(item));
+  await until(() => ops?.rollouts?.last(resource));
 
-  expect(ops?.rollouts?.last(item)?.progress.by).toBe('ada');
+  expect(ops?.rollouts?.last(resource)?.progress.by).toBe('ada');
 });
 
 test('a node that dies during its step has failed as soon as the cluster knows', async () => {
@@ -224,7 +224,9 @@ test('a rollback undoes the last order, also if an earlier one came from a clock
   await versionsAfter(order(ahead, '2'));
   expect(await versionsAfter(order(ops, '3', { zone: 'b' }))).toEqual(['2', '3', '3']);
 
-  const rollback = ops?.rollouts?.begin(ops.rollouts.intake.rollback({ item, by: 'ada', plan }));
+  const rollback = ops?.rollouts?.begin(
+    ops.rollouts.intake.rollback({ resource, by: 'ada', plan }),
+  );
 
   expect(await versionsAfter(rollback)).toEqual(['2', '2', '2']);
 });

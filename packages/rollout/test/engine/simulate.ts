@@ -4,7 +4,7 @@ import { lockLimitMs } from '../../src/protocol/lease.js';
 import type { Report } from '../../src/protocol/messages.js';
 import { type Order, readOrder, remember, writeOrder } from '../../src/protocol/spec.js';
 import { signed } from './victim.js';
-import { item, minute, type SimulatedNode, second, World } from './world.js';
+import { minute, resource, type SimulatedNode, second, World } from './world.js';
 
 const plan = { canary: 1, batch: '25%', maxFailures: 0 };
 const quietMs = 15 * minute;
@@ -122,11 +122,11 @@ class Simulation {
   async #giveOrder(node: SimulatedNode): Promise<void> {
     const { clock, badVersions } = this.#world;
     const to: Order['to'] = clock.chance(0.8) ? { role: 'web' } : { role: 'web', zone: 'a' };
-    const wish = { item, by: 'ada', plan };
+    const wish = { resource, by: 'ada', plan };
     const version = clock.newId();
     const isRollback = clock.chance(0.2);
     const isBad = clock.chance(0.25);
-    if (node.rollouts === undefined || isRunning(node.rollouts.last(item))) return;
+    if (node.rollouts === undefined || isRunning(node.rollouts.last(resource))) return;
     if (isBad && !isRollback) badVersions.set(version, undefined);
     try {
       const { rollouts } = node;
@@ -157,13 +157,13 @@ class Simulation {
       id: 'impossible',
       number,
       atMs: 0,
-      item,
+      resource,
       to: { role: 'web' },
       version: 'x',
       by: '',
       plan,
     });
-    void node.rollouts?.answer({ type: 'behind', item, order: order.text });
+    void node.rollouts?.answer({ type: 'behind', resource, order: order.text });
   }
 
   /** Checks the promises that must hold at any time. */
@@ -250,7 +250,7 @@ class Simulation {
 /** The question takes no lock, because its token is wrong. */
 async function reportOf({ rollouts }: SimulatedNode): Promise<Report | undefined> {
   const lock = { rollout: 'none', coordinator: '', isCatchUp: true, seq: 0, token: '' };
-  return (await rollouts?.answer({ type: 'work', item, ...lock }))?.reports?.[item];
+  return (await rollouts?.answer({ type: 'work', resource, ...lock }))?.reports?.[resource];
 }
 
 function isRunning(rollout: Rollout | undefined): boolean {

@@ -1,4 +1,4 @@
-import type { AuditEntry, Operators, OrderPolicy } from '@tserf/signing';
+import type { AuditEntry, Operators, SigningPolicy } from '@tserf/signing';
 import { Rollouts } from '../../src/engine/engine.js';
 import type { RolloutHost } from '../../src/host/host.js';
 import type { Message, StepName } from '../../src/protocol/messages.js';
@@ -9,14 +9,20 @@ export const plan = { canary: 0, batch: '1', maxFailures: 0 };
 
 /** An order whose version is its number. The signature is only a word: the tests of the agent check real ones. */
 export function signed(number: number, fields: object = {}): string {
-  const about = { id: `id-${number}`, number, atMs: number, item: 'shop', version: `${number}` };
+  const about = {
+    id: `id-${number}`,
+    number,
+    atMs: number,
+    resource: 'shop',
+    version: `${number}`,
+  };
   return `${JSON.stringify({ ...about, to: {}, by: 'ada', content: {}, plan, ...fields })}\nada`;
 }
 
 /** Takes each order of `signed`, once. */
 export function fakeOperators(audit: AuditEntry[], used = new Set<string>()): Operators {
   const operators: Pick<Operators, keyof Operators> = {
-    policy: { signatures: 'require' } as OrderPolicy,
+    policy: { signatures: 'require' } as SigningPolicy,
     record: async (entry) => void audit.push(entry),
     verify: async (text, { check }) => ({
       refusal: text.includes('\nada') ? await check?.(JSON.parse(jsonOf({ text }))) : 'not signed',
@@ -30,11 +36,11 @@ export function fakeOperators(audit: AuditEntry[], used = new Set<string>()): Op
   return operators as Operators;
 }
 
-/** A node that accepts any item, and functions with which a member plays its coordinator. */
+/** A node that accepts any resource, and functions with which a member plays its coordinator. */
 export async function startVictim(parts: Partial<RolloutHost> = {}) {
   const audit: AuditEntry[] = [];
   const started: number[] = [];
-  const item: Partial<Item> = {
+  const resource: Partial<Item> = {
     refuses: async () => undefined,
     prepare: async () => undefined,
     place: async () => undefined,
@@ -52,7 +58,7 @@ export async function startVictim(parts: Partial<RolloutHost> = {}) {
     clockMs: () => 0,
     newId: () => 'token',
     action: () => 'deploy',
-    item: () => item as Item,
+    resource: () => resource as Item,
     items: () => [],
     failure: () => undefined,
     pause: () => new Promise(() => {}),
@@ -64,7 +70,7 @@ export async function startVictim(parts: Partial<RolloutHost> = {}) {
   let seq = 0;
   async function send(fields: object) {
     seq += 1;
-    const lock = { item: 'shop', rollout: 'r', coordinator: 'evil', isCatchUp: false, seq };
+    const lock = { resource: 'shop', rollout: 'r', coordinator: 'evil', isCatchUp: false, seq };
     const message = { type: 'work', token: 'token', ...lock, ...fields };
     const answer = await rollouts.answer(message as Message);
     await new Promise(setImmediate);
@@ -77,5 +83,5 @@ export async function startVictim(parts: Partial<RolloutHost> = {}) {
     await steps(order, ['prepare', 'apply']);
     await send({ type: 'end', order });
   }
-  return { rollouts, audit, started, item, send, steps, deploy };
+  return { rollouts, audit, started, resource, send, steps, deploy };
 }

@@ -9,8 +9,8 @@ import { fakeOperators } from './victim.js';
 export const second = 1_000;
 export const minute = 60_000;
 
-/** The only item of the simulation. */
-export const item = 'shop';
+/** The only resource of the simulation. */
+export const resource = 'shop';
 
 function hash(text: string): number {
   return createHash('sha256').update(text).digest().readUInt32BE();
@@ -216,7 +216,7 @@ export class SimulatedNode {
       status: node === this || this.sees.has(node.name) ? 'alive' : 'failed',
     });
     const log = (text: string) => world.tell(`${this.name}: ${text}`);
-    const shop = this.#item(pause);
+    const shop = this.#resource(pause);
     const self = () => member(this);
     return {
       get self() {
@@ -227,7 +227,7 @@ export class SimulatedNode {
       operators: world.isSigned ? fakeOperators([], this.#usedOrders) : undefined,
       action: () => 'deploy',
       items: () => [],
-      item: () => (this.tags['role'] === 'web' ? shop : 'no such app here'),
+      resource: () => (this.tags['role'] === 'web' ? shop : 'no such app here'),
       ask: (name, message) => this.#ask(name, message, isAlive),
       tellAll: (message) => this.#tellAll(message),
       ended: ({ action, result, reason }) => log(`${action} ${result} ${reason ?? ''}`),
@@ -270,7 +270,7 @@ export class SimulatedNode {
   }
 
   /** An app whose bad versions never become healthy, or only for a moment. */
-  #item(pause: (ms: number) => Promise<void>): Item {
+  #resource(pause: (ms: number) => Promise<void>): Item {
     const world = this.#world;
     const { clock, badVersions } = world;
     let sickMs = 0;

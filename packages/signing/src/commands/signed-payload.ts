@@ -1,24 +1,24 @@
 import { createHash } from 'node:crypto';
 import { SshReader, sshStrings } from '../ssh/reader.js';
-import { joinOrder, splitOrder } from './signed-order.js';
+import { joinSignedText, splitSignedText } from './signed-command.js';
 
 /** No text begins with these bytes. */
 const magic = Buffer.from('\xfftserf1', 'latin1');
 
-/** The field `sha256` of the order for an event or a query, and `receiptSha256` of that for a rollout. */
+/** The field `sha256` of the command for an event or a query, and `receiptSha256` of that for a rollout. */
 export function payloadHash(payload: Uint8Array | undefined): string {
   return createHash('sha256')
     .update(payload ?? '')
     .digest('base64url');
 }
 
-/** Puts a signed order before the payload of an event or a query. The signature is binary, because a query has 1,024 bytes. */
+/** Puts a signed command before the payload of an event or a query. The signature is binary, because a query has 1,024 bytes. */
 export function wrapPayload(text: string, payload: Uint8Array = new Uint8Array()): Uint8Array {
-  const { json, signature } = splitOrder(text);
+  const { json, signature } = splitSignedText(text);
   return Buffer.concat([magic, sshStrings(json, signature), payload]);
 }
 
-/** Undefined if the bytes do not begin with an order. */
+/** Undefined if the bytes do not begin with a command. */
 export function unwrapPayload(
   wrapped: Uint8Array | undefined,
 ): { readonly text: string; readonly payload: Uint8Array | undefined } | undefined {
@@ -26,7 +26,7 @@ export function unwrapPayload(
   try {
     const reader = new SshReader(Buffer.from(wrapped));
     if (!reader.bytes(magic.length).equals(magic)) return undefined;
-    const text = joinOrder(reader.text(), reader.string());
+    const text = joinSignedText(reader.text(), reader.string());
     return { text, payload: reader.isAtEnd ? undefined : wrapped.subarray(reader.offset) };
   } catch {
     return undefined;

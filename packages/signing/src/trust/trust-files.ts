@@ -1,7 +1,7 @@
 import { readFile, stat } from 'node:fs/promises';
 import { systemErrorText } from '@tserf/core/internal';
 import { readAllowedSigners, readKeyList } from '../ssh/allowed-signers.js';
-import type { Trust } from './verify-order.js';
+import type { Trust } from './verify-command.js';
 
 /** The paths of the files that say who may sign, or their contents. */
 export interface TrustFiles {

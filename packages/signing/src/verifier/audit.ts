@@ -1,5 +1,5 @@
-import type { Subject } from '../commands/signed-order.js';
-import type { Verdict } from '../trust/verify-order.js';
+import type { Subject } from '../commands/signed-command.js';
+import type { Verdict } from '../trust/verify-command.js';
 
 /** A line of the audit log. */
 export interface AuditRecord extends Subject, Pick<Verdict, 'signer' | 'key'> {
@@ -13,19 +13,22 @@ export interface AuditRecord extends Subject, Pick<Verdict, 'signer' | 'key'> {
   readonly result: 'accepted' | 'refused' | 'tolerated' | 'succeeded' | 'failed';
   readonly reason?: string | undefined;
   /** The exact text that was signed, and its signature in base64. They are shortened if no operator has signed them. */
-  readonly order: string;
+  readonly command: string;
   readonly signature: string;
   /** How many refusals were left out before this record, because there were too many. */
   readonly skipped?: number | undefined;
 }
 
-/** What happened to the signed order `text`. */
-export type AuditEntry = Omit<AuditRecord, 'time' | 'node' | 'order' | 'signature' | 'skipped'> & {
+/** What happened to the signed command `text`. */
+export type AuditEntry = Omit<
+  AuditRecord,
+  'time' | 'node' | 'command' | 'signature' | 'skipped'
+> & {
   readonly text: string;
 };
 
-/** The `item` of a record. The order has all of a long one. */
-export const recordedItem = (item: string): string => item.slice(0, 500);
+/** The `resource` of a record. The command has all of a long one. */
+export const recordedResource = (resource: string): string => resource.slice(0, 500);
 
 /** The answer of a node to `auditQuery`. */
 export interface AuditPage {
@@ -36,5 +39,5 @@ export interface AuditPage {
   readonly problem?: string;
 }
 
-/** The order to read the log. It needs a signature, because the log contains the commands of `exec`. */
-export const auditSubject = { action: 'audit', item: '' } as const;
+/** The command to read the log. It needs a signature, because the log contains the commands of `exec`. */
+export const auditSubject = { action: 'audit', resource: '' } as const;

@@ -2,42 +2,42 @@ import { isDeepStrictEqual } from 'node:util';
 import type { SerfMember } from '@tserf/core';
 import { errorText, formatGoDuration, memberMismatch } from '@tserf/core/internal';
 import {
-  type OrderFields,
-  orderLifeMs,
+  commandLifetimeMs,
+  type SignedCommand,
   type Subject,
-  splitOrder,
-} from '../commands/signed-order.js';
+  splitSignedText,
+} from '../commands/signed-command.js';
 import { parseTrust, readTrustFiles, type TrustFiles } from '../trust/trust-files.js';
-import { type Trust, type Verdict, verifyOrder } from '../trust/verify-order.js';
+import { type Trust, type Verdict, verifyCommand } from '../trust/verify-command.js';
 import type { AuditEntry } from './audit.js';
 
-/** The settings of a node about signed orders. */
-export interface OrderPolicy {
-  /** The name of the cluster that orders must be for. */
+/** The settings of a node about signed commands. */
+export interface SigningPolicy {
+  /** The name of the cluster that commands must be for. */
   readonly cluster: string;
-  /** With `log`, orders without a valid signature are carried out, too. */
+  /** With `log`, commands without a valid signature are carried out, too. */
   readonly signatures: 'require' | 'log';
   /** Absolute paths. */
   readonly files: TrustFiles;
 }
 
 /** The answer of a node to `operatorsQuery`. */
-export interface OperatorsReport extends OrderPolicy {
+export interface OperatorsReport extends SigningPolicy {
   /** The contents of the files, or why they cannot be read. */
   readonly texts?: TrustFiles;
   readonly problem?: string;
 }
 
-/** What the caller knows about an order, and what the signed text must therefore say. */
+/** What the caller knows about a command, and what the signed text must therefore say. */
 export interface Expected extends Subject {
-  /** Checks the further fields of an order whose signature is valid. Returns the reason to refuse it. */
-  check?(order: OrderFields): string | undefined | Promise<string | undefined>;
+  /** Checks the further fields of a command whose signature is valid. Returns the reason to refuse it. */
+  check?(command: SignedCommand): string | undefined | Promise<string | undefined>;
   /** Needs a valid signature with `signatures: log`, too. */
   readonly isStrict?: boolean;
 }
 
 export interface OperatorsHost {
-  policy(): OrderPolicy;
+  policy(): SigningPolicy;
   self(): Pick<SerfMember, 'name' | 'tags'>;
   readonly used: { add(atMs: number, json: string, signer: string): Promise<string | undefined> };
   readonly audit: { write(entry: AuditEntry): Promise<void> };
@@ -46,7 +46,7 @@ export interface OperatorsHost {
 /** The files are read again after this time, so a change needs no reload. */
 const rereadMs = 200;
 
-/** Decides for one node which signed orders it carries out. The text of an order may be anything; no function rejects because of it. */
+/** Decides for one node which signed commands it carries out. The text of a command may be anything; no function rejects because of it. */
 export class Operators {
   readonly #host: OperatorsHost;
   #last: { atMs: number; files: TrustFiles; trust: Promise<Trust> } | undefined;
@@ -55,29 +55,29 @@ export class Operators {
     this.#host = host;
   }
 
-  get policy(): OrderPolicy {
+  get policy(): SigningPolicy {
     return this.#host.policy();
   }
 
-  /** Checks signature, role and cluster of an order of any age, for any node. Records nothing. */
+  /** Checks signature, role and cluster of a command of any age, for any node. Records nothing. */
   async verify(text: string, expected: Expected): Promise<Verdict> {
     const trust = await this.#trust().catch(errorText);
     if (typeof trust === 'string') return { refusal: trust };
-    const verdict = verifyOrder(text, trust);
-    const { order, refusal } = verdict;
-    if (order === undefined || refusal !== undefined) return verdict;
-    return { ...verdict, refusal: await this.#mismatch(order, expected).catch(errorText) };
+    const verdict = verifyCommand(text, trust);
+    const { command, refusal } = verdict;
+    if (command === undefined || refusal !== undefined) return verdict;
+    return { ...verdict, refusal: await this.#mismatch(command, expected).catch(errorText) };
   }
 
   /**
-   * Decides whether this node begins to carry out an order now, and writes that into the audit log. Beyond `verify`, the order must be for
+   * Decides whether this node begins to carry out a command now, and writes that into the audit log. Beyond `verify`, the command must be for
    * this node, must not have expired, and must not have been accepted before. Call `record` with the result afterwards.
    */
   async accept(text: string, expected: Expected): Promise<Verdict> {
     let verdict = await this.verify(text, expected);
-    const { order, signer = '' } = verdict;
-    if (order !== undefined && verdict.refusal === undefined)
-      verdict = { ...verdict, refusal: await this.#use(order, text, signer).catch(errorText) };
+    const { command, signer = '' } = verdict;
+    if (command !== undefined && verdict.refusal === undefined)
+      verdict = { ...verdict, refusal: await this.#use(command, text, signer).catch(errorText) };
     const reason = verdict.refusal;
     const isTolerated = this.policy.signatures === 'log' && !expected.isStrict;
     const result = reason === undefined ? 'accepted' : isTolerated ? 'tolerated' : 'refused';
@@ -90,21 +90,22 @@ export class Operators {
     return this.#host.audit.write(entry);
   }
 
-  async #mismatch(order: OrderFields, expected: Expected): Promise<string | undefined> {
+  async #mismatch(command: SignedCommand, expected: Expected): Promise<string | undefined> {
     const { cluster } = this.policy;
-    if (order.cluster !== cluster)
-      return `the order is for the cluster '${order.cluster}', and this is '${cluster}'`;
-    if (order.action !== expected.action || order.item !== expected.item)
+    if (command.cluster !== cluster)
+      return `the order is for the cluster '${command.cluster}', and this is '${cluster}'`;
+    if (command.action !== expected.action || command.resource !== expected.resource)
       return 'the order is for something else';
-    const aheadMs = order.atMs - Date.now();
-    if (aheadMs > orderLifeMs) return `the order is ${timeText(aheadMs)} in the future${clocks}`;
-    return expected.check?.(order);
+    const aheadMs = command.atMs - Date.now();
+    if (aheadMs > commandLifetimeMs)
+      return `the order is ${timeText(aheadMs)} in the future${clocks}`;
+    return expected.check?.(command);
   }
 
-  async #use(order: OrderFields, text: string, signer: string): Promise<string | undefined> {
-    const mismatch = (await memberMismatch(order.to))(this.#host.self());
+  async #use(command: SignedCommand, text: string, signer: string): Promise<string | undefined> {
+    const mismatch = (await memberMismatch(command.to))(this.#host.self());
     if (mismatch !== undefined) return `the order is not for this node: ${mismatch}`;
-    return expiry(order) ?? this.#host.used.add(order.atMs, splitOrder(text).json, signer);
+    return expiry(command) ?? this.#host.used.add(command.atMs, splitSignedText(text).json, signer);
   }
 
   #trust(): Promise<Trust> {
@@ -119,13 +120,13 @@ export class Operators {
   }
 }
 
-/** Why it is too late to begin an order; undefined if it is not. */
-export function expiry({ atMs, expiresMs }: OrderFields): string | undefined {
-  const lateMs = Date.now() - Math.min(expiresMs, atMs + orderLifeMs);
+/** Why it is too late to begin a command; undefined if it is not. */
+export function expiry({ atMs, expiresMs }: SignedCommand): string | undefined {
+  const lateMs = Date.now() - Math.min(expiresMs, atMs + commandLifetimeMs);
   return lateMs > 0 ? `the order expired ${timeText(lateMs)} ago${clocks}` : undefined;
 }
 
-/** Whether a node has refused an order because, by its clock, it has not been signed yet. */
+/** Whether a node has refused a command because, by its clock, it has not been signed yet. */
 export function isTooEarly(refusal: string): boolean {
   return refusal.endsWith(` in the future${clocks}`);
 }

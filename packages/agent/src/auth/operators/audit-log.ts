@@ -1,6 +1,6 @@
 import { appendFile } from 'node:fs/promises';
 import { oneAtATime, printable, systemErrorText } from '@tserf/core/internal';
-import { type AuditEntry, type AuditRecord, recordedItem, splitOrder } from '@tserf/signing';
+import { type AuditEntry, type AuditRecord, recordedResource, splitSignedText } from '@tserf/signing';
 import { type Log, type LogRecord, logRecord } from '../../system/log/log-record.js';
 import { RareLog } from '../../system/log/rare-log.js';
 
@@ -14,7 +14,7 @@ interface Options {
   readonly syslog?: { write(record: LogRecord): void } | undefined;
 }
 
-/** Writes what happens to orders: as lines of JSON into a file and to syslog, and as sentences into the log of the agent. */
+/** Writes what happens to commands: as lines of JSON into a file and to syslog, and as sentences into the log of the agent. */
 export class AuditLog {
   readonly #options: Options;
   readonly #rareLog: RareLog;
@@ -30,19 +30,19 @@ export class AuditLog {
     this.#rareLog = new RareLog(options.log);
   }
 
-  /** Resolves when the record is in the file. If that fails, the log says so, and the order goes on. */
-  async write({ text, action, item, signer, key, result, reason }: AuditEntry): Promise<void> {
+  /** Resolves when the record is in the file. If that fails, the log says so, and the command goes on. */
+  async write({ text, action, resource, signer, key, result, reason }: AuditEntry): Promise<void> {
     const { node, log, syslog } = this.#options;
-    const { json, signature } = splitOrder(text);
+    const { json, signature } = splitSignedText(text);
     const cut = (part: string) => (signer ? part : part.slice(0, refusals.characters));
     const facts = {
       action,
-      item: recordedItem(item),
+      resource: recordedResource(resource),
       signer,
       key,
       result,
       reason,
-      order: cut(json),
+      command: cut(json),
       signature: cut(signature.toString('base64')),
     };
     if (result === 'refused' && !this.#admitsRefusal(JSON.stringify(facts))) return;
@@ -51,8 +51,8 @@ export class AuditLog {
     this.#skipped = 0;
     const record: AuditRecord = { time: now.toISOString(), node, ...facts, skipped };
     const level = result === 'accepted' || result === 'succeeded' ? 'INFO' : 'WARN';
-    // More people may read the log than the audit log, and a command may contain a password.
-    const what = action === 'exec' ? action : `${action} ${facts.item}`;
+    // More people may read the log than the audit log, so the other fields of the command stay out of it.
+    const what = resource === '' ? action : `${action} ${facts.resource}`;
     const sentence = `${what}${signer ? ` by ${signer}` : ''}${reason ? `: ${reason}` : ''}`;
     log(level, `agent: Order ${result}: ${printable(sentence)}`);
     // JSON leaves these control characters as they are, and people read the file in terminals.

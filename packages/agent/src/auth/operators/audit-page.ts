@@ -13,7 +13,7 @@ const pageBytes = 256 * 1_024;
 
 const requestSchema = z.object({
   offset: z.int().nonnegative(),
-  order: z.string().default(''),
+  command: z.string().default(''),
   ticket: z.string().default(''),
 });
 
@@ -26,9 +26,9 @@ export function auditResponder(path: string, node: string, operators: Operators)
   return async ({ text }: { readonly text: string }): Promise<string | undefined> => {
     const request = readJson(requestSchema, text);
     if (request === undefined) return undefined;
-    const { refusal } = await operators.verify(request.order, {
+    const { refusal } = await operators.verify(request.command, {
       ...auditSubject,
-      check: (order) => expiry(order) ?? ticketRefusal(order, node, request.ticket),
+      check: (command) => expiry(command) ?? ticketRefusal(command, node, request.ticket),
     });
     if (refusal !== undefined) return JSON.stringify({ bytes: '', problem: refusal });
     if (reading >= readingLimit) return undefined;

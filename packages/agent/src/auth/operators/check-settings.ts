@@ -8,7 +8,7 @@ export const needsOperators =
 export const needsClusterName = 'needs a name for this cluster';
 
 /** With `isElsewhere`, the files are on another machine and are not read. */
-export async function* orderProblems(
+export async function* operatorProblems(
   settings: Settings,
   isElsewhere: boolean,
 ): AsyncGenerator<ConfigError> {
@@ -35,8 +35,8 @@ export async function* orderProblems(
   }
 }
 
-/** Mistakes in the operators file that leave its other lines valid. `orderProblems` reports a file that cannot be used. */
-export async function orderWarnings({ operators }: Settings): Promise<string[]> {
+/** Mistakes in the operators file that leave its other lines valid. `operatorProblems` reports a file that cannot be used. */
+export async function operatorWarnings({ operators }: Settings): Promise<string[]> {
   if (!operators) return [];
   const { parseTrust, readTrustFiles, roleMistakes } = await import('@tserf/signing');
   try {

@@ -1,7 +1,7 @@
 import { join, resolve } from 'node:path';
 import { auditQuery, operatorsQuery } from '@tserf/client/protocol';
 import { errorText } from '@tserf/core/internal';
-import { Operators, type OperatorsReport, type OrderPolicy, readTrustFiles } from '@tserf/signing';
+import { Operators, type OperatorsReport, type SigningPolicy, readTrustFiles } from '@tserf/signing';
 import type { AgentConfig } from '../../main/config/agent-config.js';
 import type { Agent } from '../../node/agent.js';
 import { createFolder } from '../../system/create-dir.js';
@@ -9,16 +9,16 @@ import { AgentStartError } from '../../system/start-error.js';
 import { Syslog } from '../../system/syslog/syslog.js';
 import { AuditLog } from './audit-log.js';
 import { auditResponder } from './audit-page.js';
-import { UsedOrders } from './used-orders.js';
+import { ReplayLog } from './replay-log.js';
 
 /**
- * Lets an agent check signed orders. It keeps what it must remember in `folder`.
+ * Lets an agent check signed commands. It keeps what it must remember in `folder`.
  *
  * @throws {AgentStartError} when the folder cannot be used
  */
 export async function openOperators(agent: Agent, folder: string): Promise<Operators> {
   const { log, config } = agent;
-  const used = await openUsedOrders(folder);
+  const used = await openReplayLog(folder);
   // Containers often have no syslog daemon. The file has the same records.
   const syslog = await Syslog.open({ facility: 'AUTHPRIV', log }).catch(() => undefined);
   const path = config.auditLog ?? join(folder, 'audit.jsonl');
@@ -28,7 +28,7 @@ export async function openOperators(agent: Agent, folder: string): Promise<Opera
     stop: () => syslog?.close(),
     stats() {
       const { cluster, signatures } = policy();
-      return agent.config.operators ? { orders: { cluster, signatures, audit_log: path } } : {};
+      return agent.config.operators ? { signing: { cluster, signatures, audit_log: path } } : {};
     },
   });
   const operators = new Operators({ policy, self: () => agent.local, used, audit });
@@ -39,23 +39,23 @@ export async function openOperators(agent: Agent, folder: string): Promise<Opera
   return operators;
 }
 
-async function openUsedOrders(folder: string): Promise<UsedOrders> {
+async function openReplayLog(folder: string): Promise<ReplayLog> {
   try {
     createFolder(folder, 0o700);
-    return await UsedOrders.open(join(folder, '.used-orders'));
+    return await ReplayLog.open(join(folder, '.replay-log'));
   } catch (cause) {
     const message = `Cannot remember signed orders in data_dir: ${errorText(cause)}`;
     throw new AgentStartError('SETUP_FAILED', message, { cause });
   }
 }
 
-function policyOf(config: AgentConfig): OrderPolicy {
+function policyOf(config: AgentConfig): SigningPolicy {
   const { operators = '', revokedKeys, trustDomain, cluster, signatures } = config;
   const files = { operators: resolve(operators), revokedKeys: revokedKeys && resolve(revokedKeys) };
   return { cluster: trustDomain || cluster || '', signatures, files };
 }
 
-function reportOf(policy: OrderPolicy): Promise<OperatorsReport> {
+function reportOf(policy: SigningPolicy): Promise<OperatorsReport> {
   return readTrustFiles(policy.files).then(
     (texts) => ({ ...policy, texts }),
     (error) => ({ ...policy, problem: errorText(error) }),

@@ -26,7 +26,7 @@ export async function refusalsOf({ agent, rights }: Call): Promise<State['refusa
 }
 
 async function rolloutRefusals(agent: Agent): Promise<State['refusals']> {
-  const request = Buffer.from(JSON.stringify({ type: 'signing', item: 'any' }));
+  const request = Buffer.from(JSON.stringify({ type: 'signing', resource: 'any' }));
   const asking = Object.values(rolloutPlugins).map(async (plugin) => {
     const rule = JSON.parse(new TextDecoder().decode(await agent.request(plugin, request)));
     return rule?.signatures === 'require';

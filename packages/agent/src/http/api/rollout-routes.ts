@@ -65,7 +65,7 @@ const outdated = (app: string) =>
 /** Gives the command that `decide` returns to the plugin of this agent, as the command line does. */
 async function change(
   { agent, viewers, rights, by, inTurn, response }: Call,
-  item: string,
+  resource: string,
   decide: (app: App) => object | undefined,
 ): Promise<Outcome> {
   demand(rights, 'read');
@@ -74,8 +74,8 @@ async function change(
     if (response.destroyed) return { hasChanged: false };
     const view = await viewers.completeView();
     const current = () => {
-      const app = view.apps.find(({ name }) => name === item);
-      if (app === undefined) throw new HttpError(404, `there is no app or file "${item}"`);
+      const app = view.apps.find(({ name }) => name === resource);
+      if (app === undefined) throw new HttpError(404, `there is no app or file "${resource}"`);
       return app;
     };
     const plugin = rolloutPlugins[current().kind];
@@ -83,7 +83,7 @@ async function change(
     await view.refresh(current());
     const command = decide(current());
     if (command === undefined) return { hasChanged: false };
-    const request = Buffer.from(`${JSON.stringify({ ...command, item, by })}\n`);
+    const request = Buffer.from(`${JSON.stringify({ ...command, resource, by })}\n`);
     await agent.request(plugin, request).catch((error) => {
       const problem = errorText(error);
       const remedy = problem.startsWith('no handler') ? ': use an agent that has this plugin' : '';

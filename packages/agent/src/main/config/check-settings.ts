@@ -6,7 +6,7 @@ import {
   memberNameProblem,
 } from '@tserf/core/internal';
 import { accessProblems } from '../../auth/check-settings.js';
-import { orderProblems, orderWarnings } from '../../auth/operators/check-settings.js';
+import { operatorProblems, operatorWarnings } from '../../auth/operators/check-settings.js';
 import { badStart, badValue, type ConfigError, type Problems } from '../../config/config-error.js';
 import { mergeLayers } from '../../config/layers.js';
 import type { Layer } from '../../config/origin.js';
@@ -43,7 +43,7 @@ export async function* settingsProblems(
   yield* valueProblems(settings);
   yield* syslogProblems(settings);
   yield* httpProblems(settings);
-  yield* orderProblems(settings, isElsewhere);
+  yield* operatorProblems(settings, isElsewhere);
   yield* accessProblems(settings);
   yield* keyProblems(settings);
   yield* tagProblems(settings, settings.protocol || defaultConfig.protocol);
@@ -159,5 +159,5 @@ export async function warningsOf(
     const remedy = 'a role of the instance or a file of credentials is safer';
     warnings.push(`Warning: an address to join contains '${key}' (${remedy})`);
   }
-  return isElsewhere ? warnings : [...warnings, ...(await orderWarnings(settings))];
+  return isElsewhere ? warnings : [...warnings, ...(await operatorWarnings(settings))];
 }

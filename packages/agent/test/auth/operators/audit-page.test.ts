@@ -18,8 +18,8 @@ test('the audit log is sent only for a fresh order, with the ticket for this nod
   const respond = auditResponder(path, 'web-1', new Operators({ policy } as OperatorsHost));
   const { ticketKey, ticketFor } = newTickets();
   const sign = (atMs: number) => ada.order({ ...auditSubject, ticketKey, atMs }, 'audit@tserf');
-  const read = (order: string, node: string) =>
-    respond({ text: JSON.stringify({ offset: 0, order, ticket: ticketFor(node) }) });
+  const read = (command: string, node: string) =>
+    respond({ text: JSON.stringify({ offset: 0, command, ticket: ticketFor(node) }) });
 
   expect(await read('', 'web-1')).toBe('{"bytes":"","problem":"the order is not signed"}');
   expect(await read(sign(Date.now()), 'evil')).toContain('has not sent the order to this node');

@@ -46,7 +46,7 @@ export const signedEvents: FuzzTarget = async (keys, operators) => {
     return (await events.take(event as UserEvent, order, [handler]))[0]?.refusal;
   }
   const payload = Buffer.from('now');
-  const fields = { action: 'event', item: 'restart', sha256: payloadHash(payload) };
+  const fields = { action: 'event', resource: 'restart', sha256: payloadHash(payload) };
   const good = keys.map((key) => Buffer.from(wrapPayload(key.order(fields), payload)));
   for (const input of good)
     if (await refusalOf(input)) throw new Error('an undamaged order was refused');

@@ -2,10 +2,10 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test, vi } from 'vitest';
-import { Operators, type OrderPolicy } from '../../../../signing/src/verifier/operators.js';
+import { Operators, type SigningPolicy } from '../../../../signing/src/verifier/operators.js';
 import { TestKey } from '../../../../signing/test/keys.js';
 import { AuditLog, type AuditRecord } from '../../../src/auth/operators/audit-log.js';
-import { UsedOrders } from '../../../src/auth/operators/used-orders.js';
+import { ReplayLog } from '../../../src/auth/operators/replay-log.js';
 import { fuzz, signedEvents } from './fuzz.js';
 
 const root = mkdtempSync(join(tmpdir(), 'tserf-operators-'));
@@ -14,7 +14,7 @@ const ada = TestKey.make(root, 'ada');
 const hour = 3_600_000;
 
 async function startNode(
-  signatures: OrderPolicy['signatures'] = 'require',
+  signatures: SigningPolicy['signatures'] = 'require',
   folder = mkdtempSync(`${root}/`),
 ) {
   const files = { operators: join(folder, 'operators'), revokedKeys: join(folder, 'revoked') };
@@ -25,7 +25,7 @@ async function startNode(
   const operators = new Operators({
     policy: () => ({ cluster: 'test', signatures, files }),
     self: () => ({ name: 'web-1', tags: { role: 'web' } }),
-    used: await UsedOrders.open(join(folder, 'used')),
+    used: await ReplayLog.open(join(folder, 'used')),
     audit: new AuditLog({ path, node: 'web-1', log: () => {}, syslog }),
   });
   return {
@@ -33,7 +33,7 @@ async function startNode(
     files,
     syslog,
     refusal: async (text: string, isStrict = false) =>
-      (await operators.accept(text, { action: 'deploy', item: 'shop', isStrict })).refusal,
+      (await operators.accept(text, { action: 'deploy', resource: 'shop', isStrict })).refusal,
     records: (): AuditRecord[] =>
       readFileSync(path, 'utf8')
         .trim()
@@ -44,7 +44,7 @@ async function startNode(
 
 test.for([
   [{ cluster: 'staging' }, "for the cluster 'staging', and this is 'test'"],
-  [{ item: 'blog' }, 'for something else'],
+  [{ resource: 'blog' }, 'for something else'],
   [{ to: { role: 'db' } }, 'role=web does not match db'],
   [{ to: { role: '(' } }, 'invalid pattern'],
   [{ atMs: Date.now() + hour }, 'in the future (is the clock'],
@@ -70,7 +70,7 @@ test('no order is accepted twice: not at the same time, and not after a restart'
 });
 
 test('a forgotten order counts as used, but no signer can crowd out the orders of others', async () => {
-  const used = await UsedOrders.open(join(root, 'used'), 4);
+  const used = await ReplayLog.open(join(root, 'used'), 4);
   const nowMs = Date.now();
   const add = (ms: number, signer: string) => used.add(nowMs + ms, '{}', signer);
 
@@ -132,7 +132,7 @@ test('a flood of forged orders neither fills the audit log nor keeps a real one 
   const last = records().at(-1);
   expect(JSON.stringify(records()).length).toBeLessThan(20_000);
   expect(last).toMatchObject({ result: 'accepted', signer: 'ada', skipped: 80 });
-  expect(`${last?.order}\n${last?.signature}`).toBe(order);
+  expect(`${last?.command}\n${last?.signature}`).toBe(order);
 });
 
 test('no damaged order reaches a handler', async () => {

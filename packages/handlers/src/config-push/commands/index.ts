@@ -80,7 +80,7 @@ const send = defineAgentCommand({
         content: (offered) => ({ ...file, file: { ...(offered['file'] as object), sha256 } }),
       };
     };
-    return startRollout(context, client, pushKind, { item: path, request });
+    return startRollout(context, client, pushKind, { resource: path, request });
   },
 });
 

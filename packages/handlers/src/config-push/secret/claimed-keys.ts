@@ -25,7 +25,7 @@ export interface ClaimedKeys {
 /** Asks the living members that `to` selects. */
 export async function askForKeys(
   { members, operators, query }: HandlerContext,
-  { item, to }: Pick<Order, 'item' | 'to'>,
+  { resource, to }: Pick<Order, 'resource' | 'to'>,
 ): Promise<ClaimedKeys> {
   const isSelected = await memberSelector(to);
   const filterNodes = members()
@@ -34,7 +34,7 @@ export async function askForKeys(
   const claims = [];
   if (filterNodes.length > 0) {
     const options = { filterNodes, filterTags: onlyTserf, isDirect: true, timeoutMs };
-    for await (const { from, text } of (await query(keyQuery, item, options)).responses()) {
+    for await (const { from, text } of (await query(keyQuery, resource, options)).responses()) {
       const [key = '', ...proof] = text.slice(0, answerLimit).split(' ', 7);
       if (/^age1\w{58}$/.test(key)) claims.push({ node: from, key, proof });
     }

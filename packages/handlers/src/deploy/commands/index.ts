@@ -41,14 +41,18 @@ const start = defineAgentCommand({
       : undefined,
   async run(context, client) {
     const { artifact, checksum = '' } = context.flags;
-    const [item = '', version = ''] = context.args;
+    const [resource = '', version = ''] = context.args;
     return startRollout(context, client, deployKind, {
-      item,
+      resource,
       async request(isSigned) {
         const from = await source(client, artifact, { sha256: hashIn(checksum), isSigned });
         if (isSigned && artifact !== undefined && from.sha256 === undefined)
           throw new CommandError('to sign an artifact at an address, give its -checksum');
-        const order = { ...orderOf(context.flags, item), version, ...from } satisfies DeployCommand;
+        const order = {
+          ...orderOf(context.flags, resource),
+          version,
+          ...from,
+        } satisfies DeployCommand;
         return { command: order, content: ({ file }) => knownContent(file, from.sha256) };
       },
     });

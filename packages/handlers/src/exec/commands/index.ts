@@ -10,8 +10,8 @@ import {
   nodeAsker,
   printLine,
   showValue,
+  signCommand,
   signerFlags,
-  signOrder,
   toFlag,
   toJson,
 } from '@tserf/command';
@@ -53,16 +53,16 @@ export const command = defineAgentCommand({
       if (member.status === 'failed' && isSelected(member))
         ends.set(member.name, { result: 'failed', reason: 'the node is down' });
 
-    const item = (args.length === 1 ? args : args.map(shellWord)).join(' ');
-    if (Buffer.byteLength(item) > commandLimitBytes)
+    const commandLine = (args.length === 1 ? args : args.map(shellWord)).join(' ');
+    if (Buffer.byteLength(commandLine) > commandLimitBytes)
       throw new CommandError(
         `it has more than ${commandLimitBytes} bytes (send a script with "tserf push")`,
       );
     const { ticketKey, ticketFor } = newTickets();
-    const terms: ExecTerms = { timeoutMs: flags.timeout, ticketKey };
-    const order = await signOrder(context, client, {
+    const terms: ExecTerms = { commandLine, timeoutMs: flags.timeout, ticketKey };
+    const order = await signCommand(context, client, {
       action: 'exec',
-      item,
+      resource: '',
       to: flags.to,
       ...terms,
     });

@@ -1,6 +1,6 @@
 import { readLike } from '@tserf/command';
 import { systemErrorText } from '@tserf/core/internal';
-import { type AuditRecord, recordedItem, type Trust, verifyOrder } from '@tserf/signing';
+import { type AuditRecord, recordedResource, type Trust, verifyCommand } from '@tserf/signing';
 
 /** What records are compared with. Nothing of it comes from a member. */
 export interface Rules {
@@ -15,7 +15,7 @@ export interface LogReport {
   /** The name of the node or of the file. */
   readonly source: string;
   valid: number;
-  /** The node did not carry out these orders, so they need no valid signature. */
+  /** The node did not carry out these commands, so they need no valid signature. */
   refused: number;
   invalid: number;
   /** The first invalid records. Without a line: why the log was not read to its end. */
@@ -66,9 +66,9 @@ async function* linesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<strin
 const sample = {
   time: '',
   action: '',
-  item: '',
+  resource: '',
   result: '',
-  order: '',
+  command: '',
   signature: '',
   'signer?': '',
   'key?': '',
@@ -80,18 +80,27 @@ function problemOf(record: AuditRecord, { trust, cluster }: Rules): string | und
   if (isRefused && record.signer === undefined) return undefined;
   if (record.result === 'tolerated') return `carried out although ${record.reason}`;
   // Further lines would not be covered by the signature.
-  if (record.order.includes('\n')) return 'the order has several lines';
-  const { order, signer, key, refusal } = verifyOrder(
-    `${record.order}\n${record.signature}`,
+  if (record.command.includes('\n')) return 'the order has several lines';
+  const { command, signer, key, refusal } = verifyCommand(
+    `${record.command}\n${record.signature}`,
     trust,
   );
-  if (order === undefined || (refusal !== undefined && !isRefused)) return refusal;
-  const signed = { signer, key, action: order.action, item: recordedItem(order.item) };
-  // An order may have been refused because it is for something else.
-  const fields = ['signer', 'key', ...(isRefused ? [] : (['action', 'item'] as const))] as const;
+  if (command === undefined || (refusal !== undefined && !isRefused)) return refusal;
+  const signed = {
+    signer,
+    key,
+    action: command.action,
+    resource: recordedResource(command.resource),
+  };
+  // A command may have been refused because it is for something else.
+  const fields = [
+    'signer',
+    'key',
+    ...(isRefused ? [] : (['action', 'resource'] as const)),
+  ] as const;
   const wrong = fields.find((field) => record[field] !== signed[field]);
   if (wrong !== undefined)
     return `the ${wrong} is '${record[wrong] ?? ''}' in the record, and '${signed[wrong]}' in the signed order`;
-  if (isRefused || (cluster ?? order.cluster) === order.cluster) return undefined;
-  return `the order is for the cluster '${order.cluster}'`;
+  if (isRefused || (cluster ?? command.cluster) === command.cluster) return undefined;
+  return `the order is for the cluster '${command.cluster}'`;
 }

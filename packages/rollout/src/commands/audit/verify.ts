@@ -13,7 +13,7 @@ import {
   nodeAsker,
   readAnswer,
   showValue,
-  signOrder,
+  signCommand,
   toJson,
   withAgent,
 } from '@tserf/command';
@@ -52,9 +52,9 @@ export async function verifyHistory(context: Context, sinceMs: number): Promise<
     const hasLog = ({ report, problem }: NodeReport) => (report ?? problem) !== undefined;
     if (!members.some(hasLog)) throw new CommandError("no member has the setting 'operators'");
     const { ticketKey, ticketFor } = newTickets();
-    const order = await signOrder(context, client, { ...auditSubject, to: {}, ticketKey });
+    const command = await signCommand(context, client, { ...auditSubject, to: {}, ticketKey });
     const send = nodeAsker(client, auditQuery);
-    const ask: AskNode = (node, page) => send(node, { ...page, order, ticket: ticketFor(node) });
+    const ask: AskNode = (node, page) => send(node, { ...page, command, ticket: ticketFor(node) });
     const checks = members
       .filter(hasLog)
       .map((each) => checkLog(each.node, pagesOf(each, ask), rules));

@@ -14,7 +14,7 @@ export async function encrypt(
   { path, to }: Pick<Receiver, 'path' | 'to'>,
   content: Uint8Array,
 ) {
-  const request: PushCommand = { type: 'keys', item: path, to };
+  const request: PushCommand = { type: 'keys', resource: path, to };
   const claimed = await askPlugin<ClaimedKeys>(client, 'config-push', request, claimedSample);
   const { known, added } = await chooseReceivers(context, { path, to }, claimed);
   const keys = [...known, ...added].map(({ key }) => key);

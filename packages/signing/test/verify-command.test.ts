@@ -4,7 +4,13 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { joinOrder, parseTrust, roleFor, splitOrder, verifyOrder } from '../src/index.js';
+import {
+  joinSignedText,
+  parseTrust,
+  roleFor,
+  splitSignedText,
+  verifyCommand,
+} from '../src/index.js';
 import { sshStrings } from '../src/ssh/reader.js';
 import { roleMistakes } from '../src/trust/role-mistakes.js';
 import { TestKey } from './keys.js';
@@ -18,8 +24,8 @@ const everybody = `*@example.com cert-authority,namespaces="deploy.*@tserf" ${au
 
 /** The name of the signer, or the refusal. OpenSSH must come to the same decision. */
 function decide(text: string, operators: string, revokedKeys = ''): string | undefined {
-  const { refusal, signer } = verifyOrder(text, parseTrust({ operators, revokedKeys }));
-  const { json, signature } = splitOrder(text);
+  const { refusal, signer } = verifyCommand(text, parseTrust({ operators, revokedKeys }));
+  const { json, signature } = splitSignedText(text);
   const armored = `-----BEGIN SSH SIGNATURE-----\n${signature.toString('base64')}\n-----END SSH SIGNATURE-----`;
   const files = Object.entries({ s: armored, f: operators, r: `# keys\n${revokedKeys}` });
   for (const [flag, content] of files) writeFileSync(join(folder, flag), `${content}\n`);
@@ -54,14 +60,14 @@ test('a key on a FIDO device signs', () => {
     'ssh:',
   );
   const hash = (data: string | Buffer) => createHash('sha256').update(data).digest();
-  const { json } = splitOrder(ada.order());
+  const { json } = splitSignedText(ada.order());
   const data = Buffer.concat([Buffer.from('SSHSIG'), sshStrings(role, '', 'sha256', hash(json))]);
   const flagsAndCounter = Buffer.of(1, 0, 0, 0, 7);
   const raw = sign(null, Buffer.concat([hash('ssh:'), flagsAndCounter, hash(data)]), privateKey);
   const inner = Buffer.concat([sshStrings(type, raw), flagsAndCounter]);
   const parts = [Buffer.from('SSHSIG\0\0\0\x01'), sshStrings(key, role, '', 'sha256', inner)];
 
-  const order = joinOrder(json, Buffer.concat(parts));
+  const order = joinSignedText(json, Buffer.concat(parts));
 
   expect(decide(order, `${name} ${type} ${key.toString('base64')}`)).toBe(name);
 });
@@ -80,8 +86,8 @@ test.for([
   ['valid-after="209901011200"', 'shop', `the key of ${name} is not valid yet`],
   ['valid-before="20200102"', 'shop', expect.stringContaining('expired at 2020-01')],
   ['cert-authority', 'shop', expect.stringContaining('is not in the operators file')],
-])('the options %s decide about an order for %s', ([options, item, expected]) => {
-  expect(decide(ada.order({ item }), `# people\n\n${name} ${options} ${ada.line}`)).toEqual(
+])('the options %s decide about an order for %s', ([options, resource, expected]) => {
+  expect(decide(ada.order({ resource }), `# people\n\n${name} ${options} ${ada.line}`)).toEqual(
     expected,
   );
 });
@@ -99,7 +105,7 @@ test.for([
 test('a certificate that allows one command only cannot give orders', () => {
   const order = authority.certify(ada, `-n ${name} -O force-command=backup`).order();
 
-  expect(verifyOrder(order, parseTrust({ operators: everybody })).refusal).toContain('critical');
+  expect(verifyCommand(order, parseTrust({ operators: everybody })).refusal).toContain('critical');
 });
 
 test('a signature for another purpose, such as a commit, is refused', () => {

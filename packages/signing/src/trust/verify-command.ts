@@ -1,10 +1,10 @@
 import {
-  type OrderFields,
-  readOrderFields,
+  parseCommand,
   roleFor,
-  signedOrderLimit,
-  splitOrder,
-} from '../commands/signed-order.js';
+  type SignedCommand,
+  signedTextLimit,
+  splitSignedText,
+} from '../commands/signed-command.js';
 import { type AllowedSigner, matchesPatterns, principalOf } from '../ssh/allowed-signers.js';
 import { fingerprintOf, type SshKey } from '../ssh/key.js';
 import { SshFormatError } from '../ssh/reader.js';
@@ -16,36 +16,36 @@ export interface Trust {
   readonly revoked: readonly SshKey[];
 }
 
-/** The result of checking an order. */
+/** The result of checking a command. */
 export interface Verdict {
-  /** Why the order must not be carried out; undefined if it may. */
+  /** Why the command must not be carried out; undefined if it may. */
   readonly refusal?: string | undefined;
-  /** What the order says, and the name of the person. Both are present only if an operator has really signed it. */
-  readonly order?: OrderFields | undefined;
+  /** What the command says, and the name of the person. Both are present only if an operator has really signed it. */
+  readonly command?: SignedCommand | undefined;
   readonly signer?: string | undefined;
   /** The fingerprint of the key in the signature. */
   readonly key?: string | undefined;
 }
 
 /**
- * Checks that an operator has signed an order, and had the role for it at the time that the order names. The text may be anything. The
+ * Checks that an operator has signed a command, and had the role for it at the time that the command names. The text may be anything. The
  * result does not depend on the node or its clock: `Operators` checks the rest.
  */
-export function verifyOrder(text: string, trust: Trust): Verdict {
-  if (text.length > signedOrderLimit) return { refusal: 'the order is too long' };
-  const { json, signature: bytes } = splitOrder(text);
+export function verifyCommand(text: string, trust: Trust): Verdict {
+  if (text.length > signedTextLimit) return { refusal: 'the order is too long' };
+  const { json, signature: bytes } = splitSignedText(text);
   if (bytes.length === 0) return { refusal: 'the order is not signed' };
-  const order = readOrderFields(json);
-  if (order === undefined) return { refusal: 'the order cannot be read' };
+  const command = parseCommand(json);
+  if (command === undefined) return { refusal: 'the order cannot be read' };
   try {
     const signature = readSignature(bytes);
     const key = fingerprintOf(signature.key);
     // First, so that a stranger cannot choose an expensive key for this node to compute with.
     if (linesFor(signature.key, trust).length === 0)
       return { key, refusal: unknownKey(signature.key) };
-    if (!signature.isFor(json, roleFor(order)))
+    if (!signature.isFor(json, roleFor(command)))
       return { key, refusal: 'the signature does not match the order' };
-    return { order, ...checkKey(signature.key, roleFor(order), order.atMs, trust) };
+    return { command, ...checkKey(signature.key, roleFor(command), command.atMs, trust) };
   } catch (error) {
     if (!(error instanceof SshFormatError)) throw error;
     return { refusal: `invalid signature: ${error.message}` };
