@@ -1,5 +1,38 @@
-/** The entry point `@tserf/agent/plugin`: what plugins need. The main entry point would load a second copy of the whole agent for them. */
+/** The entry point `@tserf/agent/plugin`: everything that a plugin needs, including the agent's copy of zod. */
 
+export { freeBytes } from '@tserf/core/free-bytes';
+export {
+  abortable,
+  addressBytes,
+  after,
+  byCodePoint,
+  distanceNanoseconds,
+  downServices,
+  errorCode,
+  errorText,
+  formatGoDuration,
+  isFolderRefusal,
+  joinHostPort,
+  type MemberSelector,
+  memberMismatch,
+  memberSelector,
+  Networks,
+  oneAtATime,
+  onlyTserf,
+  parseNetwork,
+  pause,
+  printable,
+  readJson,
+  replaceFile,
+  serviceName,
+  servicesQuery,
+  shellWord,
+  systemErrorText,
+  type Timer,
+  within,
+  withSignal,
+} from '@tserf/core/internal';
+export { z } from 'zod';
 export { duration } from './config/duration-schema.js';
 export {
   type Check,
@@ -26,6 +59,7 @@ export { problemText } from './plugins/problem-text.js';
 export { reasonOf } from './plugins/reason-of.js';
 export { createFolder } from './system/create-dir.js';
 export { diskUsage, fromDisk, removeFolder } from './system/disk.js';
+export { isDiskFull, writingTo } from './system/disk-full.js';
 export { CommandError, type CommandOptions, runCommand } from './system/processes/run-command.js';
 export { type JobOptions, runJob } from './system/processes/run-job.js';
 export type { RolloutReport } from './view/rollout-report.js';

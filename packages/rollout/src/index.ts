@@ -8,7 +8,6 @@ export {
 } from './commands/define-command.js';
 export { countNodes } from './commands/progress-text.js';
 export type { Request } from './commands/submit.js';
-export { isDiskFull, writingTo } from './content/disk-full.js';
 export type { FetchOptions } from './content/fetch.js';
 export { Draft } from './content/file-store.js';
 export { FileTransfer } from './content/file-transfer.js';

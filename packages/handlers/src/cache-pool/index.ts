@@ -1,5 +1,4 @@
-import { defineHandler, type HandlerDefinition } from '@tserf/agent/plugin';
-import { z } from 'zod';
+import { defineHandler, type HandlerDefinition, z } from '@tserf/agent/plugin';
 import { type BackEnd, backEndOptions } from '../shared/pool/back-ends.js';
 import { poolFile } from '../shared/pool/checked-file.js';
 import { keepPool, type PoolTarget } from '../shared/pool/pool-keeper.js';

@@ -10,9 +10,15 @@ import {
   stat,
 } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { fromDisk, type HandlerContext, runCommand } from '@tserf/agent/plugin';
-import { errorCode, isFolderRefusal } from '@tserf/core/internal';
-import { sha256Of, writingTo } from '@tserf/rollout';
+import {
+  errorCode,
+  fromDisk,
+  type HandlerContext,
+  isFolderRefusal,
+  runCommand,
+  writingTo,
+} from '@tserf/agent/plugin';
+import { sha256Of } from '@tserf/rollout';
 import { unlessMissing } from '../shared/unless-missing.js';
 
 export interface NewContent {

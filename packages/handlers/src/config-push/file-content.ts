@@ -1,6 +1,6 @@
 import { normalize } from 'node:path';
+import { z } from '@tserf/agent/plugin';
 import { fileRefSchema } from '@tserf/rollout';
-import { z } from 'zod';
 
 const command = z.string().min(1).max(1_024);
 

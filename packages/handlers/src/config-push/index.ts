@@ -1,8 +1,6 @@
-import { defineHandler, type HandlerDefinition } from '@tserf/agent/plugin';
-import { servicesQuery } from '@tserf/core/internal';
+import { defineHandler, type HandlerDefinition, servicesQuery, z } from '@tserf/agent/plugin';
 import type { Order } from '@tserf/rollout';
 import { commandSchemas, onCommand, orderCommandShape, RolloutPlugin } from '@tserf/rollout';
-import { z } from 'zod';
 import { fileContentSchema, pathProblem } from './file-content.js';
 import { fileItem } from './file-resource.js';
 import { options, ruleFor } from './options.js';

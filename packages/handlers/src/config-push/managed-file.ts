@@ -2,10 +2,8 @@ import { readFileSync } from 'node:fs';
 import { mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { fromDisk } from '@tserf/agent/plugin';
-import { readJson, replaceFile } from '@tserf/core/internal';
+import { fromDisk, readJson, replaceFile, z } from '@tserf/agent/plugin';
 import { sha256Of } from '@tserf/rollout';
-import { z } from 'zod';
 import { unlessMissing } from '../shared/unless-missing.js';
 import { Draft, type DraftHost, type NewContent } from './draft.js';
 

@@ -1,6 +1,5 @@
-import { duration } from '@tserf/agent/plugin';
+import { duration, z } from '@tserf/agent/plugin';
 import { serviceShape } from '@tserf/rollout';
-import { z } from 'zod';
 
 export const ruleSchema = z.strictObject({
   /** An absolute path. `*` stands for any characters except a slash. */

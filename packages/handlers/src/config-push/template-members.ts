@@ -1,6 +1,5 @@
-import type { HandlerContext } from '@tserf/agent/plugin';
+import { after, type HandlerContext, pause, type Timer } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
-import { after, pause, type Timer } from '@tserf/core/internal';
 import { Losses } from '../shared/pool/losses.js';
 import type { Options } from './options.js';
 

@@ -1,7 +1,6 @@
-import { checkSchema, runCommand } from '@tserf/agent/plugin';
+import { checkSchema, runCommand, z } from '@tserf/agent/plugin';
 import type { Order, Version } from '@tserf/rollout';
 import { type Health, healthOf, type Item, type StepContext, StepError } from '@tserf/rollout';
-import { z } from 'zod';
 import { type ContainerOptions, versionProblem } from './options.js';
 import { ReleaseList } from './release-list.js';
 

@@ -1,10 +1,13 @@
 import { join } from 'node:path';
-import { defineHandler, type HandlerDefinition } from '@tserf/agent/plugin';
-import { freeBytes } from '@tserf/core/free-bytes';
-import { servicesQuery } from '@tserf/core/internal';
+import {
+  defineHandler,
+  freeBytes,
+  type HandlerDefinition,
+  servicesQuery,
+  type z,
+} from '@tserf/agent/plugin';
 import type { Item, Version } from '@tserf/rollout';
 import { onCommand, RolloutPlugin, versionSha256 } from '@tserf/rollout';
-import type { z } from 'zod';
 import { Artifacts } from './artifacts.js';
 import { ContainerItem } from './container-resource.js';
 import { optionsSchema } from './options.js';

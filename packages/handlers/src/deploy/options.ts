@@ -1,7 +1,6 @@
 import { resolve } from 'node:path';
-import { duration } from '@tserf/agent/plugin';
+import { duration, z } from '@tserf/agent/plugin';
 import { serviceShape } from '@tserf/rollout';
-import { z } from 'zod';
 
 /** Names of apps and versions are names of directories, too. */
 export const nameSchema = z

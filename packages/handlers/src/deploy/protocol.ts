@@ -1,5 +1,5 @@
+import { z } from '@tserf/agent/plugin';
 import { commandSchemas, fileRefSchema, orderCommandShape } from '@tserf/rollout';
-import { z } from 'zod';
 import { nameSchema } from './options.js';
 
 /** What `tserf deploy` asks the plugin of its agent, as JSON. */

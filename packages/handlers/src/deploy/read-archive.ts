@@ -1,6 +1,6 @@
 import { closeSync, openSync, readSync } from 'node:fs';
 import { createGunzip } from 'node:zlib';
-import { freeBytes } from '@tserf/core/free-bytes';
+import { freeBytes } from '@tserf/agent/job';
 import type { ReadEntry } from 'tar';
 import { Parser } from 'tar/parse';
 

@@ -1,10 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { fromDisk } from '@tserf/agent/plugin';
-import { readJson, replaceFile } from '@tserf/core/internal';
+import { fromDisk, isDiskFull, readJson, replaceFile, writingTo, z } from '@tserf/agent/plugin';
 import type { Version } from '@tserf/rollout';
-import { isDiskFull, writingTo } from '@tserf/rollout';
-import { z } from 'zod';
 import { unlessMissing } from '../shared/unless-missing.js';
 import { nameSchema } from './options.js';
 

@@ -1,8 +1,14 @@
 import { randomUUID } from 'node:crypto';
 import { access, mkdir, readdir, readlink, rename, rm, symlink } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
-import { createFolder, fromDisk, removeFolder, runCommand } from '@tserf/agent/plugin';
-import { errorCode } from '@tserf/core/internal';
+import {
+  createFolder,
+  errorCode,
+  fromDisk,
+  removeFolder,
+  runCommand,
+  z,
+} from '@tserf/agent/plugin';
 import type { Order, Version } from '@tserf/rollout';
 import {
   fileRefSchema,
@@ -13,7 +19,6 @@ import {
   StepError,
   versionSha256,
 } from '@tserf/rollout';
-import { z } from 'zod';
 import type { Artifacts } from './artifacts.js';
 import { type AppOptions, versionProblem } from './options.js';
 import { ReleaseList } from './release-list.js';

@@ -1,5 +1,5 @@
 import { mkdirSync } from 'node:fs';
-import { writingTo } from '@tserf/rollout';
+import { writingTo } from '@tserf/agent/job';
 import type { ReadEntry } from 'tar';
 import { EntryWriter } from './entry-writer.js';
 import type { ArchiveLimits } from './options.js';

@@ -1,6 +1,13 @@
-import type { HandlerContext, HandlerFunctions } from '@tserf/agent/plugin';
-import { problemText } from '@tserf/agent/plugin';
-import { after, errorCode, joinHostPort, systemErrorText, type Timer } from '@tserf/core/internal';
+import {
+  after,
+  errorCode,
+  type HandlerContext,
+  type HandlerFunctions,
+  joinHostPort,
+  problemText,
+  systemErrorText,
+  type Timer,
+} from '@tserf/agent/plugin';
 import type { Options } from './options.js';
 import { RecordTable } from './record-table.js';
 import { labelOf, recordsOf } from './records.js';

@@ -1,6 +1,5 @@
 import { isIP } from 'node:net';
-import { serviceName } from '@tserf/core/internal';
-import { z } from 'zod';
+import { serviceName, z } from '@tserf/agent/plugin';
 
 const domainPattern =
   /^[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?(\.[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?)*$/;

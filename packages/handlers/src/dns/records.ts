@@ -1,6 +1,6 @@
 import { isIPv4 } from 'node:net';
+import { addressBytes, downServices } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
-import { addressBytes, downServices } from '@tserf/core/internal';
 import type { Answer } from 'dns-packet';
 import type { Options } from './options.js';
 import { longestText } from './wire.js';

@@ -1,5 +1,4 @@
-import { defineHandler, type HandlerDefinition } from '@tserf/agent/plugin';
-import { readJson } from '@tserf/core/internal';
+import { defineHandler, type HandlerDefinition, readJson } from '@tserf/agent/plugin';
 import { Jobs } from './jobs.js';
 import { requestSchema } from './messages.js';
 import { optionsSchema } from './options.js';

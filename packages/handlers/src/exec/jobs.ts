@@ -1,7 +1,5 @@
-import type { HandlerContext } from '@tserf/agent/plugin';
-import { after, type Timer } from '@tserf/core/internal';
+import { after, type HandlerContext, type Timer, type z } from '@tserf/agent/plugin';
 import { type SignedCommand, ticketRefusal } from '@tserf/signing';
-import type { z } from 'zod';
 import { Job } from './job.js';
 import { type ExecAnswer, type ExecRequest, termsSchema } from './messages.js';
 import { isAllowed, type optionsSchema } from './options.js';

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import { z } from '@tserf/agent/plugin';
 
 /** The fields that a signed command with the action `exec` adds. */
 export const termsSchema = z.object({

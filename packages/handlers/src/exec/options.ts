@@ -1,5 +1,4 @@
-import { duration } from '@tserf/agent/plugin';
-import { z } from 'zod';
+import { duration, z } from '@tserf/agent/plugin';
 
 export const optionsSchema = z.strictObject({
   allow: z

@@ -1,6 +1,4 @@
-import { defineHandler, type HandlerDefinition } from '@tserf/agent/plugin';
-import { printable } from '@tserf/core/internal';
-import { z } from 'zod';
+import { defineHandler, type HandlerDefinition, printable, z } from '@tserf/agent/plugin';
 import { addressOf, type BackEnd, backEndOptions } from '../shared/pool/back-ends.js';
 import { poolFile } from '../shared/pool/checked-file.js';
 import { keepPool, type PoolTarget } from '../shared/pool/pool-keeper.js';

@@ -1,6 +1,4 @@
-import { reasonOf } from '@tserf/agent/plugin';
-import { printable, within } from '@tserf/core/internal';
-import { z } from 'zod';
+import { printable, reasonOf, within, z } from '@tserf/agent/plugin';
 import { type Message, type Notice, summaryOf } from './notices.js';
 import { type Channel, RefusedError } from './notifier.js';
 import type { Post } from './receivers.js';

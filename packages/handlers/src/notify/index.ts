@@ -1,6 +1,12 @@
-import { defineHandler, duration, type HandlerDefinition, reasonOf } from '@tserf/agent/plugin';
-import { printable, withSignal } from '@tserf/core/internal';
-import { z } from 'zod';
+import {
+  defineHandler,
+  duration,
+  type HandlerDefinition,
+  printable,
+  reasonOf,
+  withSignal,
+  z,
+} from '@tserf/agent/plugin';
 import { mail, mailOptions, webhook } from './channels.js';
 import { eventNotice, MemberNotices, type Notice } from './notices.js';
 import { type Channel, Notifier } from './notifier.js';

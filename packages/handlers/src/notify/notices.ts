@@ -1,5 +1,5 @@
+import { downServices, printable } from '@tserf/agent/plugin';
 import type { MemberEvent, MemberEventType, SerfMember, UserEvent } from '@tserf/core';
-import { downServices, printable } from '@tserf/core/internal';
 
 /** One thing that happened: `web-1` `failed`, `event deploy` `v1.2`. */
 export interface Notice {

@@ -1,5 +1,4 @@
-import { reasonOf } from '@tserf/agent/plugin';
-import { after, type Timer, withSignal } from '@tserf/core/internal';
+import { after, reasonOf, type Timer, withSignal } from '@tserf/agent/plugin';
 import type { Notice } from './notices.js';
 
 /** Where messages go. */

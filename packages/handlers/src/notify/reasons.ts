@@ -1,6 +1,11 @@
-import type { HandlerContext } from '@tserf/agent/plugin';
-import { onlyTserf, printable, readJson, servicesQuery } from '@tserf/core/internal';
-import { z } from 'zod';
+import {
+  type HandlerContext,
+  onlyTserf,
+  printable,
+  readJson,
+  servicesQuery,
+  z,
+} from '@tserf/agent/plugin';
 import { type Notice, serviceOn } from './notices.js';
 
 const answerSchema = z.object({

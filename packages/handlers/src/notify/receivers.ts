@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import { z } from '@tserf/agent/plugin';
 import type { Form, Notice } from './notices.js';
 import { render, template, type Variables } from './template.js';
 

@@ -1,6 +1,5 @@
-import { errorText } from '@tserf/core/internal';
+import { errorText, z } from '@tserf/agent/plugin';
 import { Liquid } from 'liquidjs';
-import { z } from 'zod';
 import type { Message } from './notices.js';
 
 const liquid = new Liquid({ ownPropertyOnly: true, strictFilters: true, templates: {} });

@@ -1,6 +1,5 @@
 import { networkInterfaces } from 'node:os';
-import type { Refusal } from '@tserf/agent/plugin';
-import { Networks } from '@tserf/core/internal';
+import { Networks, type Refusal } from '@tserf/agent/plugin';
 
 const loopback = new Networks(['127.0.0.0/8', '::1']);
 

@@ -1,14 +1,16 @@
-import type { Service } from '@tserf/agent/plugin';
 import {
   checkSchema,
   defineHandler,
   type HandlerDefinition,
+  parseNetwork,
   resultOf,
   runCheck,
+  type Service,
   Services,
+  serviceName,
+  servicesQuery,
+  z,
 } from '@tserf/agent/plugin';
-import { parseNetwork, serviceName, servicesQuery } from '@tserf/core/internal';
-import { z } from 'zod';
 import { machine, measures } from './machine.js';
 import { OutsideChecks } from './outside.js';
 

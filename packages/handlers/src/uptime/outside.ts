@@ -1,8 +1,16 @@
-import type { HandlerContext } from '@tserf/agent/plugin';
-import { type Check, type Result, resultOf, runCheck, targetShape } from '@tserf/agent/plugin';
+import {
+  type Check,
+  type HandlerContext,
+  onlyTserf,
+  type Result,
+  readJson,
+  resultOf,
+  runCheck,
+  servicesQuery,
+  targetShape,
+  z,
+} from '@tserf/agent/plugin';
 import type { QueryEvent } from '@tserf/core';
-import { onlyTserf, readJson, servicesQuery } from '@tserf/core/internal';
-import { z } from 'zod';
 import { refusalFor } from './allowed-addresses.js';
 
 /** A check for another member takes no longer. */

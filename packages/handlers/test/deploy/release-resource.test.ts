@@ -14,9 +14,8 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { replaceFile } from '@tserf/core/internal';
+import { replaceFile, type z } from '@tserf/agent/plugin';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import type { z } from 'zod';
 import { ItemChanger } from '../../../rollout/src/executor/resource-changer.js';
 import type { RolloutHost } from '../../../rollout/src/host/host.js';
 import { type Order, writeOrder } from '../../../rollout/src/protocol/spec.js';
@@ -25,7 +24,7 @@ import { optionsSchema } from '../../src/deploy/options.js';
 import { ReleaseItem } from '../../src/deploy/release-resource.js';
 import { unpack } from '../../src/deploy/unpack.js';
 
-vi.mock('@tserf/core/internal', async (original) => {
+vi.mock('@tserf/agent/plugin', async (original) => {
   const actual = await original<{ replaceFile: typeof replaceFile }>();
   return { ...actual, replaceFile: vi.fn(actual.replaceFile) };
 });

@@ -1,4 +1,5 @@
 import { hostname, userInfo } from 'node:os';
+import { pause } from '@tserf/agent/plugin';
 import type { JsonValue, Outcome, RpcClient } from '@tserf/command';
 import {
   type AgentContext,
@@ -17,7 +18,6 @@ import {
   text,
   toFlag,
 } from '@tserf/command';
-import { pause } from '@tserf/core/internal';
 import type { Progress } from '../coordinator/rollout.js';
 import type { RolloutCommand, StatusReport } from '../protocol/requests.js';
 import { withMissedNodes } from './missed-nodes.js';

@@ -1,6 +1,6 @@
+import { memberSelector } from '@tserf/agent/plugin';
 import type { RpcClient } from '@tserf/command';
 import { askAllOperators } from '@tserf/command';
-import { memberSelector } from '@tserf/core/internal';
 import { parseCommand, splitSignedText } from '@tserf/signing';
 import type { Progress } from '../coordinator/rollout.js';
 

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { formatGoDuration, pause } from '@tserf/agent/plugin';
 import type { JsonValue, Patterns, RpcClient, SignerContext } from '@tserf/command';
 import {
   askPlugin,
@@ -10,7 +11,6 @@ import {
   trustWarnings,
   type Unsigned,
 } from '@tserf/command';
-import { formatGoDuration, pause } from '@tserf/core/internal';
 import { commandLifetimeMs, payloadHash } from '@tserf/signing';
 import type { Draft } from '../coordinator/admission.js';
 import type { SigningRule } from '../protocol/requests.js';

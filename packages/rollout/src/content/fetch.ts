@@ -1,9 +1,6 @@
 import { createHash } from 'node:crypto';
 import { type FileHandle, open } from 'node:fs/promises';
-import type { HandlerContext } from '@tserf/agent/plugin';
-import { freeBytes } from '@tserf/core/free-bytes';
-import { pause } from '@tserf/core/internal';
-import { z } from 'zod';
+import { freeBytes, type HandlerContext, pause, z } from '@tserf/agent/plugin';
 import {
   chunkBytes,
   type FileRef,

@@ -11,8 +11,8 @@ import {
   writeFile,
 } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { writingTo } from '@tserf/agent/plugin';
 import { chunkBytes, type FileRef, listEntry, sha256Of } from '../protocol/file-ref.js';
-import { writingTo } from './disk-full.js';
 
 /** Begins the names of files that are being added. A crash can leave them behind. */
 const draftPrefix = 'new-';

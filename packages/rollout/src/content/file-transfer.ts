@@ -1,9 +1,14 @@
 import { isDeepStrictEqual } from 'node:util';
+import {
+  abortable,
+  freeBytes,
+  isDiskFull,
+  oneAtATime,
+  readJson,
+  writingTo,
+} from '@tserf/agent/plugin';
 import type { QueryEvent, SerfMember } from '@tserf/core';
-import { freeBytes } from '@tserf/core/free-bytes';
-import { abortable, oneAtATime, readJson } from '@tserf/core/internal';
 import { chunkBytes, type FileRef, fileRefSchema } from '../protocol/file-ref.js';
-import { isDiskFull, writingTo } from './disk-full.js';
 import {
   Fetch,
   type FetchOptions,

@@ -1,4 +1,4 @@
-import { memberSelector } from '@tserf/core/internal';
+import { memberSelector } from '@tserf/agent/plugin';
 import { commandLifetimeMs } from '@tserf/signing';
 import type { OrderBook } from '../desired-state/spec-store.js';
 import type { Guard } from '../desired-state/verifier.js';

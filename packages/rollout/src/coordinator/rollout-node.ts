@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import { z } from '@tserf/agent/plugin';
 import { lockLimitMs } from '../protocol/lease.js';
 import type { Answer, Report, StepName } from '../protocol/messages.js';
 import { type Order, readOrder } from '../protocol/spec.js';

@@ -1,7 +1,5 @@
-import { reasonOf } from '@tserf/agent/plugin';
-import { memberSelector, readJson } from '@tserf/core/internal';
+import { memberSelector, readJson, reasonOf, z } from '@tserf/agent/plugin';
 import { isTooEarly } from '@tserf/signing';
-import { z } from 'zod';
 import type { OrderBook } from '../desired-state/spec-store.js';
 import { type Member, type RolloutHost, tryToWrite } from '../host/host.js';
 import { lockLimitMs } from '../protocol/lease.js';

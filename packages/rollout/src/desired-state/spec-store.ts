@@ -1,6 +1,5 @@
 import { createHash } from 'node:crypto';
-import { type MemberSelector, memberSelector, readJson } from '@tserf/core/internal';
-import { z } from 'zod';
+import { type MemberSelector, memberSelector, readJson, z } from '@tserf/agent/plugin';
 import { type Member, type RolloutHost, tryToWrite } from '../host/host.js';
 import { fitting } from '../protocol/message-size.js';
 import { admit, compare, type Order, readOrder, remember } from '../protocol/spec.js';

@@ -1,6 +1,5 @@
-import { memberMismatch, readJson } from '@tserf/core/internal';
+import { memberMismatch, readJson, z } from '@tserf/agent/plugin';
 import type { AuditEntry, Expected, Verdict } from '@tserf/signing';
-import { z } from 'zod';
 import { type RolloutHost, tryToWrite } from '../host/host.js';
 import type { WorkMessage } from '../protocol/messages.js';
 import {

@@ -1,5 +1,4 @@
-import { readJson } from '@tserf/core/internal';
-import { z } from 'zod';
+import { readJson, z } from '@tserf/agent/plugin';
 import { type RolloutHost, tryToWrite } from '../host/host.js';
 import { fitting } from '../protocol/message-size.js';
 import { entrySchema, type HistoryEntry } from '../protocol/messages.js';

@@ -1,5 +1,4 @@
-import { readJson } from '@tserf/core/internal';
-import { z } from 'zod';
+import { readJson, z } from '@tserf/agent/plugin';
 import { type RolloutHost, tryToWrite } from '../host/host.js';
 import { isSame, type Order, readOrder } from '../protocol/spec.js';
 import { type Item, type StepContext, StepError } from '../resource/resource.js';

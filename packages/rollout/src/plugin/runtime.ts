@@ -1,25 +1,23 @@
 import { randomUUID } from 'node:crypto';
 import { basename, join } from 'node:path';
-import type { Service } from '@tserf/agent/plugin';
-import {
-  type HandlerContext,
-  newService,
-  problemText,
-  reasonOf,
-  Services,
-} from '@tserf/agent/plugin';
-import type { Payload, QueryEvent, SerfMember } from '@tserf/core';
 import {
   byCodePoint,
+  type HandlerContext,
   memberSelector,
+  newService,
   onlyTserf,
   pause,
+  problemText,
   readJson,
+  reasonOf,
+  type Service,
+  Services,
   servicesQuery,
   within,
-} from '@tserf/core/internal';
-import { z } from 'zod';
-import { writingTo } from '../content/disk-full.js';
+  writingTo,
+  z,
+} from '@tserf/agent/plugin';
+import type { Payload, QueryEvent, SerfMember } from '@tserf/core';
 import { FileTransfer } from '../content/file-transfer.js';
 import type { Draft } from '../coordinator/admission.js';
 import type { Progress, Wish } from '../coordinator/rollout.js';

@@ -1,9 +1,7 @@
 import { createHash } from 'node:crypto';
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { createFolder } from '@tserf/agent/plugin';
-import { oneAtATime, readJson, replaceFile } from '@tserf/core/internal';
-import { z } from 'zod';
+import { createFolder, oneAtATime, readJson, replaceFile, z } from '@tserf/agent/plugin';
 
 const entrySchema = z.object({ name: z.string(), text: z.string() });
 

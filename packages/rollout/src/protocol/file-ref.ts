@@ -1,5 +1,5 @@
 import { createHash, type Hash } from 'node:crypto';
-import { z } from 'zod';
+import { z } from '@tserf/agent/plugin';
 
 /** Files travel in chunks of this size; the last one is shorter. The answer to a query may have 1 MiB, its header included. */
 export const chunkBytes = 1_000_000;

@@ -1,5 +1,4 @@
-import type { HandlerRequest } from '@tserf/agent/plugin';
-import type { z } from 'zod';
+import type { HandlerRequest, z } from '@tserf/agent/plugin';
 
 const newline = 0x0a;
 

@@ -1,5 +1,5 @@
+import { z } from '@tserf/agent/plugin';
 import { signedTextLimit } from '@tserf/signing';
-import { z } from 'zod';
 import { versionSchema } from './spec.js';
 
 const idSchema = z.string().min(1).max(64);

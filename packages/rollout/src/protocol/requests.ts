@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import { z } from '@tserf/agent/plugin';
 import type { ItemState } from './messages.js';
 import { orderSchema, ordersLimit } from './spec.js';
 

@@ -1,7 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import { readJson } from '@tserf/core/internal';
+import { readJson, z } from '@tserf/agent/plugin';
 import { payloadHash, signedTextLimit } from '@tserf/signing';
-import { z } from 'zod';
 import { jsonBytes } from './message-size.js';
 
 /** So many orders of one resource, for different receivers, are stored: the newest. */

@@ -6,8 +6,8 @@ import {
   reasonOf,
   runCheck,
   runCommand,
+  z,
 } from '@tserf/agent/plugin';
-import { z } from 'zod';
 import { type Health, StepError } from './resource.js';
 
 const shownLines = 20;

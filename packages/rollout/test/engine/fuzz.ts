@@ -1,7 +1,7 @@
 // npm run fuzz:orders -- 10000000
 import { randomInt } from 'node:crypto';
 import { fileURLToPath } from 'node:url';
-import { readJson } from '@tserf/core/internal';
+import { readJson } from '@tserf/agent/plugin';
 import type { Operators } from '@tserf/signing';
 import {
   damagedCopy,

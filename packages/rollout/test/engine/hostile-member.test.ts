@@ -1,7 +1,6 @@
-import { readJson } from '@tserf/core/internal';
+import { readJson, z } from '@tserf/agent/plugin';
 import { payloadHash } from '@tserf/signing';
 import { expect, test, vi } from 'vitest';
-import { z } from 'zod';
 import { fuzz } from '../../../agent/test/auth/operators/fuzz.js';
 import { jsonBytes } from '../../src/protocol/message-size.js';
 import { readOrder } from '../../src/protocol/spec.js';

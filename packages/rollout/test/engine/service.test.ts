@@ -1,5 +1,5 @@
+import { z } from '@tserf/agent/plugin';
 import { expect, test } from 'vitest';
-import { z } from 'zod';
 import { healthOf, serviceShape } from '../../src/resource/service.js';
 
 const { signal } = new AbortController();

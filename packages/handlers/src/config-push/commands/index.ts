@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
+import { errorText } from '@tserf/agent/plugin';
 import {
   askPlugin,
   bool,
@@ -10,7 +11,6 @@ import {
   showValue,
   text,
 } from '@tserf/command';
-import { errorText } from '@tserf/core/internal';
 import type { Request } from '@tserf/rollout';
 import { orderFlags, orderOf, pushKind, rolloutCommands, startRollout } from '@tserf/rollout';
 import type { PushCommand } from '../index.js';

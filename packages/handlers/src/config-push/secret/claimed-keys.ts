@@ -1,5 +1,4 @@
-import type { HandlerContext } from '@tserf/agent/plugin';
-import { memberSelector, onlyTserf } from '@tserf/core/internal';
+import { type HandlerContext, memberSelector, onlyTserf } from '@tserf/agent/plugin';
 import type { Order } from '@tserf/rollout';
 
 /** The payload is a path. The answer is `-` if the node does not accept it, or its public key and the `proof`, with spaces between. */

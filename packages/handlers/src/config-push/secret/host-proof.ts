@@ -1,8 +1,7 @@
 import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { fromDisk } from '@tserf/agent/plugin';
-import { replaceFile } from '@tserf/core/internal';
+import { fromDisk, replaceFile } from '@tserf/agent/plugin';
 
 /** No order has this role, and SSH itself signs in another format. */
 export const keyNamespace = 'receiver-key@tserf';

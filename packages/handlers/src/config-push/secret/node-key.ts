@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { replaceFile } from '@tserf/core/internal';
+import { replaceFile } from '@tserf/agent/plugin';
 import { unlessMissing } from '../../shared/unless-missing.js';
 
 /** The key pair with which this node receives secrets. */

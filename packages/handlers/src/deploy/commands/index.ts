@@ -1,5 +1,6 @@
 import { createHash, type Hash, randomUUID } from 'node:crypto';
 import { open } from 'node:fs/promises';
+import { errorText, shellWord } from '@tserf/agent/plugin';
 import type { RpcClient } from '@tserf/command';
 import {
   askPlugin,
@@ -9,7 +10,6 @@ import {
   defineCommandGroup,
   text,
 } from '@tserf/command';
-import { errorText, shellWord } from '@tserf/core/internal';
 import { deployKind, orderFlags, orderOf, rolloutCommands, startRollout } from '@tserf/rollout';
 import type { DeployCommand } from '../index.js';
 

@@ -1,6 +1,6 @@
 import { connect, type Socket } from 'node:net';
 import { addAbortSignal } from 'node:stream';
-import { joinHostPort, systemErrorText } from '@tserf/core/internal';
+import { joinHostPort, systemErrorText } from '@tserf/agent/plugin';
 import { type Answer, decode } from 'dns-packet';
 import type { UpdateOptions } from '../options.js';
 import { framed, messagesOf } from '../wire.js';

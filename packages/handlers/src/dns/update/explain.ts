@@ -1,4 +1,4 @@
-import { formatGoDuration } from '@tserf/core/internal';
+import { formatGoDuration } from '@tserf/agent/plugin';
 import type { SignatureReport, TsigKey } from './tsig.js';
 
 /** What the errors about a signature mean (RFC 8945 §5.2). */

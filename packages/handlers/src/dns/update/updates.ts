@@ -1,6 +1,10 @@
-import type { HandlerContext, HandlerFunctions } from '@tserf/agent/plugin';
-import { problemText } from '@tserf/agent/plugin';
-import { errorText, pause } from '@tserf/core/internal';
+import {
+  errorText,
+  type HandlerContext,
+  type HandlerFunctions,
+  pause,
+  problemText,
+} from '@tserf/agent/plugin';
 import type { Options, UpdateOptions } from '../options.js';
 import { recordsOf, zoneOf } from '../records.js';
 import { DnsConnection } from './connection.js';

@@ -1,6 +1,6 @@
+import { errorText, pause } from '@tserf/agent/plugin';
 import type { AskNode } from '@tserf/command';
 import { CommandError, readAnswer } from '@tserf/command';
-import { errorText, pause } from '@tserf/core/internal';
 import type { ExecAnswer, ExecEnd, ExecRequest } from '../index.js';
 import type { MergedOutput } from './merged-output.js';
 

@@ -1,3 +1,4 @@
+import { memberSelector, shellWord } from '@tserf/agent/plugin';
 import { execQuery } from '@tserf/client/protocol';
 import {
   CommandError,
@@ -15,7 +16,6 @@ import {
   toFlag,
   toJson,
 } from '@tserf/command';
-import { memberSelector, shellWord } from '@tserf/core/internal';
 import { countNodes } from '@tserf/rollout';
 import { newTickets } from '@tserf/signing';
 import type { ExecEnd, ExecTerms } from '../index.js';

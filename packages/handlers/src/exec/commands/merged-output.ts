@@ -1,3 +1,4 @@
+import { after, type Timer } from '@tserf/agent/plugin';
 import {
   type FormatContext,
   formatJsonLine,
@@ -6,7 +7,6 @@ import {
   showText,
   showValue,
 } from '@tserf/command';
-import { after, type Timer } from '@tserf/core/internal';
 
 /** How long lines wait for equal ones of other nodes. */
 const waitMs = 1_000;

@@ -1,6 +1,6 @@
 import { connect } from 'node:net';
 import { addAbortSignal } from 'node:stream';
-import { systemErrorText } from '@tserf/core/internal';
+import { systemErrorText } from '@tserf/agent/plugin';
 
 /** HAProxy answers within milliseconds. */
 const answerLimitMs = 5_000;

@@ -1,5 +1,5 @@
+import { byCodePoint, downServices } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
-import { byCodePoint, downServices } from '@tserf/core/internal';
 import { addressOf, type BackEnd, type BackEndOptions, backEndOf } from './back-ends.js';
 import { Losses } from './losses.js';
 

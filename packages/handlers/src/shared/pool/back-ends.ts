@@ -1,7 +1,6 @@
 import { isIP } from 'node:net';
+import { errorText, joinHostPort, memberSelector, serviceName, z } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
-import { errorText, joinHostPort, memberSelector, serviceName } from '@tserf/core/internal';
-import { z } from 'zod';
 
 /** One server of a pool: a member of the cluster, and the port of its service. */
 export interface BackEnd {

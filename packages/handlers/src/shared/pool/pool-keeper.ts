@@ -1,6 +1,11 @@
-import type { HandlerContext, HandlerFunctions } from '@tserf/agent/plugin';
-import { problemText } from '@tserf/agent/plugin';
-import { after, memberSelector, type Timer } from '@tserf/core/internal';
+import {
+  after,
+  type HandlerContext,
+  type HandlerFunctions,
+  memberSelector,
+  problemText,
+  type Timer,
+} from '@tserf/agent/plugin';
 import { BackEndTable } from './back-end-table.js';
 import type { BackEnd, BackEndOptions } from './back-ends.js';
 

@@ -1,3 +1,10 @@
+import {
+  abortable,
+  byCodePoint,
+  downServices,
+  onlyTserf,
+  servicesQuery,
+} from '@tserf/agent/plugin';
 import type { RpcClient } from '@tserf/command';
 import {
   bool,
@@ -16,13 +23,6 @@ import {
   toJson,
   watch,
 } from '@tserf/command';
-import {
-  abortable,
-  byCodePoint,
-  downServices,
-  onlyTserf,
-  servicesQuery,
-} from '@tserf/core/internal';
 
 /** What a node says about a service. */
 interface Service {

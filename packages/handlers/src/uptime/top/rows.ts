@@ -1,6 +1,6 @@
+import { byCodePoint, downServices } from '@tserf/agent/plugin';
 import type { MemberRecord } from '@tserf/client';
 import { formatTags, showDuration, showValue } from '@tserf/command';
-import { byCodePoint, downServices } from '@tserf/core/internal';
 
 /** What a member reports about its machine: the answer of the plugin `uptime` to the query `machine`. */
 export interface Machine {

@@ -1,7 +1,7 @@
+import { distanceNanoseconds, onlyTserf, pause } from '@tserf/agent/plugin';
 import type { MemberRecord, QueryUpdate, Received } from '@tserf/client';
 import type { RecordSource, RpcClient } from '@tserf/command';
 import { failureText, readLike } from '@tserf/command';
-import { distanceNanoseconds, onlyTserf, pause } from '@tserf/core/internal';
 import type { Machine, TopRow } from './rows.js';
 
 /** Coordinates change slowly. */

@@ -1,6 +1,6 @@
+import { pause } from '@tserf/agent/plugin';
 import type { RpcClient } from '@tserf/command';
 import { choosePaint, type Io, onEndSignal, openScreen, type ScreenSize } from '@tserf/command';
-import { pause } from '@tserf/core/internal';
 import { arrange, type SortKey, sortKeys } from './rows.js';
 import { Sampler } from './sampler.js';
 import { pageSize, renderTop, type TopState } from './screen-text.js';

@@ -1,7 +1,6 @@
-import { defineHandler } from '@tserf/agent/plugin';
+import { defineHandler, z } from '@tserf/agent/plugin';
 import { TestHandler, testMember } from '@tserf/agent/testing';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { z } from 'zod';
 import { backEndOptions } from '../../../src/shared/pool/back-ends.js';
 import { keepPool, type PoolTarget } from '../../../src/shared/pool/pool-keeper.js';
 

@@ -1,5 +1,5 @@
+import { systemErrorText } from '@tserf/agent/plugin';
 import { readLike } from '@tserf/command';
-import { systemErrorText } from '@tserf/core/internal';
 import { type AuditRecord, recordedResource, type Trust, verifyCommand } from '@tserf/signing';
 
 /** What records are compared with. Nothing of it comes from a member. */

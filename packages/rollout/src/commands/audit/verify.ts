@@ -1,5 +1,6 @@
 import { createReadStream } from 'node:fs';
 import { join } from 'node:path';
+import { errorText } from '@tserf/agent/plugin';
 import { auditQuery } from '@tserf/client/protocol';
 import type { Outcome, Result } from '@tserf/command';
 import {
@@ -17,7 +18,6 @@ import {
   toJson,
   withAgent,
 } from '@tserf/command';
-import { errorText } from '@tserf/core/internal';
 import {
   type AuditPage,
   auditSubject,

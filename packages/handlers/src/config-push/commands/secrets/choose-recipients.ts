@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
+import { byCodePoint, errorText } from '@tserf/agent/plugin';
 import type { Io } from '@tserf/command';
 import {
   CommandError,
@@ -11,7 +12,6 @@ import {
   showValue,
   text,
 } from '@tserf/command';
-import { byCodePoint, errorText } from '@tserf/core/internal';
 import { countNodes } from '@tserf/rollout';
 import type { ClaimedKeys } from '../../index.js';
 import { checkHost } from './known-hosts.js';

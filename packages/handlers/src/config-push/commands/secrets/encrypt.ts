@@ -1,6 +1,6 @@
+import { errorText } from '@tserf/agent/plugin';
 import type { RpcClient } from '@tserf/command';
 import { askPlugin, CommandError } from '@tserf/command';
-import { errorText } from '@tserf/core/internal';
 import type { ClaimedKeys, PushCommand } from '../../index.js';
 import { chooseReceivers, type ReceiversContext } from './choose-recipients.js';
 import { addReceivers, type Receiver, readReceivers, receiversFile } from './recipients-file.js';

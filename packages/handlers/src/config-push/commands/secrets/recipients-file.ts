@@ -1,9 +1,9 @@
 import { appendFile, mkdir, readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { errorCode, errorText } from '@tserf/agent/plugin';
 import type { Io, Patterns } from '@tserf/command';
 import { CommandError } from '@tserf/command';
-import { errorCode, errorText } from '@tserf/core/internal';
 
 /** A line of the receivers file: a person has confirmed that this key may read the secrets for a path, a `-to` and a cluster. */
 export interface Receiver {

@@ -1,16 +1,16 @@
 import { errorCode } from '@tserf/core/internal';
 
 /**
- * Adds the folder to the error of a full disk, which does not say where it happened.
+ * Adds the directory to the error of a full disk, which does not say where it happened.
  *
- * @param work writes files in this folder
+ * @param work writes files in this directory
  */
-export async function writingTo<Result>(folder: string, work: Promise<Result>): Promise<Result> {
+export async function writingTo<Result>(dir: string, work: Promise<Result>): Promise<Result> {
   try {
     return await work;
   } catch (error) {
     if (!isDiskFull(error)) throw error;
-    throw new Error(`${error.message} (in ${folder})`, { cause: error });
+    throw new Error(`${error.message} (in ${dir})`, { cause: error });
   }
 }
 
