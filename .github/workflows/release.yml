@@ -1,4 +1,4 @@
-# Publishes a version when its tag, such as v0.2.0, is pushed: packages for Linux servers, the container image, and the packages on npm.
+# Publishes a version when its tag, such as v1.2.3, is pushed: packages for Linux servers, the container image, and the packages on npm.
 name: Release
 on:
   push:

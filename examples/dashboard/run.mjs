@@ -52,7 +52,7 @@ worker.crash();
 await until('the crash is noticed', () => members('-status=failed'));
 await until('the check fails', () => members('-tag down=db'));
 
-console.log(`\nFind all three on the dashboard. Ctrl-C ends the cluster.\n${address}`);
+console.log(`\nFind all three on the dashboard. Ctrl-C stops the cluster.\n${address}`);
 
 async function deploy(version) {
   await first.read('tar -czf shop.tar.gz -C release .');

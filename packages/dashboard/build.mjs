@@ -10,8 +10,6 @@ await build({
   outdir: 'dist',
   bundle: true,
   minify: true,
-  // Chromium then compiles all functions in another thread while the file loads, instead of each one at its first call.
-  banner: { js: '//# allFunctionsCalledOnLoad' },
   target: 'es2023',
   logLevel: 'warning',
 });

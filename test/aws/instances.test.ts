@@ -152,7 +152,7 @@ test('a second launch with the same token launches nothing', async () => {
   await cli('terminate', '-cluster=lab', '-yes');
   const third = await cli('launch', ...flags);
   expect(third.code).toBe(5);
-  expect(third.stdout).toMatch(/instances of this client token have ended/);
+  expect(third.stdout).toMatch(/instances of this client token were terminated/);
 });
 
 test('no selection means none, never all', async () => {

@@ -126,7 +126,7 @@ test.skipIf(process.platform === 'darwin')(
     expect(first.origin).not.toBe(second.origin);
     const token = first.hash.replace('#token=', '-rpc-auth=');
     const keys = await call(tserf, 'keys', '-list', `-rpc-addr=${agent.rpc}`, token);
-    expect(keys.stdout + keys.stderr).toContain("lacks the right 'keys'");
+    expect(keys.stdout + keys.stderr).toContain("lacks the permission 'keys'");
   },
 );
 

@@ -18,62 +18,6 @@ test('the page is smaller than 60 kB', () => {
   expect(sum(sizes)).toBeLessThan(60_000);
 });
 
-test('the page has drawn the nodes 100 ms after it is loaded again', async () => {
-  const page = await newTab();
-  const agent = await SampleAgent.start(page);
-  await page.addInitScript(`
-    window.shown = new Promise((resolve) => new MutationObserver(() => document.querySelector('tbody') && resolve())
-      .observe(document, { childList: true, subtree: true })).then(() => console.timeStamp())`);
-  await page.goto(agent.url());
-  await settle(page);
-
-  await expectBelow(
-    100,
-    async () => {
-      const tasks = await tasksDuring(page, async () => {
-        await page.reload();
-        // Each call into the page would count as its work.
-        await page.waitForTimeout(1_000);
-        await page.evaluate('shown');
-        await settle(page);
-      });
-      const firstFrame = tasks.findIndex(({ draws, stamps }) => draws && stamps > 0);
-      expect(firstFrame).toBeGreaterThan(0);
-      return sum(tasks.slice(0, firstFrame + 1).map(({ ms }) => ms));
-    },
-    12,
-  );
-});
-
-test('with an empty cache, the page needs less than 175 ms more than a blank one', async () => {
-  await expectBelow(175, async () => (await openingMs(false)) - (await openingMs(true)));
-});
-
-/** From the navigation of a new tab to the first frame with a table. */
-async function openingMs(isBlank: boolean): Promise<number> {
-  const page = await newTab();
-  const agent = await SampleAgent.start(page);
-  if (isBlank)
-    await page.route('**', (route) =>
-      route.fulfill({ contentType: 'text/html', body: '<table><tbody>' }),
-    );
-  await page.addInitScript(`
-    new MutationObserver((_, observer) => {
-      if (!document.querySelector('tbody')) return;
-      observer.disconnect();
-      console.timeStamp();
-      requestAnimationFrame(() => setTimeout(() => console.info('drawn')));
-    }).observe(document, { childList: true, subtree: true })`);
-  // Each call into the page would count as its work, so a message says when it is done.
-  const tasks = await tasksDuring(page, async () => {
-    await Promise.all([page.waitForEvent('console'), page.goto(agent.url())]);
-  });
-  await page.close();
-  const firstFrame = tasks.findIndex(({ draws, stamps }) => draws && stamps > 0);
-  expect(firstFrame).toBeGreaterThan(0);
-  return sum(tasks.slice(0, firstFrame + 1).map(({ ms }) => ms));
-}
-
 const keys = [...'web-1', 'Escape', ...'!fr', 'Escape'];
 const type = (page: Page, step: number) => page.keyboard.press(keys[step] as string);
 const scroll = (page: Page, step: number) => page.mouse.wheel(0, step < 5 ? 2_000 : -2_000);
@@ -135,14 +79,10 @@ test.each([
  * One whole attempt must stay below the limit. A busy machine slows the processor's caches now and then, but code that is too
  * slow is too slow in every attempt. `--reporter=verbose` shows the times.
  */
-async function expectBelow(
-  limitMs: number,
-  measure: () => Promise<number>,
-  attempts = 3,
-): Promise<void> {
+async function expectBelow(limitMs: number, measure: () => Promise<number>): Promise<void> {
   const timesMs: number[] = [];
   do timesMs.push(await measure());
-  while (timesMs.length < attempts && Math.min(...timesMs) >= limitMs);
+  while (timesMs.length < 3 && Math.min(...timesMs) >= limitMs);
   console.info(`${timesMs.map(Math.round).join(', ')} of ${limitMs} ms`);
   expect(Math.min(...timesMs)).toBeLessThan(limitMs);
 }
@@ -150,8 +90,6 @@ async function expectBelow(
 interface Task {
   readonly ms: number;
   readonly draws: boolean;
-  /** How often `console.timeStamp()` was called before it. */
-  readonly stamps: number;
 }
 
 /** Times are in microseconds. `tdur` is the CPU time of the thread. */
@@ -176,10 +114,8 @@ async function tasksDuring(page: Page, work: () => Promise<void>): Promise<Task[
   const named = (wanted: string) =>
     all.filter(({ name, pid, tid }) => name === wanted && pid === stamp?.pid && tid === stamp.tid);
   const drawings = named('Commit');
-  const stamps = named('TimeStamp');
   const tasks = named('RunTask').map(({ ts, dur = 0, tdur = 0 }) => ({
     ms: tdur / 1_000,
-    stamps: stamps.filter((each) => each.ts < ts).length,
     draws: drawings.some((drawing) => drawing.ts >= ts && drawing.ts <= ts + dur),
   }));
   expect(

@@ -136,7 +136,7 @@ test('an action that is not allowed shows the reason and the command instead of 
   await click(page, 'Roll back to 5.11…');
 
   await expectText(page.locator('dialog')).toMatch(
-    /Orders must be signed\. tserf deploy rollback api Close$/,
+    /Commands must be signed\. tserf deploy rollback api Close$/,
   );
 });
 

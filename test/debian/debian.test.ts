@@ -71,7 +71,7 @@ test('the group tserf controls the agent, and other users only read', () => {
   expect(inside(one, "stat -c '%a %G' /run/tserf/rpc.sock")).toBe('660 tserf');
   expect(asNobody('tserf', 'event hello')).toContain('dispatched');
   expect(asNobody('nogroup', 'members')).toContain('alive');
-  expect(asNobody('nogroup', 'event hello')).toContain("lacks the right 'event:hello'");
+  expect(asNobody('nogroup', 'event hello')).toContain("lacks the permission 'event:hello'");
 });
 
 test('the folder of the socket stays while the agent is stopped', async () => {
@@ -165,7 +165,7 @@ test('the page leads from empty servers to a deploy, a broken release and a dead
       } catch (error) {
         throw new Error(`docs/first-deploy.md:${line} on ${name}: ${error}`, { cause: error });
       }
-    if (heading === 'Begin the cluster') own['INVITATION'] = /echo (\S+)/.exec(printed)?.[1] ?? '';
+    if (heading === 'Create the cluster') own['INVITATION'] = /echo (\S+)/.exec(printed)?.[1] ?? '';
     if (heading.startsWith('All machines')) docker('exec', '--detach', balancer, 'sh', '-c', ntfy);
   }
 

@@ -124,9 +124,13 @@ test.each([
   [
     'an agent that ends at once, with its last words',
     [serfImage, '-agent-arg=-config-file=/nosuch'],
-    { code: 1, text: /agent of \S+ has ended with exit code 1:\n.*\/nosuch/ },
+    { code: 1, text: /agent of \S+ exited with code 1:\n.*\/nosuch/ },
   ],
-  ['an image that is no agent', [nodeImage], { code: 1, text: /the image has no program "agent"/ }],
+  [
+    'an image that is no agent',
+    [nodeImage],
+    { code: 1, text: /the image has no executable "agent"/ },
+  ],
   [
     'a subnet without room for all nodes',
     [serfImage, '-subnet=172.31.250.0/30'],

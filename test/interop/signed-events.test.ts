@@ -64,7 +64,7 @@ test('an event needs the signature of somebody with the role, and each one is re
     call(tserf, 'event', `-rpc-addr=${web.rpc}`, '-wait', '-to=name=web', ...args);
 
   expect(await send(`-identity=${ada.path}`, 'hello')).toMatchObject({ code: 0 });
-  expect((await send('hello')).stdout).toContain('the order is not signed (send it with -sign)');
+  expect((await send('hello')).stdout).toContain('the command is not signed (send it with -sign)');
   expect(await send(`-identity=${ada.path}`, 'reboot')).toMatchObject({
     code: 1,
     stdout: expect.stringContaining('ada does not have the role event.reboot@tserf'),
@@ -94,5 +94,5 @@ test('a recorded query is refused with another payload, and when it comes again 
   expect(await replay('hi')).toContain('ada says hi');
   await web.kill();
   web = await startWeb();
-  expect(await replay('hi')).toContain('refused: the order was used before');
+  expect(await replay('hi')).toContain('refused: the command was used before');
 });

@@ -125,7 +125,7 @@ test('a plugin with a thread harms neither the agent nor the other plugins, and 
   await call(tserf, 'event', '-coalesce=false', rpc, 'go');
 
   const ended = (reason: string) => ({
-    state: 'thread ended',
+    state: 'thread exited',
     problem: expect.stringContaining(reason),
   });
   const withinMs = 60_000;

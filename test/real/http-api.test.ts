@@ -68,7 +68,9 @@ test('any agent shows the failed node, the failing check and the broken release'
     const [app] = stateSchema.parse(await answer.json()).apps;
     expect(app?.rollout?.nodes[0]?.output).toContain('discounts');
   }, generous);
-  expect(stateSchema.parse(await read('state')).refusals.rollouts).toContain('lacks the right');
+  expect(stateSchema.parse(await read('state')).refusals.rollouts).toContain(
+    'lacks the permission',
+  );
   expect(await (await fetch(url)).text()).toContain('page.js');
 }, 240_000);
 

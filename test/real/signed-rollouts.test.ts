@@ -97,7 +97,7 @@ test('a member cannot use real orders to bring an old release back, also after a
 
   expect(await force(late, 'apply', false)).toContain('expired');
   expect(await force(first, 'apply', false)).toMatch(/used before|expired/);
-  expect(await force(first, 'apply', true)).toContain('a newer order wants 1.1');
+  expect(await force(first, 'apply', true)).toContain('a newer spec requires 1.1');
   expect(await force(current, 'undo', false)).toMatch(/used before|expired/);
   expect(await force(current, 'undo', true)).toContain('undoes nothing');
   await site.serves('1.1 hello', 'web-1', 'web-2');
@@ -116,7 +116,7 @@ test('an order that has failed stays failed, whatever a member says', async () =
   );
 
   expect(result.end.result).toBe('failed');
-  expect(await force(result.order.text, 'apply', true)).toBe('the order has not succeeded');
+  expect(await force(result.order.text, 'apply', true)).toBe('the command has not succeeded');
 });
 
 test('a new node gets a rollback, and records who has signed it', async () => {

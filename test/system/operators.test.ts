@@ -181,11 +181,11 @@ test('what one receiver knows neither starts nor reads the command on another', 
     ).stdout;
   };
 
-  expect(await askA('b', { order })).toContain('has not sent the order to this node');
+  expect(await askA('b', { order })).toContain('has not sent the command to this node');
   await eventually(async () => expect(await askA('a', { order })).toContain(btoa('secret')), {
     withinMs: 30_000,
   });
-  expect(await askA('b', { order })).toContain('has not sent the order to this node');
+  expect(await askA('b', { order })).toContain('has not sent the command to this node');
   expect(await askA('b', {})).toContain('does not know the command');
 });
 

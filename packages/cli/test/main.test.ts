@@ -42,7 +42,6 @@ describe('the list of commands', () => {
     ['jion', 'join'],
     ['force_leave', 'force-leave'],
     ['version2', 'version'],
-    ['handler', 'plugin'],
   ])('the unknown command %s is answered with the nearest name', async (typed, nearest) => {
     expect(await run([typed])).toEqual({
       code: 127,

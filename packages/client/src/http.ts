@@ -47,7 +47,7 @@ export const rolloutSchema = z.object({
   plan: z
     .object({ canary: z.int(), batch: z.int(), maxFailures: z.int() })
     .optional()
-    .describe('Numbers of nodes. Like `to`, it is missing until the nodes have been locked.'),
+    .describe('Numbers of nodes. Like `to`, it is missing until the leases are acquired.'),
   nodes: z
     .array(
       z.object({
@@ -72,7 +72,7 @@ export const rolloutSchema = z.object({
       }),
     )
     .describe('In the order in which they change: the canaries, then `batch` at a time.'),
-  away: names.describe('Receivers that had failed. They get the version when they return.'),
+  away: names.describe('Targets that had failed. They get the version when they return.'),
   end: z
     .object({
       at: time,
@@ -118,7 +118,7 @@ export const runSchema = z.object({
   from: name,
   at: time,
   to: patterns,
-  targets: names.describe('The living nodes that `to` selects.'),
+  targets: names.describe('The live nodes that `to` selects.'),
   confirmed: z.array(z.object({ node: name, ms: afterMs })),
   answers: z.array(z.object({ node: name, ms: afterMs, text })),
   isOver: z.boolean(),

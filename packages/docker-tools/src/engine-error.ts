@@ -42,7 +42,7 @@ export function toOperationError(error: unknown): OperationError {
 
   const reason = reasonOf(message);
   const [, program] = /exec: "(.+?)": executable file not found/.exec(reason) ?? [];
-  if (program !== undefined) return fail('FAILED', `the image has no program "${program}"`);
+  if (program !== undefined) return fail('FAILED', `the image has no executable "${program}"`);
   if (/pool overlaps/i.test(reason)) {
     return fail(
       'CONFLICT',

@@ -95,7 +95,7 @@ function addressOf(
       const text = `cannot read the certificates for ${host}: ${(error as Error).message}`;
       throw new OperationError('INVALID', text, {
         cause: error,
-        remedy: 'DOCKER_CERT_PATH names the folder with ca.pem, cert.pem and key.pem',
+        remedy: 'DOCKER_CERT_PATH names the directory with ca.pem, cert.pem and key.pem',
       });
     }
   };

@@ -24,7 +24,7 @@ test.each([
   [
     answer(400, 'runc create failed: exec: "agent": executable file not found in $PATH: unknown'),
     'FAILED',
-    'the image has no program "agent"',
+    'the image has no executable "agent"',
   ],
   [
     answer(403, 'Pool overlaps with other one on this address space'),

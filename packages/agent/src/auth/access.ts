@@ -96,7 +96,7 @@ export class Access {
     if (!(ttlMs > 0 && ttlMs <= limits.ttlMs))
       throw new Error('a temporary token must last longer than 0s, and at most 24h');
     if (asked.length > limits.rights)
-      throw new Error(`a temporary token has at most ${limits.rights} rights`);
+      throw new Error(`a temporary token has at most ${limits.rights} permissions`);
     const permissions = (asked.length > 0 ? asked : caller.list).map((right) => {
       if (!isRight(right)) throw new Error(unknownRight(right));
       if (!caller.may(right)) throw new Error(caller.refusal(right));

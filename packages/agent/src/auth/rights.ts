@@ -23,7 +23,7 @@ export function isRight(text: string): text is Action {
 /** The message for a text that is not a right. */
 export function unknownRight(text: string): string {
   const forms = [...plainKinds, ...namedKinds.map((kind) => `${kind}[:NAME]`)].join(', ');
-  return `unknown right '${shown(text)}' (expected ${forms})`;
+  return `unknown permission '${shown(text)}' (expected ${forms})`;
 }
 
 /** What one client may do. It is always current: after a reload or the end of its token, the same object allows less. */
@@ -60,7 +60,7 @@ export class Rights {
 
   /** The message for a client that may not do this. */
   refusal(action: Action): string {
-    return `${refusals.permissionDenied}: ${this.name} lacks the right '${shown(action)}'`;
+    return `${refusals.permissionDenied}: ${this.name} lacks the permission '${shown(action)}'`;
   }
 }
 

@@ -6,7 +6,7 @@ export const rightsSchema = z.array(
   z
     .string()
     .refine(isRight, { error: ({ input }) => unknownRight(String(input)) }) as z.ZodType<Action>,
-  { error: 'a list of rights' },
+  { error: 'a list of permissions' },
 );
 
 /** One entry of `tokens:`. */
@@ -20,7 +20,7 @@ export const tokenSchema = z.strictObject({
     )
     .describe('SHA-256 of the token: 64 hexadecimal digits in lower case.'),
   permissions: rightsSchema
-    .min(1, 'must name a right')
+    .min(1, 'must name a permission')
     .describe('What the token allows, such as read, event:NAME, plugin:deploy or all.'),
 });
 

@@ -140,7 +140,6 @@ class YamlReader {
 
   /** Mistakes that YAML accepts as a text without quotes. */
   #refusePlain(source: string, at: Position): void {
-    // Escaped, because with one such character the whole bundle takes twice as much memory.
     if (/^[\u201c\u201d\u2018\u2019]/.test(source)) {
       throw new SourceSyntaxError('replace the curly quotes by straight ones (")', at);
     }

@@ -112,7 +112,7 @@ async function* pluginProblems(
     const { with: options, threads } = handler.runs as PluginConfig;
     const isUnsigned = Object(options).unsigned === true;
     if (shape.takesSignedCommands && isUnsigned && operators) {
-      const remedy = "remove it ('signatures: log' tolerates unsigned orders for a while)";
+      const remedy = "remove it ('signatures: log' tolerates unsigned commands for a while)";
       yield wrong(
         ['with', 'unsigned'],
         `with this option, ${plugin} would ignore 'operators': ${remedy}`,
@@ -122,9 +122,10 @@ async function* pluginProblems(
       const other =
         shape.name === 'exec'
           ? ''
-          : ", or the option 'unsigned: true', which lets every member give orders";
+          : ", or the option 'unsigned: true', which accepts commands from every member";
       if (!operators) yield wrong(['use'], `${plugin} ${needsOperators}${other}`);
-      if (threads > 0) yield wrong(['thread'], `${plugin} cannot check orders in a thread`);
+      if (threads > 0)
+        yield wrong(['thread'], `${plugin} cannot verify signed commands in a thread`);
     }
     const queries = ownQueries(shape).filter((name) => name !== `query:${servicesQuery}`);
     // A node answers a query once, so two entries would compete for it. Only lists of services are joined.

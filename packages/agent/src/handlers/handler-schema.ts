@@ -29,10 +29,10 @@ const entry = z.strictObject({
     .optional()
     .describe('Name in logs and counters; the script or the name of the plugin by default.'),
   script: z
-    .union([script, z.array(z.string()).min(1, 'must name a program')])
+    .union([script, z.array(z.string()).min(1, 'must name an executable')])
     .optional()
     .describe(
-      'A command for the shell, or a list: a program and its arguments, run without a shell.',
+      'A command for the shell, or a list: an executable and its arguments, run without a shell.',
     ),
   use: z
     .string()
@@ -46,7 +46,7 @@ const entry = z.strictObject({
     .boolean()
     .optional()
     .describe(
-      'Runs the plugin in threads of its own, as many as `concurrency`, which are ended when it hangs; false.',
+      'Runs the plugin in threads of its own, as many as `concurrency`, which are terminated when it hangs; false.',
     ),
   on: z
     .union([pattern, z.array(pattern).min(1, 'must name an event')])
@@ -81,9 +81,7 @@ const entry = z.strictObject({
     .describe(
       'What the token of the script allows, such as event:NAME or tags; read, or all on an open agent.',
     ),
-  timeout: delay
-    .optional()
-    .describe('A script that runs longer is ended, with its whole process group.'),
+  timeout: delay.optional().describe('The process group of a script that runs longer is killed.'),
   concurrency: z.int().min(1).max(1_000).optional().describe('How many runs at the same time; 1.'),
   queue: z.int().min(0).max(1_000_000).optional().describe('How many events may wait; 1024.'),
   retry: retry.optional().describe('Runs a failed script again.'),

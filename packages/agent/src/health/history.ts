@@ -67,7 +67,9 @@ export class History {
       for (const [name, record] of Object.entries(services)) this.services.set(name, record);
     } catch (error) {
       if (errorCode(error) !== 'ENOENT')
-        this.#context.log.warn(`the availability of services begins anew: ${reasonOf(error)}`);
+        this.#context.log.warn(
+          `resetting the availability history of services: ${reasonOf(error)}`,
+        );
     }
   }
 

@@ -15,12 +15,12 @@ import type { Service } from '../node/service.js';
 import { dataFolder } from '../system/data-dir.js';
 import { AgentStartError } from '../system/start-error.js';
 import { Connections } from './connections.js';
-import type { Site } from './site.js';
+import { Site } from './site.js';
 
 /** Browsers try both addresses for `localhost` and its subdomains, so another user must not get the second one. */
 const otherLoopback: Readonly<Record<string, string>> = { '127.0.0.1': '::1', '::1': '127.0.0.1' };
 
-/** The dashboard, its interface, and the metrics. All but the recording of the history is loaded by the first request. */
+/** The dashboard, its interface, and the metrics. */
 export async function startHttp(agent: Agent): Promise<Service> {
   const { httpAddr } = agent.config;
   const server = createServer({ requestTimeout: 10_000, connectionsCheckingInterval: 10_000 });
@@ -46,14 +46,11 @@ export async function startHttp(agent: Agent): Promise<Service> {
   const address = joinHostPort(host, port);
   const recorder = new Recorder(dataFolder(agent.config), agent.local, agent.log);
   agent.subscribe((event) => recorder.take(event));
-  let site: Promise<Site> | undefined;
+  const site = new Site(agent, recorder, connections, isLoopback(host));
   server.on('request', async (request, response) => {
     // Each connection has one request. The answers to further ones would never be sent.
     if (response.socket === null) return;
-    site ??= import('./site.js').then(
-      ({ Site }) => new Site(agent, recorder, connections, isLoopback(host)),
-    );
-    await (await site).answer(request, response);
+    await site.answer(request, response);
   });
   agent.log('INFO', `agent: HTTP at http://${address}`);
   return {
@@ -62,7 +59,7 @@ export async function startHttp(agent: Agent): Promise<Service> {
       second.close();
       server.close();
       server.closeAllConnections();
-      await (await site)?.stop();
+      site.stop();
       await recorder.stop();
     },
   };

@@ -3,7 +3,7 @@ import { errorText } from '@tserf/core/internal';
 import { Budget } from '../auth/budget.js';
 import type { Recorder } from '../history/recorder.js';
 import type { Agent } from '../node/agent.js';
-import type { Api } from './api/api.js';
+import { Api } from './api/api.js';
 import type { Connections } from './connections.js';
 import { closing, HttpError, sendJson } from './exchange.js';
 import { demand, hasLocalHost, refuseOtherSites, rightsOf, securityHeaders } from './guard.js';
@@ -15,15 +15,14 @@ const readingMs = 30_000;
 /** Checks each request, and passes it on by its path. */
 export class Site {
   readonly #agent: Agent;
-  readonly #recorder: Recorder;
   readonly #connections: Connections;
   readonly #budget = new Budget();
   readonly #isOnLoopback: boolean;
-  #api: Promise<Api> | undefined;
+  readonly #api: Api;
 
   constructor(agent: Agent, recorder: Recorder, connections: Connections, isOnLoopback: boolean) {
     this.#agent = agent;
-    this.#recorder = recorder;
+    this.#api = new Api(agent, recorder, this.#budget);
     this.#connections = connections;
     this.#isOnLoopback = isOnLoopback;
   }
@@ -43,15 +42,8 @@ export class Site {
     response.setTimeout(readingMs);
   }
 
-  async stop(): Promise<void> {
-    (await this.#api)?.stop();
-  }
-
-  #loadApi(): Promise<Api> {
-    this.#api ??= import('./api/api.js').then(
-      ({ Api }) => new Api(this.#agent, this.#recorder, this.#budget),
-    );
-    return this.#api;
+  stop(): void {
+    this.#api.stop();
   }
 
   async #route(request: IncomingMessage, response: ServerResponse): Promise<void> {
@@ -64,12 +56,7 @@ export class Site {
     const isApi = path.startsWith('/api/');
     if (!isApi && method !== 'GET' && method !== 'HEAD') throw new HttpError(405, 'use GET');
     const file = pageFiles.get(path);
-    if (file !== undefined) {
-      await sendPageFile(file, request, response);
-      // The script will ask for the state. The interface loads while the browser compiles it.
-      if (path === '/page.js') setImmediate(() => this.#loadApi());
-      return;
-    }
+    if (file !== undefined) return sendPageFile(file, request, response);
 
     refuseOtherSites(headers);
     const rights = rightsOf(agent.access, headers, isLocal);
@@ -78,7 +65,7 @@ export class Site {
     const isReading = rights.isReadOnly || (method !== 'POST' && !rights.may('all'));
     if (isReading && path !== '/healthz')
       await this.#budget.clusterWide(rights.holder, closing(response));
-    if (isApi) return (await this.#loadApi()).answer(path, request, response, rights);
+    if (isApi) return this.#api.answer(path, request, response, rights);
     demand(rights, 'read');
     if (path === '/healthz') return sendHealth(agent, response);
     if (path === '/metrics') return sendMetrics(agent, response);

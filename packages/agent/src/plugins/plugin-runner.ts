@@ -141,8 +141,8 @@ export class PluginRunner {
   }
 
   /** What keeps the plugin from its work; undefined when all is well. */
-  get trouble(): 'starting' | 'setup failed' | 'thread ended' | 'problem' | undefined {
-    if (this.#setup === undefined) return this.#hasThreadEnded ? 'thread ended' : 'setup failed';
+  get trouble(): 'starting' | 'setup failed' | 'thread exited' | 'problem' | undefined {
+    if (this.#setup === undefined) return this.#hasThreadEnded ? 'thread exited' : 'setup failed';
     if (!this.#isReady) return 'starting';
     return this.#problem === undefined ? undefined : 'problem';
   }
@@ -216,8 +216,8 @@ export class PluginRunner {
     this.#isReady = false;
     this.#hasThreadEnded = true;
     void this.#removeTags();
-    this.#setupError = `its thread has ended: ${reason} (the next event starts another one)`;
-    this.#host.log('ERR', `agent: The thread of ${this.#label} has ended: ${reason}`);
+    this.#setupError = `its thread exited: ${reason} (the next event starts another one)`;
+    this.#host.log('ERR', `agent: The thread of ${this.#label} exited: ${reason}`);
   }
 
   /** Takes new options without a restart. Returns false if the plugin cannot do that. */
@@ -245,7 +245,7 @@ export class PluginRunner {
     this.#teardown ??= this.#tearDown();
     const hasEnded = await within(limitMs, this.#teardown, false);
     if (hasEnded) return;
-    const text = `agent: Not waiting any longer for the end of ${this.#label}`;
+    const text = `agent: No longer waiting for ${this.#label} to stop`;
     this.#host.log('WARN', `${text} (${formatGoDuration(limitMs)})`);
   }
 

@@ -283,7 +283,7 @@ class PluginThreads {
     } catch (error) {
       // The plugin's own errors are results.
       this.#end(endReason(error));
-      throw new Error(`its thread has ended: ${this.#reason}`);
+      throw new Error(`its thread exited: ${this.#reason}`);
     }
     return unwrapped(result);
   }

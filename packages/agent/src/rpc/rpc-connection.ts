@@ -158,7 +158,7 @@ export class RpcConnection {
   /** Disconnects a client that has lost a right, because its token has ended or the configuration has changed. */
   checkRights(): void {
     if (this.#isClosing || this.#usedRights.every((right) => this.rights.may(right))) return;
-    this.disconnect(`${this.rights.name} has lost rights`);
+    this.disconnect(`${this.rights.name} has lost permissions`);
   }
 
   /** Sends pending data, then disconnects. */

@@ -119,7 +119,7 @@ export class RpcServer {
     const [right = 'none'] = access.anonymous.list;
     log(
       'INFO',
-      `agent.ipc: Listening on ${socket.path}; rights over TCP without a token: ${right}`,
+      `agent.ipc: Listening on ${socket.path}; permissions over TCP without a token: ${right}`,
     );
   }
 
@@ -161,7 +161,7 @@ export class RpcServer {
       .map(([, connection]) => [connection, connection.rights.holder] as const);
     if (guests.length >= guestLimit)
       displaced(guests)?.disconnect(
-        `more than ${guestLimit} clients without all rights are connected`,
+        `more than ${guestLimit} clients without full permissions are connected`,
       );
   }
 }

@@ -49,7 +49,7 @@ export class RpcSocket {
       if (isPrivateFolder(folder))
         return RpcSocket.open(join(folder, privateSocketName(host, port)), accept, 0o600);
     }
-    throw new Error(`no folder belongs to this user alone: ${privateFolders().join(', ')}`);
+    throw new Error(`no directory is private to this user: ${privateFolders().join(', ')}`);
   }
 
   /** Resolves when all clients are gone. Safe to call twice. */
@@ -83,7 +83,9 @@ export class RpcSocket {
 async function checkPlace(path: string): Promise<void> {
   const { mode, uid } = await stat(dirname(path));
   if (mode & 0o002 || (uid !== 0 && uid !== process.geteuid?.()))
-    throw new Error("other users can write to its folder (choose a folder of the agent's user)");
+    throw new Error(
+      "other users can write to its directory (choose one that belongs to the agent's user)",
+    );
   const existing = await lstat(path).catch(() => undefined);
   if (existing === undefined) return;
   if (!existing.isSocket()) throw new Error('it exists and is not a socket (choose another path)');

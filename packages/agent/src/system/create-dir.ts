@@ -26,7 +26,7 @@ function refusePrepared(path: string): void {
     const { uid } = lstatSync(part);
     if (uid !== 0 && uid !== process.geteuid?.() && statSync(dirname(part)).mode & 0o002)
       throw new Error(
-        `${part} belongs to another user, and any user could have created it (remove it, or choose another folder)`,
+        `${part} belongs to another user, and any user could have created it (remove it, or choose another directory)`,
       );
   }
 }

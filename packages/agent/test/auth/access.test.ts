@@ -21,7 +21,7 @@ beforeAll(async () => {
 afterEach(() => guarded.reset());
 afterAll(() => guarded.stop());
 
-const lacks = (right: string) => `lacks the right '${right}'`;
+const lacks = (right: string) => `lacks the permission '${right}'`;
 const targeted = { filterTags: onlyTserf };
 const next = async <T>(records: AsyncIterable<T>): Promise<T> =>
   (await records[Symbol.asyncIterator]().next()).value;
@@ -160,7 +160,7 @@ describe('a token', () => {
       await expect(client.event(name)).rejects.toThrow(lacks(`event:${name}`));
     await expect(client.query('_tserf_event:deploy')).rejects.toThrow(lacks('all'));
     await expect(client.updateTags({ set: { v: '1', role: 'db' } })).rejects.toThrow('tags:role');
-    await expect(client.members()).rejects.toThrow("token 'ci' lacks the right 'read'");
+    await expect(client.members()).rejects.toThrow("token 'ci' lacks the permission 'read'");
   });
 
   test('has one limit for the queries and streams of all its connections', async () => {

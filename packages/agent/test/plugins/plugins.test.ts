@@ -327,7 +327,7 @@ describe('a plugin', () => {
 
     await runner.stop(10);
 
-    expect(log).toEqual(["WARN agent: Not waiting any longer for the end of plugin 'x' (10ms)"]);
+    expect(log).toEqual(["WARN agent: No longer waiting for plugin 'x' to stop (10ms)"]);
   });
 
   test('is mentioned in the log while its setup hangs', async () => {

@@ -145,7 +145,7 @@ test('a thread that keeps too many buffers ends, and the next event starts anoth
 
   send('deploy', 'much');
   await cluster.logged(
-    "ERR agent: The thread of plugin 'hoard' has ended: it needed more than 256 MiB of memory",
+    "ERR agent: The thread of plugin 'hoard' exited: it needed more than 256 MiB of memory",
   );
   send('deploy');
 

@@ -47,7 +47,7 @@ test('a file, a long path and a folder that others can write to are refused', as
   await expect(open()).rejects.toThrow('is not a socket');
   await expect(open(path + 'x'.repeat(100))).rejects.toThrow('too long');
   fs.chmodSync(folder, 0o1777);
-  await expect(open(`${path}2`)).rejects.toThrow('other users can write to its folder');
+  await expect(open(`${path}2`)).rejects.toThrow('other users can write to its directory');
 });
 
 test('a link, or a folder that is open to others, is not searched for sockets', () => {

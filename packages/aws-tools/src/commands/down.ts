@@ -24,7 +24,11 @@ export const command = defineAwsCommand({
       'Only list what would be removed, and ask AWS whether you may terminate the instances.',
       false,
     ),
-    timeout: duration('DURATION', 'How long the instances may take to end. Default: 10m.', 600_000),
+    timeout: duration(
+      'DURATION',
+      'How long the instances may take to terminate. Default: 10m.',
+      600_000,
+    ),
     ...progressFlag,
   },
   examples: [['tserf aws down -cluster=lab', 'Remove a cluster.']],

@@ -26,7 +26,7 @@ export const command = defineCommandGroup({
     start: ['Starts stopped instances', async () => (await import('./lifecycle.js')).start],
     stop: ['Stops instances', async () => (await import('./lifecycle.js')).stop],
     subnet: ['Lists subnets', async () => (await import('./vpc.js')).subnet],
-    terminate: ['Ends instances for good', async () => (await import('./lifecycle.js')).terminate],
+    terminate: ['Terminates instances', async () => (await import('./lifecycle.js')).terminate],
     vpc: ['Lists VPCs', async () => (await import('./vpc.js')).vpc],
     wait: ['Waits until instances have reached a state', () => import('./wait.js')],
   }),

@@ -61,6 +61,6 @@ export const stop = defineChange('stop', {
 
 export const terminate = defineChange('terminate', {
   description:
-    'Ends instances for good, by ID or name, and deletes their disks. Refuses instances that tserf has not launched.',
+    'Terminates instances, by ID or name, and deletes their disks. Refuses instances that tserf has not launched.',
   examples: [['tserf aws terminate lab-003 -yes', 'Terminate an instance in a script.']],
 });

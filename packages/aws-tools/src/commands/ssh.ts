@@ -4,7 +4,7 @@ import { sshFlags } from './common/flags.js';
 export const command = defineAwsCommand({
   usage: 'aws ssh [options] instance [command ...]',
   description: [
-    'Opens a shell on an instance, by ID or name, or runs a command there and exits with its exit code. Uses the program ssh.',
+    'Opens a shell on an instance, by ID or name, or runs a command there and exits with its exit code. Requires ssh.',
     'The key of the instance is stored in ~/.ssh/tserf_known_hosts by its ID, because AWS gives its address to another instance later.',
   ],
   flags: { ...sshFlags },

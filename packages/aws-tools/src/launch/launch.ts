@@ -105,7 +105,9 @@ function launchedWith(aws: Pick<Aws, 'ec2'>, cluster: string, token: string) {
 function refuseOtherLaunch(earlier: readonly Instance[], count: number): void {
   const remedy = 'choose another token';
   if (earlier.some(({ state }) => state === 'shutting-down' || state === 'terminated')) {
-    throw new OperationError('CONFLICT', 'instances of this client token have ended', { remedy });
+    throw new OperationError('CONFLICT', 'instances of this client token were terminated', {
+      remedy,
+    });
   }
   if (earlier.length !== count) {
     const text = `this client token has launched ${earlier.length} instances, not ${count}`;
@@ -224,7 +226,7 @@ async function rollBack(
 }
 
 const terminating = (instances: readonly Instance[]) =>
-  `"tserf aws terminate ${idsOf(instances).join(' ')}" ends the instances`;
+  `"tserf aws terminate ${idsOf(instances).join(' ')}" terminates the instances`;
 
 const idsOf = (instances: readonly Instance[]) => instances.map(({ id }) => id);
 

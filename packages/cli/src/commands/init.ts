@@ -54,8 +54,11 @@ export const command = defineCommand({
   // Without the argument, which may contain the key.
   explainExtra: () => 'unexpected argument (to join: echo INVITATION | tserf init -join)',
   examples: [
-    ['tserf init -trust-domain production', 'Begin a cluster.'],
-    ['tserf init -operator ~/.ssh/authorized_keys', 'Let the people who log in here give orders.'],
+    ['tserf init -trust-domain production', 'Create a cluster.'],
+    [
+      'tserf init -operator ~/.ssh/authorized_keys',
+      'Let the people who log in here sign commands.',
+    ],
   ],
   check: ({ flags }) =>
     flags.join && (flags['trust-domain'] ?? flags.operator[0]) !== undefined
@@ -90,7 +93,7 @@ async function init(context: Context): Promise<Result> {
   const { name, key } = invitation;
   if ((invited?.key ?? key) !== key || (flags['trust-domain'] || name) !== name)
     throw new CommandError(
-      `${folder} is set up for another cluster, '${name}' (to begin again, move its files away)`,
+      `${folder} is set up for another cluster, '${name}' (to start over, move its files away)`,
     );
   const user = serviceUser(folder);
   return print(context, folder, written, invitation, user && (await signNodeKey(config, user)));

@@ -16,7 +16,7 @@ import { eventJson } from '../format/record-json.js';
 export const command = defineAgentCommand({
   usage: 'monitor [options]',
   description:
-    "Shows the agent's log and the cluster's events live, after the last lines of the log. Ctrl-C ends it.",
+    "Shows the agent's log and the cluster's events live, after the last lines of the log. Ctrl-C stops it.",
   flags: {
     'log-level': text('LEVEL', 'Lowest level to show: trace, debug, info, warn or err.', 'INFO', [
       'trace',

@@ -14,7 +14,7 @@ import { fingerprintOf, parseTrust, roleMistakes } from '@tserf/signing';
 export const command = defineAgentCommand({
   usage: 'operators [options]',
   description: [
-    'Shows who may give which orders on which nodes, and where the nodes differ. Comments and the order of lines in their files do not count.',
+    'Shows who may sign which commands for which nodes, and where the nodes differ. Comments and the order of lines in their files do not count.',
     'Exits with 1 when a node does not answer, or cannot read its files.',
   ],
   examples: [['tserf operators', 'See whether a key is gone from all nodes.']],
@@ -101,7 +101,7 @@ function textOf(summary: ReturnType<typeof summarize>): string {
   const differing = differences.map((part) => partNames[part]).join(', ');
   const lines = [
     ...revoked.map(({ key, nodes }) => `Revoked: ${key} on ${on(nodes)}`),
-    ...clusters.map(({ name, nodes }) => `Orders for: ${name} on ${on(nodes)}`),
+    ...clusters.map(({ name, nodes }) => `Trust domain: ${name} on ${on(nodes)}`),
     ...signatures.map(({ mode, nodes }) => `Signatures: ${mode} on ${on(nodes)}`),
     differing && `The nodes differ in: ${differing}`,
     without.length > 0 ? `No setting 'operators' on ${on(without)}` : '',

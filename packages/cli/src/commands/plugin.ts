@@ -13,7 +13,7 @@ import {
 const pluginNew = defineCommand({
   usage: 'plugin new [options] name',
   description:
-    'Writes a handler plugin that works, and a test for it, and says how to run both. Existing files are not replaced. The name may begin with a folder.',
+    'Writes a handler plugin that works, and a test for it, and says how to run both. Existing files are not replaced. The name may include a directory.',
   flags: {
     typescript: bool(
       'Write TypeScript, which Node.js runs from version 22.18 on, and a tsconfig.json if there is none.',

@@ -40,7 +40,7 @@ const flags = {
     0,
   ),
   early: bool(
-    'End as soon as every member has responded, instead of after the timeout. Needs a tserf agent.',
+    'Exit as soon as every member has responded, instead of after the timeout. Needs a tserf agent.',
     false,
   ),
   'no-ack': bool('Do not ask members to acknowledge the query.', false),
@@ -63,14 +63,14 @@ type QueryContext = CommandContext<typeof flags>;
 export const command = defineCommand({
   usage: 'query [options] name [payload]',
   description:
-    'Sends a query to all members, or to those that the options select, and shows their acknowledgements and responses. The responses come from the event handlers of the agents, or from programs that listen over RPC.',
+    'Sends a query to all members, or to those that the options select, and shows their acknowledgements and responses. The responses come from the event handlers of the agents, or from RPC clients.',
   flags,
   hasPayload: true,
   examples: [
     ['tserf query load', 'Ask every member.'],
     [
       'tserf query -to role=web -timeout=1s -early load',
-      'Ask the web servers, and end when all have responded.',
+      'Query the web servers, and exit when all have responded.',
     ],
     ['tserf query -format=json load | jq .Responses', 'Read the responses in a script.'],
   ],

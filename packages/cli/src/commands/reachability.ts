@@ -18,7 +18,7 @@ export const command = defineAgentCommand({
   flags: {
     verbose: bool('Show each acknowledgement and the times.', false),
     early: bool(
-      'End as soon as every live member has responded, instead of after the timeout.',
+      'Exit as soon as every live member has responded, instead of after the timeout.',
       false,
     ),
   },

@@ -49,7 +49,7 @@ tokens:
 const temporary = defineAgentCommand({
   usage: 'token temporary [options]',
   description:
-    'Prints a token that the running agent accepts for a while, or until it ends. It has at most your own rights.',
+    'Prints a token that the running agent accepts until it expires or the agent exits. It has at most your own permissions.',
   flags: {
     permissions: permissionsFlag,
     ttl: duration('DURATION', 'How long the token is valid, at most 24h. Default: 1h.'),
@@ -73,7 +73,7 @@ const temporary = defineAgentCommand({
 
 export const command = defineCommandGroup({
   name: 'token',
-  description: 'Makes tokens, which give the clients of an agent certain rights.',
+  description: 'Makes tokens, which grant permissions to the clients of an agent.',
   commands: commandTable({
     new: ["Prints a token and its entry for the agent's configuration", async () => create],
     temporary: ['Asks the running agent for a token that expires', async () => temporary],

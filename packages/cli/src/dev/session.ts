@@ -80,7 +80,7 @@ export class DevSession {
       }
       await this.#cluster.stopAll();
       this.#screen?.close();
-      if (failure === undefined) printLine(this.#io.stdout, 'The cluster has ended.');
+      if (failure === undefined) printLine(this.#io.stdout, 'The cluster has stopped.');
       else printLine(this.#io.stderr, `Error starting the cluster: ${failure}`);
       return failure === undefined ? 0 : 1;
     } finally {

@@ -4,11 +4,11 @@ import { CommandError, findIdentities } from '@tserf/command';
 import { systemErrorText } from '@tserf/core/internal';
 import { readKeyLine } from '@tserf/signing';
 
-const heading = `# Who may give orders to this node: NAME namespaces="ROLE,ROLE" KEY. A change needs no restart.
+const heading = `# Who may sign commands for this node: NAME namespaces="ROLE,ROLE" KEY. A change needs no restart.
 # Roles: deploy.APP@tserf, push.PATH@tserf, event.NAME@tserf, query.NAME@tserf, exec@tserf, audit@tserf, admin@tserf
 `;
 
-const noKey = `orders such as deploys are signed with an SSH key, and neither ssh-agent nor ~/.ssh has one. Either:
+const noKey = `commands such as deploys are signed with an SSH key, and neither ssh-agent nor ~/.ssh has one. Either:
   use the keys with which you log in:  tserf init -operator ~/.ssh/authorized_keys
   bring the keys of your laptop:       ssh -A THIS-MACHINE, then: sudo --preserve-env=SSH_AUTH_SOCK tserf init
   or make a key on this machine:       ssh-keygen -t ed25519`;

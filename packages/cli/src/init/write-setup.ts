@@ -59,7 +59,7 @@ export async function writeSetup(
       (before === undefined || before !== (await textOf(packagedConfig)))
     )
       throw new CommandError(
-        `${path} has contents of its own, so nothing was written (move it away, or write to another folder with -config-dir)`,
+        `${path} has contents of its own, so nothing was written (move it away, or write to another directory with -config-dir)`,
       );
   }
   try {
@@ -93,7 +93,7 @@ async function share(path: string, uid: number, gid: number, mode: number): Prom
 
 function agentYaml(invitation: Invitation, own: OwnAddress, folder: string, state: string): string {
   const quote = JSON.stringify;
-  return `# Written by "tserf init". All .yaml files in this folder are read, so tags and handlers can have their own.
+  return `# Written by "tserf init". All .yaml files in this directory are read, so tags and handlers can have their own.
 # All options: https://github.com/tserf/tserf/blob/main/docs/agent-options.md
 
 # Where the other members reach this node. Allow port 7946 between them, TCP and UDP.
@@ -103,7 +103,7 @@ retry_join: ${quote(invitation.join)}
 # Every machine with this key can join.
 encrypt_key: ${quote(invitation.key)}
 
-# Who may give orders, such as deploys.
+# Who may sign commands, such as deploys.
 trust_domain: ${quote(invitation.name)}
 operators: ${quote(join(folder, 'operators'))}
 revoked_keys: ${quote(join(folder, 'revoked_keys'))}

@@ -42,7 +42,10 @@ export const commands = commandTable({
   members: ['Lists the members of the cluster', () => import('../commands/members.js')],
   monitor: ["Shows the agent's log and events live", () => import('../commands/monitor.js')],
   notify: ['Tests the messages to people', () => import('@tserf/handlers/notify/commands')],
-  operators: ['Shows who may give orders on which nodes', () => import('../commands/operators.js')],
+  operators: [
+    'Shows who may sign commands for which nodes',
+    () => import('../commands/operators.js'),
+  ],
   plugin: ['Writes a new plugin, which handles events', () => import('../commands/plugin.js')],
   push: [
     'Writes a file to many nodes, and reloads its service',

@@ -62,14 +62,11 @@ async function explainCommands(
     return wantsHelp ? 0 : NO_COMMAND;
   }
   const names = table.map((entry) => entry.name);
-  const guess = didYouMean(renamed.get(name) ?? name, names);
+  const guess = didYouMean(name, names);
   if (guess === '') stderr.write(formatCommandList(table));
   printLine(stderr, `Unknown command ${JSON.stringify(name)}${guess}`);
   return NO_COMMAND;
 }
-
-/** Commands that had another name in tserf 0.1. */
-const renamed: ReadonlyMap<string, string> = new Map([['handler', 'plugin']]);
 
 const NEXT_STEPS =
   '"tserf <command> -h" explains a command. "tserf dev" starts a cluster to try them on.';

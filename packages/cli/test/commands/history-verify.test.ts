@@ -53,7 +53,7 @@ test.each([
   ["the resource is '\\x1b'", { resource: '\x1b' }],
   ["for the cluster 'staging'", signed(ada.order({ cluster: 'staging' }))],
   ['several lines', { command: `${good.command}\n${good.signature}\n{}` }],
-  ['carried out although it expired', { result: 'tolerated', reason: 'it expired' }],
+  ['executed although it expired', { result: 'tolerated', reason: 'it expired' }],
   ['no audit record', { command: 5 }],
 ])('an invalid record is named by its line: %s', async (problem, changes) => {
   const { code, stdout } = await verify(changes, '-trust-domain=test');

@@ -124,7 +124,7 @@ test('a failure names the nodes with the reason and the output', async () => {
   );
 
   expect(stdout.split('\n').slice(4)).toEqual([
-    'shop 1.2 failed on 1 node; 1 node went back',
+    'shop 1.2 failed on 1 node; 1 node rolled back',
     '  web-1  failed: exit status 1',
     '    | port\\x1b[2J is taken',
     '    | bye',
@@ -238,7 +238,7 @@ test('the history is sorted by time, in columns', async () => {
   expect(stdout.split('\n')).toEqual([
     'Dec 23 02:10  ada@laptop  push /a 1.7          failed on web-1: invalid',
     'Dec 24 02:10  ada@laptop  rollback shop → 1.6  succeeded on 2 nodes',
-    'Dec 25 02:10  catch-up    shop 1.6             succeeded on web-3',
+    'Dec 25 02:10  reconcile   shop 1.6             succeeded on web-3',
     '',
   ]);
 });

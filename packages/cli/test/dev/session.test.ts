@@ -101,7 +101,7 @@ test('a pipe gets plain lines, with commands to try', async () => {
   expect(output).toContain(' dev-2  alive   127.0.0.1:7947  127.0.0.1:7374');
   expect(output).toContain('tserf leave -rpc-addr=127.0.0.1:7375 ');
   expect(output.match(/^\d\d:\d\d:\d\d {2}user {11}deploy v2\\x1b\[2J$/gm)).toHaveLength(1);
-  expect(output.endsWith('The cluster has ended.\n')).toBe(true);
+  expect(output.endsWith('The cluster has stopped.\n')).toBe(true);
   expect(terminal.stderr()).toBe('');
 });
 
@@ -115,7 +115,7 @@ test('a terminal gets a screen, and is restored at the end', async () => {
   expect(await code).toBe(0);
   const output = terminal.stdout();
   expect(output.startsWith('\x1b[?1049h\x1b[?25l')).toBe(true);
-  expect(output.endsWith('\x1b[?25h\x1b[?1049lThe cluster has ended.\n')).toBe(true);
+  expect(output.endsWith('\x1b[?25h\x1b[?1049lThe cluster has stopped.\n')).toBe(true);
 });
 
 test.each([[{ NO_COLOR: '1' }], [{ TERM: 'dumb' }]])(

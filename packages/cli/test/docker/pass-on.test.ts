@@ -38,7 +38,7 @@ test.each([
 });
 
 test.each([
-  [['docker', '-h'], /All other commands are passed on to the program\s+"docker"/],
+  [['docker', '-h'], /All other commands are passed on to the\s+docker\s+CLI/],
   [['docker', 'cluster', '-h'], /^Usage: tserf docker cluster/],
   [['docker', 'image', 'build', '-h'], /Without -tserf/],
   [['docker', 'network', 'ls', '--help'], /^Usage: tserf docker network ls/],
@@ -68,7 +68,7 @@ test('says so where docker is not installed', async () => {
     code: 127,
     stdout: '',
     stderr:
-      'Error: "tserf docker ps" needs the program docker, which is not installed\n' +
+      'Error: "tserf docker ps" needs the docker CLI, which is not installed\n' +
       'What to do: see https://docs.docker.com/engine/install\n',
   });
 });

@@ -63,7 +63,7 @@ function runOpenSsh(program: string, args: string[], input: string, env: Io['env
       if (error === null) return resolve(output);
       const isMissing = errorCode(error) === 'ENOENT';
       const reason = isMissing ? `${program} is missing (install openssh-client)` : errors.trim();
-      reject(new CommandError(`cannot sign the order: ${reason}`));
+      reject(new CommandError(`cannot sign the command: ${reason}`));
     });
     // The exit status tells why the program did not read.
     child.stdin?.on('error', () => {}).end(input);

@@ -5,11 +5,11 @@ import type { Io } from '../output/io.js';
 export const signerFlags = {
   identity: text(
     'FILE',
-    'The SSH key that signs the order, with its certificate FILE-cert.pub if it needs one. Default: $TSERF_IDENTITY, else the first key in ssh-agent or ~/.ssh that has the role.',
+    'The SSH key that signs the command, with its certificate FILE-cert.pub if it needs one. Default: $TSERF_IDENTITY, else the first key in ssh-agent or ~/.ssh that has the role.',
   ),
   'trust-domain': text(
     'NAME',
-    'The cluster for which the order is signed. Default: $TSERF_TRUST_DOMAIN, else the one that the agent names.',
+    'The trust domain for which the command is signed. Default: $TSERF_TRUST_DOMAIN, else the one that the agent names.',
   ),
 } satisfies FlagTable;
 

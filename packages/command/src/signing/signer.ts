@@ -147,7 +147,7 @@ function choose(identities: readonly Identity[], role: string, trust: Trust | un
     try {
       return trust === undefined ? {} : checkKey(readKeyLine(line), role, Date.now(), trust);
     } catch (error) {
-      return { refusal: `one of your keys cannot sign orders: ${errorText(error)}` };
+      return { refusal: `one of your keys cannot sign commands: ${errorText(error)}` };
     }
   });
   const chosen = identities[verdicts.findIndex(({ refusal }) => refusal === undefined)];
@@ -159,7 +159,7 @@ function choose(identities: readonly Identity[], role: string, trust: Trust | un
     {};
   throw new NoKeyError(
     refusal === undefined
-      ? 'the order needs a signature, and neither ssh-agent nor ~/.ssh has a key (name one with -identity)'
+      ? 'the command needs a signature, and neither ssh-agent nor ~/.ssh has a key (name one with -identity)'
       : `${refusal} (see "tserf operators", or name another key with -identity)`,
   );
 }

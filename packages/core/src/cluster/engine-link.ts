@@ -163,7 +163,7 @@ export class EngineLink {
 
   #engineEnded(cause: Error | undefined): void {
     if (this.#shuttingDown !== undefined) this.#finish(this.#eviction ?? shutDownError());
-    else this.#finish(diedOf(cause ?? new Error('its thread ended unexpectedly')));
+    else this.#finish(diedOf(cause ?? new Error('its thread exited unexpectedly')));
   }
 
   /** Rejects everything that is waiting. */

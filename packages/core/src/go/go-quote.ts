@@ -66,10 +66,7 @@ export function goEscape(character: string): string {
   return code < 0x10000 ? `\\u${hex(code, 4)}` : `\\U${hex(code, 8)}`;
 }
 
-/**
- * Go does not escape letters, marks, numbers, punctuation and symbols. The pattern stays in this function, because most
- * programs never need it, and to create it takes 2 ms.
- */
+/** Go does not escape letters, marks, numbers, punctuation and symbols. */
 function isPrintable(character: string): boolean {
   return /^[\p{L}\p{M}\p{N}\p{P}\p{S}]$/u.test(character);
 }

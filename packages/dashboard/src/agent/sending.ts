@@ -16,7 +16,7 @@ export function useSending() {
 
   async function follow(kind: Run['kind'], body: object, signal: AbortSignal): Promise<void> {
     let run: Run | undefined;
-    let failure = 'the connection to the agent has ended, so answers may be missing';
+    let failure = 'the connection to the agent was closed, so answers may be missing';
     try {
       for await (run of stream<Run>(kind, { body, signal })) setState({ run });
     } catch (error) {

@@ -41,9 +41,9 @@ export function MapView() {
         <Summary centre={centre} />
       </Headline>
       <p class="lead">
-        The further a node is from the centre, the longer a round trip takes, as estimated from the
+        The further a node is from the center, the longer a round trip takes, as estimated from the
         agents’ probes. {tag && `Nodes with the same “${tag}” lie side by side. `}A click moves the
-        centre.
+        center.
         {unmeasured.length > 0 && (
           <>
             {' '}

@@ -80,7 +80,7 @@ function Tip({
   spot: Spot;
   confirmedMs: number | undefined;
 }) {
-  const distance = ms === undefined ? 'the centre' : `${latency(ms)} away`;
+  const distance = ms === undefined ? 'the center' : `${latency(ms)} away`;
   return (
     <div
       class="tip"

@@ -28,7 +28,7 @@ export const activityText = ({ nodes }: Rollout) =>
 export function progressText(rollout: Rollout): string {
   const all = participants(rollout);
   const have = all.filter(({ state }) => ['done', 'checking', 'unchanged'].includes(state)).length;
-  if (all.length === 0) return 'no node has begun';
+  if (all.length === 0) return 'no node has started';
   return `${figure(have)} of ${count(all.length)} ${have === 1 ? 'has' : 'have'} it`;
 }
 

@@ -2,18 +2,11 @@ export const minuteMs = 60_000;
 export const hourMs = 60 * minuteMs;
 export const dayMs = 24 * hourMs;
 
-/** Sorts `web-2` before `web-10`. `Intl` would do this, too, but takes longer to start than the whole page. */
-export function naturalOrder(a: string, b: string): number {
-  const one = sortable(a);
-  const other = sortable(b);
-  return one < other ? -1 : Number(one > other);
-}
-
-const sortable = (text: string) =>
-  text.toLowerCase().replace(/\d+/g, (digits) => digits.padStart(12, '0'));
+/** Sorts `web-2` before `web-10`. */
+export const naturalOrder = new Intl.Collator('en', { numeric: true }).compare;
 
 /** `1,000` */
-export const figure = (value: number) => String(value).replace(/\B(?=(\d{3})+$)/g, ',');
+export const figure = (value: number) => value.toLocaleString('en');
 
 /** `1 node`, `2 nodes` */
 export const count = (value: number, noun = 'node') =>

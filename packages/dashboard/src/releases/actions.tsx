@@ -39,7 +39,7 @@ function askToStop(app: App, { id, version }: Rollout): void {
   const goesBack = spec !== undefined && spec.version !== version;
   openDialog({
     title: `Stop the rollout of ${releaseName(name, version)}?`,
-    text: `Nodes finish what they have begun.${goesBack ? ` Those that have ${version} then return to ${spec.version}, and restart their service.` : ''}`,
+    text: `Nodes finish their current step.${goesBack ? ` Those that have ${version} then return to ${spec.version}, and restart their service.` : ''}`,
     command: commandLine(`${commandOf(app)} unlock`, [], name),
     action: action(goesBack ? 'Stop and roll back' : 'Stop the rollout', 'stop', {
       app: name,

@@ -183,7 +183,7 @@ async function refuseEnded(docker: Docker, { name, containerId }: ClusterNode): 
   if (State.Running) return;
   const log = await container.logs({ stdout: true, stderr: true, tail: 20 });
   const lines = textOf(log).trimEnd();
-  const text = `the agent of ${name} has ended with exit code ${State.ExitCode}`;
+  const text = `the agent of ${name} exited with code ${State.ExitCode}`;
   throw new OperationError('FAILED', lines === '' ? text : `${text}:\n${lines}`);
 }
 

@@ -19,7 +19,7 @@ export const command = defineEngineCommand({
   usage: 'docker cluster chaos [options] name pause|kill|cut|lossy|heal [node ...]',
   description: [
     'Rehearses a failure: lets nodes fail, shows when each of the others notices, repairs the nodes, and shows when they are seen alive again.',
-    '"pause" stops the processes of a node, as a machine without free CPU would. "kill" ends them without a goodbye. "cut" separates the chosen nodes from the others, and "lossy" loses some of the packets between them. With -keep, the nodes stay like that until "heal".',
+    '"pause" stops the processes of a node, as a machine without free CPU would. "kill" kills them without a graceful leave. "cut" separates the chosen nodes from the others, and "lossy" loses some of the packets between them. With -keep, the nodes stay like that until "heal".',
     '"cut" and "lossy" need root, iptables and nsenter on the machine of the engine. Their rules are in the containers\' own network, so they disappear with the containers.',
     'What the agents notice is read from their logs, so their log level must be INFO or lower, as it is by default.',
   ],

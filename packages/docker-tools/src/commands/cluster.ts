@@ -34,7 +34,7 @@ const scale = defineEngineCommand({
   usage: 'docker cluster scale -n=N [options] name',
   description: [
     'Creates more containers like the first ones, or lets the last ones leave and removes them. Returns when every agent sees all members alive.',
-    'If there is a setup.db about the cluster in this folder, it is updated.',
+    'If there is a setup.db about the cluster in the current directory, it is updated.',
   ],
   flags: { n: integer('N', 'The new number of nodes.'), ...makingFlags },
   examples: [['tserf docker cluster scale lab -n 5', 'Let a cluster have five nodes.']],
@@ -56,8 +56,8 @@ const scale = defineEngineCommand({
 const heal = defineEngineCommand({
   usage: 'docker cluster heal [options] name',
   description: [
-    'Starts the containers that have stopped, creates those again that have been removed, and ends what "tserf docker cluster chaos" has done. Returns when every agent sees all members alive.',
-    'If there is a setup.db about the cluster in this folder, it is updated: restarted containers have other interfaces.',
+    'Starts the containers that have stopped, creates those again that have been removed, and undoes what "tserf docker cluster chaos" has done. Returns when every agent sees all members alive.',
+    'If there is a setup.db about the cluster in the current directory, it is updated: restarted containers have other interfaces.',
   ],
   flags: makingFlags,
   async run(context, world) {

@@ -15,7 +15,7 @@ const build = defineEngineCommand({
     ),
     base: text(
       'IMAGE',
-      "An image with Node.js. It needs Alpine's apk, or a program tini. Default: node:24-alpine.",
+      "An image with Node.js. It needs Alpine's apk, or tini. Default: node:24-alpine.",
     ),
     t: list('NAME', 'A name for the image. Default: tserf:VERSION.'),
   },

@@ -55,7 +55,7 @@ const own = defineCommandGroup({
   name: 'docker',
   description: [
     'Runs clusters of tserf or Serf in Docker containers, on this machine or another, and looks at their network.',
-    'All other commands are passed on to the program "docker": "tserf docker run ..." is the same as "docker run ...". Of "image" and "network", only "image build -tserf" and "network ls" belong to tserf.',
+    'All other commands are passed on to the docker CLI: "tserf docker run ..." is the same as "docker run ...". Of "image" and "network", only "image build -tserf" and "network ls" belong to tserf.',
   ],
   usageCode: 2,
   commands: ownCommands,
@@ -63,7 +63,7 @@ const own = defineCommandGroup({
 
 const elsewhere: Command = {
   flags: {},
-  help: async (args = []) => `This command is part of the program docker: docker ${args[0]} --help`,
+  help: async (args = []) => `This command is part of the docker CLI: docker ${args[0]} --help`,
   async run(args, { io }) {
     const { passOnToDocker } = await import('./common/pass-on.js');
     return passOnToDocker(args, io);

@@ -20,7 +20,7 @@ import { readKeyFile } from './common/making.js';
 export const command = defineEngineCommand({
   usage: 'docker listen [options] [container ...]',
   description: [
-    'Shows the packets of containers live, and what the gossip in them says: pings, acks, suspicions, events, queries. Ends after -count packets, after -timeout, with Ctrl-C, or when the containers have stopped.',
+    'Shows the packets of containers live, and what the gossip in them says: pings, acks, suspicions, events, queries. Exits after -count packets, after -timeout, with Ctrl-C, or when the containers have stopped.',
     'A single container is heard at the interface of this machine that leads to it, several at the bridge of their network. Nothing runs in the containers. Needs root, tcpdump, and the engine on this machine.',
     'Encrypted gossip is readable if "tserf docker cluster up" has created the cluster, or with -key-file.',
   ],
@@ -31,10 +31,10 @@ export const command = defineEngineCommand({
     ),
     between: bool('Show only packets from one of the containers to another.', false),
     filter: text('EXPRESSION', "Which packets to show, in tcpdump's language.", 'port 7946'),
-    count: integer('N', 'End after this number of packets.'),
+    count: integer('N', 'Exit after this number of packets.'),
     timeout: duration(
       'DURATION',
-      'End after this time; 0 continues until Ctrl-C. Default: 30s.',
+      'Exit after this time; 0 continues until Ctrl-C. Default: 30s.',
       30_000,
     ),
     stats: bool(

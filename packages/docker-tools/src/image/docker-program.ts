@@ -42,13 +42,13 @@ export async function runDocker(
     child.once('error', reject).once('close', resolve);
   }).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== 'ENOENT') throw toOperationError(error);
-    throw new OperationError('UNREACHABLE', 'the program docker is not installed', {
+    throw new OperationError('UNREACHABLE', 'the docker CLI is not installed', {
       cause: error,
       remedy: 'install it to build and download images: https://docs.docker.com/engine/install',
     });
   });
   if (code === 0) return;
-  const reason = printed.trim().split('\n').at(-1) || `docker has ended with exit code ${code}`;
+  const reason = printed.trim().split('\n').at(-1) || `docker exited with code ${code}`;
   throw new OperationError('FAILED', reason);
 }
 

@@ -37,7 +37,7 @@ export async function captureFrames(
       if (/permission|not permitted/i.test(messages)) {
         return new OperationError('UNREACHABLE', messages.trim(), { remedy: 'run this as root' });
       }
-      return new OperationError('FAILED', messages.trim() || `tcpdump has ended with ${code}`);
+      return new OperationError('FAILED', messages.trim() || `tcpdump exited with ${code}`);
     },
     (error: Error) =>
       new OperationError('FAILED', `tcpdump does not start: ${error.message}`, {

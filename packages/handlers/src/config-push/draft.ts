@@ -122,7 +122,7 @@ export class Draft {
     await rm(this.path, { force: true });
     const file = await open(this.path, 'wx', 0o600).catch((cause) => {
       if (errorCode(cause) !== 'ENOENT') throw cause;
-      throw new Error(`there is no folder ${dirname(this.path)}`, { cause });
+      throw new Error(`there is no directory ${dirname(this.path)}`, { cause });
     });
     try {
       // Before the content is written: only those who may read the target can read it.
@@ -177,7 +177,9 @@ async function overwrite(path: string, file: FileHandle, content: Uint8Array): P
 /** A file keeps its owner, and there any user could create it first, or a link in its place. */
 async function refusePublicFolder(folder: string): Promise<void> {
   if (((await statOf(folder))?.mode ?? 0) & 0o002)
-    throw new Error(`all users may create files in ${folder} (choose another folder for a secret)`);
+    throw new Error(
+      `all users may create files in ${folder} (choose another directory for a secret)`,
+    );
 }
 
 /** Resolves to the path if there is no link. */

@@ -32,7 +32,7 @@ export function fileItem(path: string, host: FileItemHost): FileItem | string {
   const { options } = host.context;
   if (trustFileAt(path, host.context))
     return options.unsigned
-      ? `${path} needs a signed order, and this node has the option 'unsigned'`
+      ? `${path} needs a signed command, and this node has the option 'unsigned'`
       : (pathProblem(path) ?? new FileItem(path, ruleSchema.parse({ path }), host));
   const rule = ruleFor(path, options);
   if (rule !== undefined) return pathProblem(path) ?? new FileItem(path, rule, host);
@@ -69,7 +69,7 @@ class FileItem implements Item {
   async refuses({ resource, content }: Order): Promise<string | undefined> {
     const rule = this.#rule;
     const { data, error } = fileContentSchema.safeParse(content);
-    if (error !== undefined) return `this node cannot read the order: ${problemsOf(error)}`;
+    if (error !== undefined) return `this node cannot read the spec: ${problemsOf(error)}`;
     if (data.isTemplate && trustFileAt(resource, this.#host.context))
       return `${resource} cannot be a template, because members choose their own tags`;
     for (const name of ['validate', 'reload'] as const) {
@@ -95,7 +95,7 @@ class FileItem implements Item {
     // Any member can make a rollout fail, and would so bring back the keys that it removes.
     const wouldChange = order === undefined ? before !== undefined : current !== keyOf(order);
     if (context.isGoingBack && wouldChange && trustFileAt(this.#rule.path, this.#host.context))
-      throw new Error('this file never goes back by itself (push the one that you want)');
+      throw new Error('this file is never rolled back automatically (push the one that you want)');
     if (order === undefined) return this.#file.putBack();
     if (context.isGoingBack) {
       // A template may have another result by now.
@@ -143,7 +143,7 @@ class FileItem implements Item {
     const { context, key } = this.#host;
     // Otherwise, any member could order the same secret with another owner, or other commands.
     if (context.options.unsigned || context.operators?.policy.signatures !== 'require')
-      return "this node takes no secrets, because it takes unsigned orders (set 'signatures: require')";
+      return "this node takes no secrets, because it accepts unsigned commands (set 'signatures: require')";
     if (isTemplate) return 'a secret cannot be a template';
     if (trustFileAt(path, context)) return `${path} cannot be a secret`;
     if (mode?.endsWith('0') === false)

@@ -37,5 +37,5 @@ export async function refuseOlder(order: Order, path: string, next: Uint8Array):
   const present = await readFile(path).catch(() => Buffer.alloc(0));
   const [, time = ''] = [...present.toString('latin1').matchAll(stampLine)].at(-1) ?? [];
   if (Date.parse(time) >= order.atMs && !present.equals(next))
-    throw new Error('the file here is newer than the order (to replace it, push again)');
+    throw new Error('the file here is newer than the pushed one (to replace it, push again)');
 }

@@ -62,7 +62,7 @@ export class ContainerItem implements Item {
 
   async refuses({ version, content }: Order): Promise<string | undefined> {
     if (!contentSchema.safeParse(content).success)
-      return `${this.#app} runs in a container, and the order is for an archive`;
+      return `${this.#app} runs in a container, and the spec is for an archive`;
     return versionProblem(version);
   }
 

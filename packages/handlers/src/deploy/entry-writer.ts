@@ -63,7 +63,7 @@ export class EntryWriter {
         this.#links.set(path, linkpath);
         break;
       default:
-        throw new Error(`${entry.path} is not a file, folder or link (${type})`);
+        throw new Error(`${entry.path} is not a file, directory or link (${type})`);
     }
     entry.resume();
   }
@@ -83,7 +83,7 @@ export class EntryWriter {
 
   #placeOf(path: string): string {
     if (isAbsolute(path) || path.split('/').includes('..'))
-      throw new Error(`the archive has a path out of its folder: ${path}`);
+      throw new Error(`the archive has a path outside its directory: ${path}`);
     return resolve(this.#folder, path);
   }
 
@@ -124,7 +124,7 @@ function checkLink(folder: string, link: string, target: string, places: readonl
   if (!isUnclear && places.some((each) => `${place}${sep}`.startsWith(join(each, sep)))) return;
   const name = relative(folder, link);
   const remedy = "the option 'links' can allow it";
-  throw new Error(`the archive has a link out of its folder: ${name} → ${target} (${remedy})`);
+  throw new Error(`the archive has a link outside its directory: ${name} → ${target} (${remedy})`);
 }
 
 /** Undefined when a link leads nowhere. */

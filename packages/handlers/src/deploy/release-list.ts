@@ -5,17 +5,13 @@ import type { Version } from '@tserf/rollout';
 import { unlessMissing } from '../shared/unless-missing.js';
 import { nameSchema } from './options.js';
 
-const releaseSchema = z
-  .object({
-    version: nameSchema,
-    /** As in its order. */
-    content: z.record(z.string(), z.unknown()).optional(),
-    /** Releases of version 0.1 have this instead: the SHA-256 of their archive. */
-    sha256: z.string().optional(),
-    /** A good release has been healthy. The others are deleted when the next release is prepared. */
-    state: z.enum(['prepared', 'tried', 'good']).default('good'),
-  })
-  .transform(({ sha256, content = { file: { sha256 } }, ...release }) => ({ ...release, content }));
+const releaseSchema = z.object({
+  version: nameSchema,
+  /** As in its order. */
+  content: z.record(z.string(), z.unknown()),
+  /** A good release has been healthy. The others are deleted when the next release is prepared. */
+  state: z.enum(['prepared', 'tried', 'good']),
+});
 
 const fileSchema = z.object({
   /** The newest comes last. */

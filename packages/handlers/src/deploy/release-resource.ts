@@ -71,7 +71,7 @@ export class ReleaseItem implements Item {
 
   async refuses({ version, content }: Order): Promise<string | undefined> {
     const { data, success } = contentSchema.safeParse(content);
-    if (!success) return `${this.#app} is installed from archives, and the order has none`;
+    if (!success) return `${this.#app} is installed from archives, and the spec has none`;
     const problem = versionProblem(version);
     if (problem !== undefined) return problem;
     const current = this.#current;

@@ -78,7 +78,7 @@ export class Jobs {
   #refusal(order: SignedCommand, ticket: string): string | undefined {
     const { options, self } = this.#context;
     const terms = termsSchema.safeParse(order).data;
-    if (terms === undefined) return 'the order cannot be read';
+    if (terms === undefined) return 'the command cannot be read';
     const refusal = ticketRefusal(order, self.name, ticket);
     if (refusal !== undefined) return refusal;
     if (!isAllowed(terms.commandLine, options.allow))

@@ -5,7 +5,7 @@ export const optionsSchema = z.strictObject({
     .array(z.string().min(1))
     .optional()
     .describe('The only commands that may run. `*` stands for a plain word. Default: all.'),
-  time_limit: duration('1h').describe('A command is ended after this time.'),
+  time_limit: duration('1h').describe('A command is killed after this time.'),
 });
 
 /** Has no meaning for a shell, is no flag, and leads into no parent folder. */

@@ -100,7 +100,7 @@ test('writes a secret in place only if the file is private already', async () =>
 });
 
 test('names what is in the way', async () => {
-  await expect(replace(join(folder, 'none', 'app.conf'))).rejects.toThrow('there is no folder');
+  await expect(replace(join(folder, 'none', 'app.conf'))).rejects.toThrow('there is no directory');
   await expect(replace(folder)).rejects.toThrow(`${folder} is not a file`);
   await expect(replace(join(folder, 'a'), { owner: 'no-such-user' })).rejects.toThrow('chown');
   refuseRename('EXDEV');

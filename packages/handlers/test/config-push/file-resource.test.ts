@@ -243,9 +243,9 @@ test('does not accept a file that the configuration does not allow', () => {
 
 test.each<[string, Rule, Partial<FileContent> & { readonly more?: string }]>([
   ["does not accept the command 'reboot' (add it as 'reload' to /*.yaml", {}, { reload: 'reboot' }],
-  ['cannot read the order: mode must be three octal digits', {}, { mode: '4755' }],
-  ['cannot read the order: owner must be', {}, { owner: 'root; reboot' }],
-  ['cannot read the order: Unrecognized key', {}, { more: '' }],
+  ['cannot read the spec: mode must be three octal digits', {}, { mode: '4755' }],
+  ['cannot read the spec: owner must be', {}, { owner: 'root; reboot' }],
+  ['cannot read the spec: Unrecognized key', {}, { more: '' }],
 ])('says that the node %s', async (problem, rule, content) => {
   expect(await open(rule).refuses(await order('', content))).toContain(problem);
 });
@@ -272,7 +272,7 @@ test('the operators file neither goes back, nor is a copy of it replaced by an o
   await push('# without Bob', 2_000);
   await becomeNewNode();
 
-  await expect(push('# with Bob', 1_000)).rejects.toThrow('newer than the order');
+  await expect(push('# with Bob', 1_000)).rejects.toThrow('newer than the pushed one');
   await push('# without Bob', 2_000);
   await becomeNewNode();
   await push(`${await read()}# with Carol\n`, 3_000);

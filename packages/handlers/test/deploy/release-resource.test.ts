@@ -221,22 +221,6 @@ describe('keeps releases', () => {
       /releases\/mine is from no deploy: move it away/,
     );
   });
-
-  test('also those of version 0.1', async () => {
-    const order = orderFor('1.6');
-    mkdirSync(join(folder, 'releases', '1.6'), { recursive: true });
-    symlinkSync('releases/1.6', join(folder, 'current'));
-    const sha256 = (order.content as { file: { sha256: string } }).file.sha256;
-    const list = ['1.5', '1.6'].map((version) => ({ version, sha256, sinceMs: 1 }));
-    writeFileSync(join(folder, 'releases.json'), JSON.stringify({ releases: list }));
-    const resource = open();
-
-    await deploy(resource, order);
-    await resource.place(undefined, context);
-
-    expect(readlinkSync(join(folder, 'current'))).toBe('releases/1.6');
-    expect(await resource.refuses(orderFor('1.6', 'other'))).toMatch('other content');
-  });
 });
 
 test('a version stands for one content, unless the node went back from it', async () => {

@@ -189,7 +189,7 @@ test.each<[string, HeaderData]>([
 });
 
 test.each<[string, () => void]>([
-  ['pipe is not a file, folder or link', () => craft({ type: 'FIFO', path: 'pipe' })],
+  ['pipe is not a file, directory or link', () => craft({ type: 'FIFO', path: 'pipe' })],
   ['unlink', () => craft({ type: 'SymbolicLink', path: '.', linkpath: '..' })],
   ['compressed twice', () => rewrite((tar) => gzipSync(tar))],
   ['damaged (TAR_BAD_ARCHIVE: Truncated', () => rewrite((tar) => tar.subarray(0, 30_000))],

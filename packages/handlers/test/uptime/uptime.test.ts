@@ -135,7 +135,9 @@ test.each(['', '{"services":', '{"clockMs":-1}', '\0'.repeat(100)])(
     await using handler = await TestHandler.start(uptime, { options, dir: folder });
 
     await vi.waitFor(async () => expect((await services(handler))[0].state).toBe('up'));
-    expect(handler.log.join()).toContain('begins anew: the file is damaged');
+    expect(handler.log.join()).toContain(
+      'resetting the availability history of services: the file is damaged',
+    );
   },
 );
 

@@ -45,7 +45,7 @@ export const orderFlags = {
   ...toFlag,
   canary: integer('N', 'How many nodes go first. If one of them fails, no other node changes.', 1),
   ...batchFlag,
-  'max-failures': integer('N', 'With more failed nodes, all changed nodes go back.', 0),
+  'max-failures': integer('N', 'With more failed nodes, all changed nodes are rolled back.', 0),
   ...signerFlags,
 } satisfies FlagTable;
 
@@ -154,7 +154,7 @@ export function rolloutCommands(kind: RolloutKind) {
   const rollback = defineAgentCommand({
     usage: `${command} rollback [options] ${argument}`,
     description:
-      'Brings back the version before the current one, on all nodes that the last order was for. A second rollback changes nothing.',
+      'Restores the previous version on all nodes that the last rollout targeted. A second rollback changes nothing.',
     flags: { ...batchFlag, ...signerFlags },
     examples: [[`tserf ${command} rollback ${example}`, 'Return to the version before.']],
     failure: 'Error rolling back',
@@ -189,7 +189,7 @@ export function rolloutCommands(kind: RolloutKind) {
   const unlock = defineAgentCommand({
     usage: `${command} unlock [options] ${argument}`,
     description:
-      'Stops the rollout that runs. Its nodes finish what they have begun. The lock of a coordinator that does not answer ends by itself after 30 seconds.',
+      'Stops the running rollout. Its nodes finish their current step. The lease of an unresponsive coordinator expires after 30 seconds.',
     examples: [[`tserf ${command} unlock ${example}`, 'Stop the rollout that runs.']],
     failure: 'Error unlocking',
     async run(context, client) {
@@ -210,7 +210,7 @@ export function rolloutCommands(kind: RolloutKind) {
   const forget = defineAgentCommand({
     usage: `${command} forget [options] ${argument}`,
     description:
-      'Ends the management on all nodes. What they have stays as it is. Nodes that return or join later do not get it.',
+      'Stops managing it on all nodes. What is installed stays in place. Nodes that return or join later do not get it.',
     flags: signerFlags,
     examples: [[`tserf ${command} forget ${example}`, 'Leave it to others.']],
     failure: 'Error forgetting',
@@ -229,7 +229,7 @@ export function rolloutCommands(kind: RolloutKind) {
     rollback: ['Returns to the version before', async () => rollback],
     status: ['Shows what each node has', async () => status],
     unlock: ['Stops the rollout that runs', async () => unlock],
-    forget: ['Ends the management', async () => forget],
+    forget: ['Stops managing it', async () => forget],
   } as const;
 }
 

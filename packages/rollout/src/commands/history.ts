@@ -42,7 +42,7 @@ export const command = defineCommand({
   flags: {
     since: duration(
       'DURATION',
-      'Only what ended in this time, such as 24h. Default: a week, and everything for -verify.',
+      'Only what finished within this time, such as 24h. Default: a week, and everything for -verify.',
     ),
     ...verifyFlags,
     ...agentFlags,

@@ -11,12 +11,12 @@ const words: Readonly<Record<Node['state'], string>> = {
   waiting: 'waiting',
   working: 'changing',
   checking: 'checked once more',
-  undoing: 'going back',
+  undoing: 'rolling back',
   done: 'done',
   unchanged: 'has it already',
   failed: 'failed',
-  undone: 'went back',
-  'undo failed': 'could not go back',
+  undone: 'rolled back',
+  'undo failed': 'rollback failed',
   absent: 'left out',
 };
 
@@ -83,10 +83,10 @@ function summaryOf(progress: Progress): string {
   const undone = count('undone');
   const reason = showText(end?.reason ?? '');
   if (end?.result === 'interrupted')
-    return `${title} was interrupted: ${reason}\nThe nodes finish what they have begun, and then return to what is wanted. To change that, repeat the command.`;
+    return `${title} was interrupted: ${reason}\nThe nodes finish their current step, and then return to the desired state. To change that, repeat the command.`;
   if (end?.result === 'succeeded') return `${title} succeeded on ${countNodes(current)}`;
   if (failed === 0) return `${title} failed: ${reason}`;
-  const others = undone === 0 ? 'no other node has changed' : `${countNodes(undone)} went back`;
+  const others = undone === 0 ? 'no other node has changed' : `${countNodes(undone)} rolled back`;
   return `${title} failed on ${countNodes(failed)}; ${others}`;
 }
 

@@ -97,7 +97,7 @@ export async function giveOrder<Answer>(
 async function waitUntil(atMs: number, tell: (text: string) => void): Promise<void> {
   const aheadMs = atMs - Date.now();
   const ahead = formatGoDuration(Math.ceil(aheadMs / 1_000) * 1_000);
-  const problem = `the last order is ${ahead} in the future (is the clock of this machine or of its signer wrong?)`;
+  const problem = `the last signed command is ${ahead} in the future (is the clock of this machine or of its signer wrong?)`;
   if (aheadMs > commandLifetimeMs) throw new CommandError(problem);
   if (aheadMs > 1_000) tell(`Waiting, because ${problem}`);
   while (Date.now() < atMs) await pause(atMs - Date.now());

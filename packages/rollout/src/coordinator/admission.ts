@@ -89,12 +89,14 @@ export class Intake {
   /** Each receiver checks the order again. This check keeps a bad one from taking their locks. */
   async signed(text: string): Promise<Wish & { readonly signed: Order }> {
     const given = readOrder(text);
-    if (given === undefined) throw new Error('the order cannot be read');
+    if (given === undefined) throw new Error('the command cannot be read');
     const { order, receipt } = splitReceipt(given);
     const { refusal, signer = order.by } = await this.#guard.check(order);
     if (refusal !== undefined) throw new Error(refusal);
     if (this.#host.clockMs() - order.atMs > commandLifetimeMs)
-      throw new Error('the order has expired (is the clock of the agent or of the signer wrong?)');
+      throw new Error(
+        'the command has expired (is the clock of the agent or of the signer wrong?)',
+      );
     return { ...order, by: signer, signed: order, receipt };
   }
 

@@ -202,7 +202,7 @@ export class Rollout {
     const count = this.#nodes.length;
     const locked = this.#nodes.filter((node) => node.isMine).length;
     if (locked <= count / 2)
-      throw new EarlyEnd('failed', `only ${locked} of ${count} receivers answer`);
+      throw new EarlyEnd('failed', `only ${locked} of ${count} targets answer`);
     this.#order ??= await this.#newOrder(content);
     await this.#invite(this.#order);
   }
@@ -221,7 +221,7 @@ export class Rollout {
     const refusal = others.find(({ report }) => report?.refuses !== undefined);
     const reason =
       refusal === undefined
-        ? 'no living member has these tags and the plugin'
+        ? 'no live member has these tags and the plugin'
         : `${refusal.name} says: ${refusal.report?.refuses}`;
     throw new EarlyEnd('failed', reason);
   }
@@ -255,7 +255,7 @@ export class Rollout {
     const known = [...wanted, ...this.#nodes.flatMap(({ has }) => has ?? [])];
     const isNews = await this.#book.learn(wanted.map(({ text }) => text));
     if ((isRollback || signed) && isNews)
-      throw new EarlyEnd('failed', 'this agent has just heard of a newer order: try again');
+      throw new EarlyEnd('failed', 'this agent has just heard of a newer spec: try again');
     if (signed !== undefined) return signed;
     return writeOrder({
       ...this.#wish,
@@ -276,7 +276,7 @@ export class Rollout {
       if (report === undefined || !node.isMine) node.leaveOut(node.silence);
       else if (report.refuses !== undefined) node.refuse(report.refuses);
       else if (wanted !== undefined && compare(wanted, order) > 0)
-        node.leaveOut(`a newer order wants ${wanted.version} here`);
+        node.leaveOut(`a newer spec requires ${wanted.version} here`);
       else if (isCatchUp && report.isLater)
         node.leaveOut('it has just failed here, and is tried again later');
       // An order also repairs what somebody has changed on the node, and starts a service that is down.
@@ -339,7 +339,7 @@ export class Rollout {
     node.follow();
     const isOver = (what: string) => new EarlyEnd('interrupted', `${name} ${what}`);
     if (node.state !== 'absent' && wanted !== undefined && compare(wanted, order) > 0)
-      throw isOver(`got a newer order, for ${wanted.version}`);
+      throw isOver(`got a newer spec, for ${wanted.version}`);
     const hasIt = node.state === 'done' || node.state === 'unchanged';
     if (hasIt && !isSame(has, order)) throw isOver('has another version by now');
     const { owner } = report;

@@ -67,8 +67,8 @@ export class Guard {
   async refusal(message: WorkMessage, order: Order, wanted?: Order): Promise<string | undefined> {
     const { operators } = this.#host;
     const { rollout, isCatchUp, step } = message;
-    if (order.resource !== message.resource) return 'the order is for something else';
-    if (isCatchUp && step === 'undo') return 'a catch-up undoes nothing';
+    if (order.resource !== message.resource) return 'the command is for something else';
+    if (isCatchUp && step === 'undo') return 'a reconciliation cannot roll back';
     if (operators === undefined) return undefined;
     if (isCatchUp) return this.#catchUpRefusal(message, order, wanted);
     const seen = this.#find(order);
@@ -79,10 +79,10 @@ export class Guard {
     }
     // Going back belongs to the order, even if its key has been revoked since it began.
     if (seen.text === order.text && (step === undefined || step === 'undo')) return undefined;
-    if (seen.end === 'failed') return 'the order has failed before';
+    if (seen.end === 'failed') return 'the command has failed before';
     // Otherwise a coordinator that ends neither of two orders could switch between them for ever.
     if (this.#seenOf(order.resource).some(({ number, end }) => number > order.number && !end))
-      return 'a newer order has begun here';
+      return 'a newer rollout has started here';
     return (await this.check(order)).refusal;
   }
 
@@ -91,7 +91,7 @@ export class Guard {
     if (refusal !== undefined) return refusal;
     if (order.receiptSha256 === undefined || splitReceipt(order).receipt !== undefined)
       return undefined;
-    const reason = 'the order has not succeeded';
+    const reason = 'the command has not succeeded';
     await this.record(order, 'refused', reason);
     return reason;
   }
@@ -101,9 +101,9 @@ export class Guard {
     const refusal = await this.#successRefusal(order);
     if (refusal !== undefined) return refusal;
     const mismatch = (await memberMismatch(order.to))(this.#host.self);
-    if (mismatch !== undefined) return `the order is not for this node: ${mismatch}`;
-    if (wanted === undefined) return 'the order is too old';
-    if (jsonOf(wanted) !== jsonOf(order)) return `a newer order wants ${wanted.version} here`;
+    if (mismatch !== undefined) return `the command is not for this node: ${mismatch}`;
+    if (wanted === undefined) return 'the command is too old';
+    if (jsonOf(wanted) !== jsonOf(order)) return `a newer spec requires ${wanted.version} here`;
     if (step === undefined || this.#find(order)?.rollout !== undefined) return undefined;
     await this.#note(order, { rollout, end: 'succeeded' });
     const { refusal: lack } = await this.#verify(order);
@@ -173,14 +173,14 @@ export class Guard {
   async #problem(order: Order): Promise<string | undefined> {
     const { resource, version } = order;
     // So an order can never outrank one that is signed later.
-    if (order.number !== order.atMs) return 'the number of the order is not its time';
+    if (order.number !== order.atMs) return 'the number of the spec differs from its timestamp';
     // What the signer had to take from the coordinator must have been signed before.
     const basis = basisOf(order);
     if (order.isKept && !(await this.originalOf(resource, order, basis)))
       return `no present operator has signed the content of ${version}: send it again`;
     const undone = basis.filter((each) => hasSameReceivers(each, order));
     if (order.isRollback && !(await this.#firstSigned(resource, undone)))
-      return `no present operator has signed an order for these nodes: order ${version} itself`;
+      return `no current operator has signed this version for these nodes: roll out ${version} explicitly`;
     return undefined;
   }
 

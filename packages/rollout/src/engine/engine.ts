@@ -216,7 +216,7 @@ export class Rollouts {
 
   #refuseUnsigned({ resource, signed }: Wish): void {
     if (signed === undefined && this.intake.rule(resource)?.signatures === 'require')
-      throw new Error('this cluster takes signed orders only: give it on the command line');
+      throw new Error('this cluster accepts only signed commands: use the command line');
   }
 
   async #obey(message: LockMessage): Promise<Answer> {
@@ -283,7 +283,7 @@ export class Rollouts {
     const entry = await rollout.run();
     const { result, version, reason = '' } = entry;
     if (action === 'reconcile')
-      this.#host.log.debug(`catch-up ${resource} ${version} ${result} ${reason}`);
+      this.#host.log.debug(`reconcile ${resource} ${version} ${result} ${reason}`);
     const hasChanged = entry.nodes.length > 0;
     // A failure before any node got the order, such as a misspelt name, concerns only the person who sees it.
     const hasFailed = result !== 'succeeded' && rollout.progress.order !== undefined;

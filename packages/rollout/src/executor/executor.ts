@@ -217,7 +217,7 @@ export class Receiver {
   #obstacle(order: Order): string | undefined {
     const wanted = this.#wanted();
     if (wanted !== undefined && compare(order, wanted) < 0)
-      return `a newer order wants ${wanted.version} here`;
+      return `a newer spec requires ${wanted.version} here`;
     const { id, againMs = 0, reason } = this.#failure ?? {};
     return id === order.id && againMs > this.#host.nowMs() ? reason : undefined;
   }

@@ -141,7 +141,11 @@ export class ItemChanger {
     if (failure !== undefined)
       throw await this.#goBack(next, new StepError(failure.message, failure.output), job);
     if (isTriedOut && trying.phase === 'place')
-      throw await this.#goBack(firstTry(this.#has), 'the agent ended twice while it changed', job);
+      throw await this.#goBack(
+        firstTry(this.#has),
+        'the agent exited twice during the change',
+        job,
+      );
     await this.#change(next, job);
   }
 
@@ -224,7 +228,7 @@ export class ItemChanger {
     const { signal } = this.#host;
     // A plugin that stops has no time for it. The next start does it.
     if (signal.aborted) return failure;
-    const enter = (phase: string) => job.enter(`going back: ${phase}`);
+    const enter = (phase: string) => job.enter(`rolling back: ${phase}`);
     let outcome =
       order === undefined
         ? 'it was the first version; if it replaced something, that is back'

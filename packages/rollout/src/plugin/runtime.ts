@@ -302,7 +302,7 @@ export class RolloutPlugin {
     const answers = await this.#ask({ type: 'tried', resource, rollout }, coordinator);
     const tried = readOrder(answers.get(coordinator)?.orders?.[0]);
     if (tried === undefined)
-      throw new Error(`${coordinator} does not have this order: give it again in a terminal`);
+      throw new Error(`${coordinator} does not have this spec: repeat the command in a terminal`);
     const { to, plan, version, content, isRollback } = tried;
     const fetchContent = async () => content;
     return this.rollouts.begin({ resource, to, by, plan, version, isRollback, fetchContent })
@@ -357,7 +357,6 @@ async function mayRead(orders: readonly Order[], sha256: string, member: SerfMem
   return false;
 }
 
-/** Versions that tserf 0.1 has installed have no complete reference to their file. */
 const fileSchema = z.object({ content: z.object({ file: z.object({ sha256: z.string() }) }) });
 
 /** The SHA-256 of the file of a version. */

@@ -177,7 +177,7 @@ test.each([
   const { nodes, ops, until } = await runningCluster(3);
   for (const node of nodes.slice(0, count))
     node.refusal =
-      'the order is 1h0m0s in the future (is the clock of this node or of the signer wrong?)';
+      'the command is 1h0m0s in the future (is the clock of this node or of the signer wrong?)';
 
   const rollout = order(ops, '2');
   await until(() => rollout?.progress.end);

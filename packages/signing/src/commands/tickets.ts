@@ -26,5 +26,5 @@ export function ticketRefusal(
   const x = String(command['ticketKey']);
   const key = { format: 'jwk', key: { kty: 'OKP', crv: 'Ed25519', x } } as const;
   const isValid = verify(null, Buffer.from(node), key, Buffer.from(ticket, 'base64url'));
-  return isValid ? undefined : 'the signer has not sent the order to this node';
+  return isValid ? undefined : 'the signer has not sent the command to this node';
 }

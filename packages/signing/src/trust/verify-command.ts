@@ -32,11 +32,11 @@ export interface Verdict {
  * result does not depend on the node or its clock: `Operators` checks the rest.
  */
 export function verifyCommand(text: string, trust: Trust): Verdict {
-  if (text.length > signedTextLimit) return { refusal: 'the order is too long' };
+  if (text.length > signedTextLimit) return { refusal: 'the command is too long' };
   const { json, signature: bytes } = splitSignedText(text);
-  if (bytes.length === 0) return { refusal: 'the order is not signed' };
+  if (bytes.length === 0) return { refusal: 'the command is not signed' };
   const command = parseCommand(json);
-  if (command === undefined) return { refusal: 'the order cannot be read' };
+  if (command === undefined) return { refusal: 'the command cannot be read' };
   try {
     const signature = readSignature(bytes);
     const key = fingerprintOf(signature.key);
@@ -44,7 +44,7 @@ export function verifyCommand(text: string, trust: Trust): Verdict {
     if (linesFor(signature.key, trust).length === 0)
       return { key, refusal: unknownKey(signature.key) };
     if (!signature.isFor(json, roleFor(command)))
-      return { key, refusal: 'the signature does not match the order' };
+      return { key, refusal: 'the signature does not match the command' };
     return { command, ...checkKey(signature.key, roleFor(command), command.atMs, trust) };
   } catch (error) {
     if (!(error instanceof SshFormatError)) throw error;

@@ -93,18 +93,18 @@ export class Operators {
   async #mismatch(command: SignedCommand, expected: Expected): Promise<string | undefined> {
     const { cluster } = this.policy;
     if (command.cluster !== cluster)
-      return `the order is for the cluster '${command.cluster}', and this is '${cluster}'`;
+      return `the command is for the trust domain '${command.cluster}', and this is '${cluster}'`;
     if (command.action !== expected.action || command.resource !== expected.resource)
-      return 'the order is for something else';
+      return 'the command is for something else';
     const aheadMs = command.atMs - Date.now();
     if (aheadMs > commandLifetimeMs)
-      return `the order is ${timeText(aheadMs)} in the future${clocks}`;
+      return `the command is ${timeText(aheadMs)} in the future${clocks}`;
     return expected.check?.(command);
   }
 
   async #use(command: SignedCommand, text: string, signer: string): Promise<string | undefined> {
     const mismatch = (await memberMismatch(command.to))(this.#host.self());
-    if (mismatch !== undefined) return `the order is not for this node: ${mismatch}`;
+    if (mismatch !== undefined) return `the command is not for this node: ${mismatch}`;
     return expiry(command) ?? this.#host.used.add(command.atMs, splitSignedText(text).json, signer);
   }
 
@@ -123,7 +123,7 @@ export class Operators {
 /** Why it is too late to begin a command; undefined if it is not. */
 export function expiry({ atMs, expiresMs }: SignedCommand): string | undefined {
   const lateMs = Date.now() - Math.min(expiresMs, atMs + commandLifetimeMs);
-  return lateMs > 0 ? `the order expired ${timeText(lateMs)} ago${clocks}` : undefined;
+  return lateMs > 0 ? `the command expired ${timeText(lateMs)} ago${clocks}` : undefined;
 }
 
 /** Whether a node has refused a command because, by its clock, it has not been signed yet. */

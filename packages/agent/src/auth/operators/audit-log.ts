@@ -1,6 +1,11 @@
 import { appendFile } from 'node:fs/promises';
 import { oneAtATime, printable, systemErrorText } from '@tserf/core/internal';
-import { type AuditEntry, type AuditRecord, recordedResource, splitSignedText } from '@tserf/signing';
+import {
+  type AuditEntry,
+  type AuditRecord,
+  recordedResource,
+  splitSignedText,
+} from '@tserf/signing';
 import { type Log, type LogRecord, logRecord } from '../../system/log/log-record.js';
 import { RareLog } from '../../system/log/rare-log.js';
 
@@ -54,7 +59,7 @@ export class AuditLog {
     // More people may read the log than the audit log, so the other fields of the command stay out of it.
     const what = resource === '' ? action : `${action} ${facts.resource}`;
     const sentence = `${what}${signer ? ` by ${signer}` : ''}${reason ? `: ${reason}` : ''}`;
-    log(level, `agent: Order ${result}: ${printable(sentence)}`);
+    log(level, `agent: Signed command ${result}: ${printable(sentence)}`);
     // JSON leaves these control characters as they are, and people read the file in terminals.
     const line = JSON.stringify(record).replace(
       /[\x7f-\x9f]/g,

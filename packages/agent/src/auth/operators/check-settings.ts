@@ -3,7 +3,7 @@ import { badValue, type ConfigError } from '../../config/config-error.js';
 import type { Settings } from '../../main/config/agent-config.js';
 
 export const needsOperators =
-  "needs the setting 'operators', a file with the SSH keys of the people who may give orders ('tserf init' writes one)";
+  "needs the setting 'operators', a file with the SSH keys of the people who may sign commands ('tserf init' writes one)";
 
 export const needsClusterName = 'needs a name for this cluster';
 
@@ -22,7 +22,7 @@ export async function* operatorProblems(
   }
   if (!settings.trust_domain && !settings.cluster) {
     const reason =
-      'so that orders for other clusters are refused (example: trust_domain: production)';
+      'so that commands signed for other clusters are refused (example: trust_domain: production)';
     yield badValue(['operators'], `'operators' ${needsClusterName}, ${reason}`);
   }
   if (isElsewhere) return;

@@ -1,7 +1,12 @@
 import { join, resolve } from 'node:path';
 import { auditQuery, operatorsQuery } from '@tserf/client/protocol';
 import { errorText } from '@tserf/core/internal';
-import { Operators, type OperatorsReport, type SigningPolicy, readTrustFiles } from '@tserf/signing';
+import {
+  Operators,
+  type OperatorsReport,
+  readTrustFiles,
+  type SigningPolicy,
+} from '@tserf/signing';
 import type { AgentConfig } from '../../main/config/agent-config.js';
 import type { Agent } from '../../node/agent.js';
 import { createFolder } from '../../system/create-dir.js';
@@ -44,7 +49,7 @@ async function openReplayLog(folder: string): Promise<ReplayLog> {
     createFolder(folder, 0o700);
     return await ReplayLog.open(join(folder, '.replay-log'));
   } catch (cause) {
-    const message = `Cannot remember signed orders in data_dir: ${errorText(cause)}`;
+    const message = `Cannot record signed commands in data_dir: ${errorText(cause)}`;
     throw new AgentStartError('SETUP_FAILED', message, { cause });
   }
 }

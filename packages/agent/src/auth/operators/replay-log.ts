@@ -29,7 +29,9 @@ export class ReplayLog {
     });
     const lines = text.split(/(?<=\n)/);
     if (lines.length !== limit || lines.some(({ length }) => length !== lineBytes))
-      throw new Error(`${path} is damaged: delete it when the last order is ten minutes old`);
+      throw new Error(
+        `${path} is damaged: delete it when the last signed command is ten minutes old`,
+      );
     return new ReplayLog(path, lines);
   }
 
@@ -45,12 +47,12 @@ export class ReplayLog {
     const line = start + end;
     const [oldest = ''] = this.#lines.toSorted();
     if (line < oldest || this.#lines.some((each) => each.startsWith(start)))
-      return 'the order was used before';
+      return 'the command was used before';
     // Otherwise a stolen key could fill the file, and the command that revokes it would count as used.
     const expired = timeOf(Date.now() - commandLifetimeMs);
     const own = this.#lines.filter((each) => each > expired && each.endsWith(end));
     if (own.length >= this.#lines.length / 2)
-      return `${signer} has given ${own.length} orders in five minutes: try again later`;
+      return `${signer} has sent ${own.length} signed commands in five minutes: try again later`;
     const index = this.#lines.indexOf(oldest);
     this.#lines[index] = line;
     const file = await open(this.#path, 'r+');

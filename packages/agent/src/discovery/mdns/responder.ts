@@ -64,7 +64,7 @@ export async function startResponder(options: ResponderOptions): Promise<{ stop(
     throw withRemedy(
       new DiscoveryError(reasons, { cause: failures[0] }),
       isTaken
-        ? 'another program does not share UDP port 5353: stop it, or remove -discover'
+        ? 'another process does not share UDP port 5353: stop it, or remove -discover'
         : 'choose a network interface that supports multicast with -mdns-iface, or remove -discover',
     );
   }

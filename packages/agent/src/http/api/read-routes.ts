@@ -54,7 +54,7 @@ export const readRoutes = {
   history: defineRoute({
     method: 'GET',
     path: '/api/history',
-    summary: 'What has happened. Payloads need the right `monitor`.',
+    summary: 'What has happened. Payloads need the permission `monitor`.',
     input: historyRequestSchema,
     output: historySchema,
     async run({ viewers, recorder, budget, rights, response }, request) {
@@ -73,7 +73,7 @@ export const readRoutes = {
   node: defineRoute({
     method: 'GET',
     path: '/api/nodes/{name}',
-    summary: 'The checks, handlers and log of any node. The log needs the right `monitor`.',
+    summary: 'The checks, handlers and log of any node. The log needs the permission `monitor`.',
     input: nodeSchema.pick({ name: true }),
     output: detailSchema,
     async run({ agent, rights }, { name }) {
@@ -93,7 +93,7 @@ function stateFor({ viewers, rights }: Call, refusals: State['refusals']): State
 function visibleApp(app: App, rights: Rights): App {
   const { rollout, kind } = app;
   if (!rollout || rights.may('monitor') || rights.may(`plugin:${rolloutPlugins[kind]}`)) return app;
-  const hidden = `The output is hidden: ${rights.name} lacks the right 'monitor'.`;
+  const hidden = `The output is hidden: ${rights.name} lacks the permission 'monitor'.`;
   const nodes = rollout.nodes.map((node) => (node.output ? { ...node, output: hidden } : node));
   return { ...app, rollout: { ...rollout, nodes } };
 }

@@ -36,6 +36,6 @@ async function rolloutRefusals(agent: Agent): Promise<State['refusals']> {
   if (answers.length === 0) return { rollouts: lack, stop: lack };
   // Stopping a rollout is no order.
   return answers.every(({ value }) => value)
-    ? { rollouts: 'Orders need the signature of an operator' }
+    ? { rollouts: 'This needs the signature of an operator' }
     : {};
 }

@@ -21,7 +21,7 @@ export const rolloutRoutes = {
   rollback: defineRoute({
     ...action,
     path: '/api/rollback',
-    summary: 'Begins to bring back the version before a spec.',
+    summary: 'Starts a rollback to the version before a spec.',
     input: rollbackRequestSchema,
     run: (call, request) =>
       change(call, request.app, ({ name, spec, rollout }) => {
@@ -36,7 +36,7 @@ export const rolloutRoutes = {
   restart: defineRoute({
     ...action,
     path: '/api/restart',
-    summary: 'Begins a rollout again that has failed or was interrupted.',
+    summary: 'Restarts a failed or interrupted rollout.',
     input: rolloutRequestSchema,
     run: (call, request) =>
       change(call, request.app, ({ name, rollout }) => {
@@ -49,7 +49,7 @@ export const rolloutRoutes = {
   stop: defineRoute({
     ...action,
     path: '/api/stop',
-    summary: 'Stops a rollout. Its nodes then return to the version that is wanted.',
+    summary: 'Stops a rollout. Its nodes then return to the desired version.',
     input: rolloutRequestSchema,
     run: (call, request) =>
       change(call, request.app, ({ name, rollout }) => {

@@ -72,7 +72,7 @@ const node = {
     type: 'file',
     flag: 'pidfile=FILE',
     isOwn: true,
-    about: 'File for the process id, written when the agent runs and removed when it ends.',
+    about: 'File for the process id, written when the agent runs and removed when it exits.',
   },
 } as const satisfies SettingTable;
 
@@ -139,7 +139,7 @@ const addresses = {
     type: 'tokens',
     isReloadable: true,
     isOwn: true,
-    about: 'Tokens of clients, each with a name, its SHA-256, and the rights that it gives.',
+    about: 'Tokens of clients, each with a name, its SHA-256, and the permissions it grants.',
     more: 'See [access](access.md#tokens).',
   },
 } as const satisfies SettingTable;
@@ -149,7 +149,7 @@ const joining = {
     field: 'startJoin',
     type: 'texts',
     flag: 'join=ADDR',
-    about: 'Members to join at start. The agent ends with 1 if none answers.',
+    about: 'Members to join at start. The agent exits with 1 if none answers.',
     more: 'Whenever no member is at such an address later, the agent looks the name up again and tries to join.',
   },
   retry_join: {
@@ -221,8 +221,8 @@ const joining = {
     flag: 'data-dir=DIR',
     isOwn: true,
     defaultText: '$STATE_DIRECTORY, or ~/.local/state/tserf',
-    about: 'Folder in which handlers keep what must survive a restart.',
-    more: 'Each node and each handler has a folder of its own in it.',
+    about: 'Directory for handler state that must survive a restart.',
+    more: 'Each node and each handler gets its own subdirectory.',
   },
   rejoin_after_leave: {
     field: 'rejoinAfterLeave',
@@ -234,13 +234,13 @@ const joining = {
     field: 'leaveOnTerminate',
     type: 'boolean',
     isReloadable: true,
-    about: 'SIGTERM leaves the cluster gracefully, instead of ending the agent at once with 1.',
+    about: 'SIGTERM leaves the cluster gracefully, instead of exiting immediately with 1.',
   },
   skip_leave_on_interrupt: {
     field: 'skipLeaveOnInterrupt',
     type: 'boolean',
     isReloadable: true,
-    about: 'SIGINT ends the agent at once with 1, instead of leaving the cluster gracefully.',
+    about: 'SIGINT exits immediately with 1, instead of leaving the cluster gracefully.',
   },
 } as const satisfies SettingTable;
 
@@ -258,7 +258,7 @@ const events = {
     type: 'duration',
     isReloadable: true,
     isOwn: true,
-    about: 'Ends a script of event_handlers that runs longer, with every process that it started.',
+    about: 'Kills the process group of an event_handlers script that runs longer than this.',
   },
   handlers: {
     field: 'handlers',
@@ -319,8 +319,8 @@ const orders = {
     type: 'text',
     isOwn: true,
     isReloadable: true,
-    about: 'File with the SSH keys and the roles of the people who may give orders.',
-    more: 'A change of the file needs no reload. See [signed orders](signed-commands.md).',
+    about: 'File with the SSH keys and roles of the people who may sign commands.',
+    more: 'A change of the file needs no reload. See [signed commands](signed-commands.md).',
   },
   trust_domain: {
     field: 'trustDomain',
@@ -329,7 +329,8 @@ const orders = {
     isOwn: true,
     isReloadable: true,
     isVerbatim: true,
-    about: 'Name of this cluster in signed orders. Orders for other names are refused.',
+    about:
+      'Name of this cluster in signed commands. Commands signed for another trust domain are refused.',
   },
   signatures: {
     field: 'signatures',
@@ -338,21 +339,21 @@ const orders = {
     choices: ['require', 'log'],
     isOwn: true,
     isReloadable: true,
-    about: 'With "log", orders without a valid signature are logged, but carried out.',
+    about: 'With "log", commands without a valid signature are logged, but still executed.',
   },
   revoked_keys: {
     field: 'revokedKeys',
     type: 'text',
     isOwn: true,
     isReloadable: true,
-    about: 'File with public SSH keys, one in each line, whose orders are refused.',
+    about: 'File with revoked public SSH keys, one per line.',
   },
   audit_log: {
     field: 'auditLog',
     type: 'file',
     defaultText: '`NODE/audit.jsonl` in `data_dir`',
     isOwn: true,
-    about: 'File to which each order and its result are appended, as a line of JSON.',
+    about: 'File that records each signed command and its result as a line of JSON.',
   },
   disable_log_sharing: {
     field: 'disableLogSharing',
@@ -490,9 +491,9 @@ export const settingGroups = {
   'Joining and leaving': joining,
   'Events and queries': events,
   Encryption: encryption,
-  'Signed orders': orders,
+  'Signed commands': orders,
   'Amazon EC2': ec2,
-  'Times and behaviour': behaviour,
+  'Timing and behavior': behaviour,
   'Logs and metrics': logging,
 };
 

@@ -51,7 +51,7 @@ export class Channel {
     });
     this.closed = new Promise((resolve) => {
       child.once('error', (error) => resolve(error.message));
-      child.once('close', () => resolve(output.trim() || `${logger} ended`));
+      child.once('close', () => resolve(output.trim() || `${logger} exited`));
     });
   }
 
@@ -107,6 +107,6 @@ function checkDaemon(path: string): Promise<void> {
 async function checkLogger(): Promise<void> {
   const version = await promisify(execFile)(logger, ['--version']).catch(() => undefined);
   if (!version?.stdout.includes('util-linux')) {
-    throw new Error(`the program ${logger} of util-linux is needed to reach the daemon`);
+    throw new Error(`${logger} from util-linux is needed to reach the daemon`);
   }
 }

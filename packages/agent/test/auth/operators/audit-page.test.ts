@@ -21,8 +21,8 @@ test('the audit log is sent only for a fresh order, with the ticket for this nod
   const read = (command: string, node: string) =>
     respond({ text: JSON.stringify({ offset: 0, command, ticket: ticketFor(node) }) });
 
-  expect(await read('', 'web-1')).toBe('{"bytes":"","problem":"the order is not signed"}');
-  expect(await read(sign(Date.now()), 'evil')).toContain('has not sent the order to this node');
+  expect(await read('', 'web-1')).toBe('{"bytes":"","problem":"the command is not signed"}');
+  expect(await read(sign(Date.now()), 'evil')).toContain('has not sent the command to this node');
   expect(await read(sign(Date.now() - 600_000), 'web-1')).toContain('expired');
   expect(await read(sign(Date.now()), 'web-1')).toContain(btoa('log'));
 });

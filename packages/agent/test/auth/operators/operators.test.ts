@@ -57,7 +57,7 @@ test.for([
 test('no order is accepted twice: not at the same time, and not after a restart', async () => {
   const node = await startNode();
   const orders = [1, 2, 3, 4, 5].map((ms) => ada.order({ atMs: Date.now() + ms }));
-  const used = 'the order was used before';
+  const used = 'the command was used before';
 
   for (const order of orders)
     expect(await Promise.all([node.refusal(order), node.refusal(order)])).toEqual([
@@ -78,7 +78,7 @@ test('a forgotten order counts as used, but no signer can crowd out the orders o
   for (const ms of [1, 5]) expect(await add(ms - hour, 'renamed')).toContain('used before');
   for (const ms of [1, 2, 3, 4]) await add(ms, 'thief');
 
-  expect(await add(5, 'thief')).toContain('thief has given 2 orders');
+  expect(await add(5, 'thief')).toContain('thief has sent 2 signed commands');
   expect(await add(0, 'ada')).toBeUndefined();
 });
 
@@ -113,10 +113,10 @@ test("with 'signatures: log', the audit log and syslog say what would be refused
   const { refusal, records, syslog } = await startNode('log');
 
   expect(await refusal('{}')).toBeUndefined();
-  expect(await refusal('{}', true)).toBe('the order is not signed');
+  expect(await refusal('{}', true)).toBe('the command is not signed');
 
   expect(records()).toMatchObject([
-    { node: 'web-1', result: 'tolerated', reason: 'the order is not signed' },
+    { node: 'web-1', result: 'tolerated', reason: 'the command is not signed' },
     { result: 'refused' },
   ]);
   expect(syslog.write.mock.calls[0]?.[0].text).toBe(`audit: ${JSON.stringify(records()[0])}`);
@@ -138,5 +138,5 @@ test('a flood of forged orders neither fills the audit log nor keeps a real one 
 test('no damaged order reaches a handler', async () => {
   const refusals = await fuzz(signedEvents, 5_000);
 
-  expect(refusals.get('the signature does not match the order')).toBeGreaterThan(100);
+  expect(refusals.get('the signature does not match the command')).toBeGreaterThan(100);
 });

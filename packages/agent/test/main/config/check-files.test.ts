@@ -286,7 +286,7 @@ test('a token in place of its SHA-256 is refused and not shown, and so is an unk
 
   const problems = (await checkConfigFiles([file]))[0]?.problems.join('\n');
 
-  expect(problems).toMatch(/must be the SHA-256.*\n.*unknown right 'write'/);
+  expect(problems).toMatch(/must be the SHA-256.*\n.*unknown permission 'write'/);
   expect(problems).not.toContain('hidden');
 });
 

@@ -29,7 +29,7 @@ export function workerHost(listener: HostListener): EngineHost {
   const ended = new Promise<void>((resolve) => {
     worker.once('exit', (code) => {
       resolve();
-      listener.ended(cause ?? (code === 0 ? undefined : new Error(`its thread ended (${code})`)));
+      listener.ended(cause ?? (code === 0 ? undefined : new Error(`its thread exited (${code})`)));
     });
   });
   worker.on('error', (error) => {

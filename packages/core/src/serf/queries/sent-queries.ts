@@ -122,7 +122,7 @@ export class SentQueries {
     }
     const timeoutMs = this.#timeoutMs(request.timeoutMs);
     if (request.isDirect && request.filterNodes.length === 0) {
-      return 'a direct query needs the names of its receivers';
+      return 'a direct query needs the names of its targets';
     }
     const message = this.#message(request, timeoutMs);
     const encoded = encodeSerfMessage(message);

@@ -318,7 +318,7 @@ describe('a direct query', () => {
     expect(alpha.ask('who', direct)).toContainEqual({
       type: 'done',
       request: 1,
-      error: 'a direct query needs the names of its receivers',
+      error: 'a direct query needs the names of its targets',
     });
   });
 });

@@ -27,7 +27,7 @@ export async function passOnToDocker(args: readonly string[], io: Io): Promise<n
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
     const command = ['tserf', 'docker', ...args.slice(0, 1)].join(' ');
-    printLine(io.stderr, `Error: "${command}" needs the program docker, which is not installed`);
+    printLine(io.stderr, `Error: "${command}" needs the docker CLI, which is not installed`);
     printLine(io.stderr, 'What to do: see https://docs.docker.com/engine/install');
     return notFound;
   } finally {

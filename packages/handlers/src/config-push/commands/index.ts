@@ -22,7 +22,7 @@ const fileLimitBytes = 16 * 1_024 * 1_024;
 const send = defineAgentCommand({
   usage: 'push [options] file',
   description: [
-    'Writes a file to the nodes that accept its path, a batch at a time: each validates it, replaces the old file in one step, reloads its service, and checks it. If a node fails, all nodes return to the file that they had. Nodes that are away, or join later, get the file by themselves. Exits with 0 when all living nodes have it.',
+    'Writes a file to the nodes that accept its path, a batch at a time: each validates it, replaces the old file atomically, reloads its service, and checks it. If a node fails, all nodes return to the file that they had. Nodes that are away, or join later, get the file by themselves. Exits with 0 when all live nodes have it.',
     'The agents need the plugin config-push, whose configuration says which files they accept.',
   ],
   flags: {
@@ -41,7 +41,7 @@ const send = defineAgentCommand({
     template: bool('The file is a Liquid template that contains the members.', false),
     overwrite: bool('Also replace the file where somebody has changed it by hand.', false),
     secret: bool(
-      'Encrypt the file for its receivers, whose keys you confirm once. Its default mode is 600.',
+      'Encrypt the file for its recipients, whose keys you confirm once. Its default mode is 600.',
     ),
     ...receiversFlags,
   },
@@ -66,7 +66,7 @@ const send = defineAgentCommand({
     const plain = await readSmallFile(args[0] ?? '');
     const request = async (isSigned: boolean): Promise<Request> => {
       if (secret && !isSigned)
-        throw new CommandError('a secret needs signed orders (see "tserf init")');
+        throw new CommandError('a secret needs signed commands (see "tserf init")');
       const encrypted = secret ? await encrypt(context, client, { path, to }, plain) : undefined;
       const { bytes = plain, hints: secretFor } = encrypted ?? {};
       const file = { isTemplate, overwrites, mode, owner, validate, reload, secretFor };

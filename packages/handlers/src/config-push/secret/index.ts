@@ -24,7 +24,9 @@ const firstLine = (path: string) => Buffer.from(`tserf secret for ${path}\n`);
 export async function encryptSecret(path: string, content: Uint8Array, keys: readonly string[]) {
   if (content.length > secretLimitBytes) throw new Error('a secret may have 1 MiB at most');
   if (keys.length > receiversLimit)
-    throw new Error(`a secret may have ${receiversLimit} receivers at most (divide them with -to)`);
+    throw new Error(
+      `a secret may have ${receiversLimit} recipients at most (divide them with -to)`,
+    );
   const { Encrypter } = await import('age-encryption');
   const encrypter = new Encrypter();
   for (const key of keys) encrypter.addRecipient(key);

@@ -16,7 +16,7 @@ import type { DeployCommand } from '../index.js';
 const start = defineAgentCommand({
   usage: 'deploy [options] app version',
   description: [
-    'Installs a release of an app on the nodes whose deploy plugin offers it, a batch at a time. If a node fails, all nodes return to the release that they had. Nodes that are away, or join later, get the release by themselves. The agent coordinates the deploy, which continues when this command ends. Exits with 0 when all nodes run the release.',
+    'Installs a release of an app on the nodes whose deploy plugin offers it, a batch at a time. If a node fails, all nodes return to the release that they had. Nodes that are away, or join later, get the release by themselves. The agent coordinates the deploy, which continues when this command exits. Exits with 0 when all nodes run the release.',
     'A release that the nodes have kept, and one in a container, needs no -artifact.',
   ],
   flags: {

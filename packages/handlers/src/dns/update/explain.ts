@@ -17,7 +17,7 @@ function explainSignature({ error, serverTime }: SignatureReport, key: TsigKey):
 
 const explanations: Readonly<Record<number, string>> = {
   1: 'it cannot read the request (FORMERR)',
-  2: 'it cannot carry out the request (SERVFAIL): its log has the reason. Common ones are a zone that it could not load, a folder that it cannot write to, and too many records at one name',
+  2: 'it cannot carry out the request (SERVFAIL): its log has the reason. Common ones are a zone that it could not load, a directory that it cannot write to, and too many records at one name',
   4: 'it does not support updates (NOTIMP)',
   5: 'it refuses the request (REFUSED): check that it has the zone and that the key may update and query it (in BIND: allow-update or update-policy)',
   9: 'it is not the primary server of the zone, or does not accept the key (NOTAUTH): check the name of the zone, update.server and update.key',

@@ -50,9 +50,7 @@ export async function follow(node: string, ticket: string, run: Run): Promise<Ex
       await pause(delayMs);
       delayMs = Math.min(2 * delayMs, delays.longestMs);
     }
-    const reason = hasBegun
-      ? 'no answer any more'
-      : 'no answer (does it run Serf, or an older tserf?)';
+    const reason = hasBegun ? 'no answer any more' : 'no answer (does it run Serf?)';
     return { result: 'failed', reason };
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;

@@ -25,15 +25,15 @@ import { MergedOutput } from './merged-output.js';
 export const command = defineAgentCommand({
   usage: 'exec [options] command ...',
   description: [
-    'Runs a command on all nodes, or on some, and shows its output live. Equal outputs appear once. Write -- before the command. A single argument is a line for the shell; several are a program and its arguments.',
+    'Runs a command on all nodes, or on some, and shows its output live. Equal outputs appear once. Write -- before the command. A single argument is a line for the shell; several are an executable and its arguments.',
     'The nodes need the plugin "@tserf/handlers/exec", and your SSH key needs the role exec@tserf.',
-    'Ctrl-C ends the command everywhere. Exits with 0 if it has succeeded on all selected nodes, with 130 after Ctrl-C, and otherwise with 1.',
+    'Ctrl-C kills the command everywhere. Exits with 0 if it has succeeded on all selected nodes, with 130 after Ctrl-C, and otherwise with 1.',
   ],
   flags: {
     ...toFlag,
     timeout: duration(
       'DURATION',
-      'End the command after this time. Default and maximum: the time_limit of each node.',
+      'Kill the command after this time. Default and maximum: the time_limit of each node.',
     ),
     ...signerFlags,
   },

@@ -54,7 +54,7 @@ export function haproxyBackend({ socket, backend, state }: HaproxyOptions): Pool
   function checkSize(servers: readonly HaproxyServer[], backEnds: readonly BackEnd[]): void {
     const names = unservedBackEnds(servers, backEnds).map(({ name }) => name);
     if (names.length === 0) return;
-    const size = `backend '${backend}' has ${servers.length} places for servers`;
+    const size = `backend '${backend}' has ${servers.length} server slots`;
     throw new Error(
       `${size}, and none for ${names.join(', ')}: raise the number in server-template`,
     );

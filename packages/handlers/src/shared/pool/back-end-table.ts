@@ -65,7 +65,7 @@ export class BackEndTable {
 
   #emptyProblem(): string {
     const tags = Object.entries(this.#options.select).map(([tag, value]) => `${tag}=${value}`);
-    const reason = `no living member with ${tags.join(', ') || 'any tags'} can serve`;
+    const reason = `no live member with ${tags.join(', ') || 'any tags'} can serve`;
     return this.#backEnds.length === 0 ? reason : `${reason}; the last servers stay in the pool`;
   }
 }

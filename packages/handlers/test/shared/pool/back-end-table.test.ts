@@ -139,7 +139,7 @@ test('members that failed long ago do not count', () => {
 test('keeps the last servers when nobody is left', () => {
   const table = new BackEndTable(options);
   let pool = table.update([], 0);
-  expect(pool.problems).toEqual(['no living member with role=web can serve']);
+  expect(pool.problems).toEqual(['no live member with role=web can serve']);
   table.update(members('alive', 'alive'), 1);
   table.update(members('left', 'alive'), 2);
 
@@ -147,6 +147,6 @@ test('keeps the last servers when nobody is left', () => {
 
   expect(names(pool)).toEqual(['web-2']);
   expect(pool.problems).toEqual([
-    'no living member with role=web can serve; the last servers stay in the pool',
+    'no live member with role=web can serve; the last servers stay in the pool',
   ]);
 });

@@ -78,9 +78,9 @@ const sample = {
 function problemOf(record: AuditRecord, { trust, cluster }: Rules): string | undefined {
   const isRefused = record.result === 'refused';
   if (isRefused && record.signer === undefined) return undefined;
-  if (record.result === 'tolerated') return `carried out although ${record.reason}`;
+  if (record.result === 'tolerated') return `executed although ${record.reason}`;
   // Further lines would not be covered by the signature.
-  if (record.command.includes('\n')) return 'the order has several lines';
+  if (record.command.includes('\n')) return 'the command has several lines';
   const { command, signer, key, refusal } = verifyCommand(
     `${record.command}\n${record.signature}`,
     trust,
@@ -100,7 +100,7 @@ function problemOf(record: AuditRecord, { trust, cluster }: Rules): string | und
   ] as const;
   const wrong = fields.find((field) => record[field] !== signed[field]);
   if (wrong !== undefined)
-    return `the ${wrong} is '${record[wrong] ?? ''}' in the record, and '${signed[wrong]}' in the signed order`;
+    return `the ${wrong} is '${record[wrong] ?? ''}' in the record, and '${signed[wrong]}' in the signed command`;
   if (isRefused || (cluster ?? command.cluster) === command.cluster) return undefined;
-  return `the order is for the cluster '${command.cluster}'`;
+  return `the command is for the trust domain '${command.cluster}'`;
 }

@@ -11,8 +11,11 @@ export const verifyFlags = {
   ),
   'revoked-keys': text(
     'FILE',
-    'For -verify: all orders of these keys are invalid, whatever their time.',
+    'For -verify: all commands signed by these keys are invalid, whatever their time.',
   ),
   identity: signerFlags.identity,
-  'trust-domain': text('NAME', 'For -verify: your cluster. Orders for others are invalid.'),
+  'trust-domain': text(
+    'NAME',
+    'For -verify: your trust domain. Commands signed for others are invalid.',
+  ),
 } satisfies FlagTable;

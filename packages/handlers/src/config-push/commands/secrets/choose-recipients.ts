@@ -29,7 +29,7 @@ export const receiversFlags = {
   ),
   'known-hosts': text(
     'FILE',
-    'The SSH host keys that sign the keys of new receivers. Default: those that ssh knows.',
+    'The SSH host keys that sign the keys of new recipients. Default: those that ssh knows.',
   ),
 } satisfies FlagTable;
 
@@ -80,11 +80,13 @@ export async function chooseReceivers(
   }
   for (const { node } of known)
     if (!claimed.claims.some((each) => each.node === node))
-      tell(`${node} did not answer, but can read the secret. To end this, delete it in ${file}`);
+      tell(
+        `${node} did not answer, but can read the secret. To revoke its access, delete it from ${file}`,
+      );
   if (unknown.length > 0) {
     const proofs = skips ? [] : await checkHosts(context, cluster, unknown);
     const heading = skips ? 'Skipping new' : 'New';
-    tell(`${heading} receivers of ${path} in the cluster '${word(cluster)}':`);
+    tell(`${heading} recipients of ${path} in the cluster '${word(cluster)}':`);
     for (const [index, { node, key }] of unknown.entries()) {
       const host = proofs[index];
       const where = host === undefined || host === node ? '' : ` (${word(host)})`;
@@ -155,6 +157,6 @@ async function confirm(io: Io, count: number, unsigned: number): Promise<void> {
   throw new CommandError(
     io.onKey
       ? 'nothing was sent (with -new-recipients=skip, only the nodes that you have confirmed get it)'
-      : 'nothing was sent: confirm the new receivers in a terminal, or give -new-recipients=skip or -new-recipients=accept',
+      : 'nothing was sent: confirm the new recipients in a terminal, or give -new-recipients=skip or -new-recipients=accept',
   );
 }

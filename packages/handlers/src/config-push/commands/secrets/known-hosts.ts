@@ -92,7 +92,7 @@ function outputOf(program: string, args: string[], env: Io['env']) {
   return new Promise<string>((resolve, reject) =>
     execFile(program, args, { env, timeout: 30_000 }, (error, output) =>
       error?.killed
-        ? reject(new CommandError(`"${program} ${args.join(' ')}" did not end within 30 s`))
+        ? reject(new CommandError(`"${program} ${args.join(' ')}" did not exit within 30 s`))
         : resolve(output),
     ),
   );

@@ -42,13 +42,13 @@ export async function addReceivers(file: string, receivers: readonly Receiver[])
     await mkdir(dirname(file), { recursive: true, mode: 0o700 });
     await appendFile(file, lines.join(''), { mode: 0o600 });
   } catch (error) {
-    throw new CommandError(`cannot save the receivers: ${errorText(error)}`);
+    throw new CommandError(`cannot save the recipients: ${errorText(error)}`);
   }
 }
 
 function textOf(file: string): Promise<string> {
   return readFile(file, 'utf8').catch((error) => {
     if (errorCode(error) === 'ENOENT') return '';
-    throw new CommandError(`cannot read the receivers: ${errorText(error)}`);
+    throw new CommandError(`cannot read the recipients: ${errorText(error)}`);
   });
 }
