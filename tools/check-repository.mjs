@@ -1,7 +1,6 @@
 // Rules about the repository itself that no other tool checks.
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { importCycles } from './check-import-cycles.mjs';
 import { deadReferences } from './check-references.mjs';
 
 const files = execFileSync('git', ['ls-files', '-z'], { encoding: 'utf8' })
@@ -45,10 +44,6 @@ for (const file of files) {
     }
   }
   problems.push(...deadReferences(file, text));
-}
-
-for (const cycle of importCycles(files)) {
-  problems.push(`these files import each other, type imports included: ${cycle.join(', ')}`);
 }
 
 // One version for all packages, and exact versions between them: they are published together.

@@ -1,0 +1,94 @@
+// Which package may import which. Biome checks that each imported package is also declared in package.json.
+import { targetOf } from './source.mjs';
+
+/** The packages that each package may import, by their directories. A row names only rows above it. */
+const dependencies = {
+  core: [],
+  client: [],
+  simulator: ['core'],
+  signing: ['core'],
+  command: ['core', 'client', 'signing'],
+  agent: ['core', 'client', 'signing'],
+  rollout: ['core', 'client', 'signing', 'command', 'agent'],
+  handlers: ['core', 'client', 'signing', 'command', 'agent', 'rollout'],
+  dashboard: ['core', 'client', 'signing', 'agent', 'rollout'],
+  'docker-tools': ['core', 'client', 'command'],
+  'aws-tools': ['core', 'client', 'command', 'agent'],
+  cli: [
+    'core',
+    'client',
+    'simulator',
+    'signing',
+    'command',
+    'agent',
+    'rollout',
+    'handlers',
+    'dashboard',
+    'docker-tools',
+    'aws-tools',
+  ],
+};
+
+/** These packages use only what any plugin can use: the entry points below, and types of `pluginTypes`. */
+const pluginPackages = ['rollout', 'handlers'];
+const pluginImports = /^@tserf\/(agent\/plugin|signing|command|rollout(\/.+)?)$/;
+const pluginTypes = /^@tserf\/(core|client)$/;
+
+/** An example may also embed tserf, or test its plugin. */
+const publicImports =
+  /^(tserf|@tserf\/(core|client|agent(\/plugin|\/testing)?|signing|command|simulator|(rollout|handlers|docker-tools|aws-tools)(\/.+)?))$/;
+
+/** @param source A parsed module in the `src/` of a package, or anywhere in `examples/`. */
+export function boundaryProblems({ file, imports }) {
+  const [area, name] = file.split('/');
+  const check = area === 'examples' ? exampleProblem : packageProblem;
+  return imports.flatMap((each) => {
+    const problem = check(each, targetOf(file, each.specifier), name);
+    return problem === undefined ? [] : [`${file}:${each.line}: '${each.specifier}' ${problem}`];
+  });
+}
+
+function packageProblem({ specifier, isTypeOnly }, path, importer) {
+  if (path !== undefined) {
+    return path.startsWith(`packages/${importer}/`) ? undefined : 'is outside of this package';
+  }
+  const imported = packageOf(specifier);
+  if (imported === undefined || imported === importer) return undefined;
+  if (!dependencies[importer]?.includes(imported)) {
+    return `is not allowed in ${importer} (see tools/structure/boundaries.mjs)`;
+  }
+  if (!pluginPackages.includes(importer) || pluginImports.test(specifier)) return undefined;
+  if (!pluginTypes.test(specifier)) return 'is not part of the plugin API';
+  return isTypeOnly ? undefined : "is for types only in a plugin (write 'import type')";
+}
+
+function exampleProblem({ specifier }, path) {
+  const isInternal =
+    path === undefined
+      ? packageOf(specifier) !== undefined && !publicImports.test(specifier)
+      : !path.startsWith('examples/');
+  return isInternal ? 'is not a public entry point' : undefined;
+}
+
+/** The directory of one of our packages; `undefined` for any other specifier. */
+function packageOf(specifier) {
+  const [first, second] = specifier.split('/');
+  if (first === 'tserf') return 'cli';
+  return first === '@tserf' ? second : undefined;
+}
+
+/**
+ * Reports the modules at the root of a `src/` that are not entry points.
+ *
+ * @param manifests The parsed package.json of each package, by the directory's name.
+ */
+export function looseFileProblems({ file }, manifests) {
+  const [, name, stem] = /^packages\/([^/]+)\/src\/([^/]+)\.tsx?$/.exec(file) ?? [];
+  if (name === undefined) return [];
+  const isExported = JSON.stringify(manifests.get(name)?.exports ?? {}).includes(
+    `"./src/${stem}.ts`,
+  );
+  return isExported
+    ? []
+    : [`${file} is not an entry point: move it into the directory of its subject`];
+}

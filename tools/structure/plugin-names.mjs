@@ -1,0 +1,43 @@
+// The code that hosts plugins knows none of them by name.
+
+const hosts =
+  /^packages\/((core|client|signing|agent|command|rollout)\/src|dashboard\/src\/server|cli\/src\/main)\//;
+
+/** Words that only sound like a plugin: Node's own API, and the Domain Name System. */
+const homonyms = [
+  { plugin: 'exec', identifier: /^exec(File|FileSync|Path|Argv)?$/ },
+  { plugin: 'uptime', identifier: /^uptime$/ },
+  { plugin: 'notify', identifier: /^notify/ },
+  { plugin: 'dns', identifier: /./, string: /^(node:dns|dns-packet)/ },
+  { plugin: 'dns', string: /./, file: /^packages\/agent\/src\/discovery\// },
+];
+
+/**
+ * Reports identifiers and strings that contain the name of a plugin. Comments and prose, which is any string with a
+ * space, may give plugins as examples.
+ *
+ * @param plugins Names such as `config-push`.
+ */
+export function pluginNameProblems({ file, words }, plugins) {
+  if (!hosts.test(file)) return [];
+  const problems = words.flatMap((word) => {
+    if (/\s/.test(word.text)) return [];
+    const parts = kebabCase(word.text);
+    return plugins
+      .filter((plugin) => parts.includes(`-${plugin}-`) && !isHomonym(plugin, word, file))
+      .map((plugin) => `${file}:${word.line()}: '${word.text}' names the plugin ${plugin}`);
+  });
+  return [...new Set(problems)];
+}
+
+/** `configPushQuery` and `_config_push_query` both become `-config-push-query-`. */
+function kebabCase(text) {
+  const spaced = text.replaceAll(/([a-z\d])([A-Z])/g, '$1-$2').toLowerCase();
+  return `-${spaced}-`.replaceAll(/[^a-z\d]+/g, '-');
+}
+
+function isHomonym(plugin, { kind, text }, file) {
+  return homonyms.some(
+    (each) => each.plugin === plugin && each[kind]?.test(text) && (each.file?.test(file) ?? true),
+  );
+}
