@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { ContainerItem } from '../../packages/handlers/src/deploy/container-resource.js';
+import { ContainerResource } from '../../packages/handlers/src/deploy/container-resource.js';
 import { optionsSchema } from '../../packages/handlers/src/deploy/options.js';
-import { type Order, writeOrder } from '../../packages/rollout/src/protocol/spec.js';
+import { type Spec, writeSpec } from '../../packages/rollout/src/protocol/spec.js';
 import type { StepContext } from '../../packages/rollout/src/resource/resource.js';
 import { docker } from '../harness/docker.ts';
 import { makeShellImage, shellImage } from '../harness/docker-images.ts';
@@ -56,38 +56,38 @@ function publish(version: string, script: string): void {
   docker('image', 'rm', name);
 }
 
-function open(): ContainerItem {
+function open(): ContainerResource {
   const run = `--init -p 127.0.0.1:${port}:80 -e GREETING="hello from $DEPLOY_VERSION"`;
   const options = optionsSchema.parse({ apps: { [app]: { image, run, keep: 2 } } }).apps[app];
   if (options === undefined) throw new Error('no options');
-  return new ContainerItem(app, { ...options, image }, join(folder, 'images.json'));
+  return new ContainerResource(app, { ...options, image }, join(folder, 'images.json'));
 }
 
-function orderFor(version: string, content: Order['content'] = {}): Order {
+function specFor(version: string, content: Spec['content'] = {}): Spec {
   const plan = { canary: 1, batch: '1', maxFailures: 0 };
   const about = { id: version, number: 1, atMs: 0, resource: app, to: {}, by: 'ada', plan };
-  return writeOrder({ ...about, version, content });
+  return writeSpec({ ...about, version, content });
 }
 
 const page = async () => (await fetch(`http://127.0.0.1:${port}/`)).text();
 
 test('a container is replaced by the next version, and runs again when that fails', async () => {
   const resource = open();
-  const change = async (order: Order) => {
-    await resource.place(order, context);
-    await resource.start(order, context);
+  const change = async (spec: Spec) => {
+    await resource.activate(spec, context);
+    await resource.start(spec, context);
   };
   const healthy = () => eventually(() => resource.health?.check(signal), { withinMs: 60_000 });
-  const one = orderFor('1.0', await resource.resolve('1.0', signal));
+  const one = specFor('1.0', await resource.resolve('1.0', signal));
   expect(one.content).toEqual({ digest: expect.stringMatching(/^sha256:/) });
 
   await resource.prepare(one, context);
   await change(one);
   await healthy();
-  await resource.tidy([one]);
+  await resource.prune([one]);
   expect(await page()).toBe('1.0\n');
 
-  const bad = orderFor('1.1');
+  const bad = specFor('1.1');
   await resource.prepare(bad, context);
   expect(await page()).toBe('1.0\n');
   await change(bad);
@@ -100,22 +100,22 @@ test('a container is replaced by the next version, and runs again when that fail
   );
   await change(one);
   await healthy();
-  await resource.tidy([one]);
+  await resource.prune([one]);
   expect(await page()).toBe('1.0\n');
 
-  const two = orderFor('1.2');
+  const two = specFor('1.2');
   await resource.prepare(two, context);
   expect(docker('image', 'ls', '-q', `${image}:1.1`)).toBe('');
   await change(two);
   await healthy();
   expect(await page()).toBe('hello from 1.2\n');
 
-  await resource.place(undefined, context);
+  await resource.activate(undefined, context);
   await resource.start(undefined, context);
   expect(resource.health).toBeUndefined();
   expect(docker('ps', '-aq', `--filter=name=${app}`)).toBe('');
 
-  await resource.prepare(orderFor('1.0'), context);
+  await resource.prepare(specFor('1.0'), context);
   expect(docker('image', 'ls', '--format={{.Tag}}', image)).toBe('1.0');
 });
 
@@ -123,7 +123,7 @@ test('refuses a container that was started by hand, and what is no image', async
   const resource = open();
   docker('create', `--name=${app}`, shellImage, 'true');
 
-  await expect(resource.prepare(orderFor('1.0'), context)).rejects.toThrow('is from no deploy');
-  expect(await resource.refuses(orderFor('1.0; reboot'))).toMatch('the version must have');
-  expect(await resource.refuses(orderFor('1.0', { file: {} }))).toMatch('runs in a container');
+  await expect(resource.prepare(specFor('1.0'), context)).rejects.toThrow('is from no deploy');
+  expect(await resource.refuses(specFor('1.0; reboot'))).toMatch('the version must have');
+  expect(await resource.refuses(specFor('1.0', { file: {} }))).toMatch('runs in a container');
 });

@@ -1,7 +1,7 @@
 export {
   deployKind,
-  orderFlags,
-  orderOf,
+  specFlags,
+  specOf,
   pushKind,
   rolloutCommands,
   startRollout,
@@ -9,7 +9,7 @@ export {
 export { countNodes } from './commands/progress-text.js';
 export type { Request } from './commands/submit.js';
 export type { FetchOptions } from './content/fetch.js';
-export { Draft } from './content/file-store.js';
+export { IncomingFile } from './content/file-store.js';
 export { FileTransfer } from './content/file-transfer.js';
 export type { Progress } from './coordinator/rollout.js';
 export { RolloutPlugin, versionSha256 } from './plugin/runtime.js';
@@ -18,11 +18,11 @@ export { onCommand, problemsOf } from './protocol/message-size.js';
 export type { HistoryEntry } from './protocol/messages.js';
 export {
   commandSchemas,
-  orderCommandShape,
+  specCommandShape,
   type RolloutCommand,
   type SigningRule,
   type StatusReport,
 } from './protocol/requests.js';
-export type { Order, Version } from './protocol/spec.js';
-export { type Health, type Item, type StepContext, StepError } from './resource/resource.js';
+export type { Spec, Version } from './protocol/spec.js';
+export { type HealthCheck, type Resource, type StepContext, StepError } from './resource/resource.js';
 export { healthOf, serviceShape, stepError } from './resource/service.js';

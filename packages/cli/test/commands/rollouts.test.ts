@@ -27,7 +27,7 @@ const node = (name: string, state: Node['state'], more: Partial<Node> = {}): Nod
   ...more,
 });
 
-const order = { to: {} } as Progress['order'];
+const spec = { to: {} } as Progress['spec'];
 
 const running: Progress = {
   id: 'id',
@@ -37,7 +37,7 @@ const running: Progress = {
   by: 'ada@laptop',
   beganMs: 0,
   coordinator: 'ops',
-  order,
+  spec,
   nodes: [],
   away: [],
   end: undefined,
@@ -62,7 +62,7 @@ function agentWith(...answers: unknown[]) {
   return { connect: agent.connect, requests };
 }
 
-test('a deploy sends the archive, the receivers and the plan', async () => {
+test('a deploy sends the archive, the targets and the plan', async () => {
   const { connect, requests } = agentWith({
     ...running,
     end: succeeded,
@@ -73,7 +73,7 @@ test('a deploy sends the archive, the receivers and the plan', async () => {
   const { code, stdout } = await run(line.split(' '), { connect });
 
   expect(requests.at(-1)).toMatchObject({
-    type: 'order',
+    type: 'spec',
     resource: 'shop',
     version: '1.2',
     to: { role: 'web' },
@@ -102,7 +102,7 @@ test('a push sends the file with its settings', async () => {
 
   expect(requests).toEqual([
     expect.objectContaining({
-      type: 'order',
+      type: 'spec',
       resource: '/a',
       to: {},
       file: { mode: '640', isTemplate: false, overwrites: false },

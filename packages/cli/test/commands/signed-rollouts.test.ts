@@ -15,7 +15,7 @@ const file = join(home, 'shop.tar.gz');
 writeFileSync(file, 'archive');
 const sha256 = createHash('sha256').update('archive').digest('hex');
 
-/** Gives an order through an agent that tries to have something else signed. */
+/** Gives a spec through an agent that tries to have something else signed. */
 async function give(line: string, { draft = {}, signatures = 'require', HOME = home } = {}) {
   const lie = {
     resource: 'db',
@@ -33,7 +33,7 @@ async function give(line: string, { draft = {}, signatures = 'require', HOME = h
       if (request.type === 'signing') return JSON.stringify({ action: 'exec', signatures });
       if (request.isDraft) return JSON.stringify([{ ...lie, content, ...draft }]);
       if (request.type === 'upload') return 'null';
-      given = request.type === 'signed' ? JSON.parse(request.orders[0].split('\n')[0]) : 'unsigned';
+      given = request.type === 'signed' ? JSON.parse(request.specs[0].split('\n')[0]) : 'unsigned';
       return '{}';
     },
   });
@@ -57,7 +57,7 @@ test.for([`deploy shop 1.2 -artifact=${file}`, `push ${file} -path=/a`])(
 );
 
 test.for(['deploy shop 1.2', 'deploy rollback shop'])(
-  'the order of "%s" tells the nodes that its signer has not seen the content',
+  'the spec of "%s" tells the nodes that its signer has not seen the content',
   async (line) => {
     expect((await give(line)).given).toMatchObject({ resource: 'shop', isKept: true });
   },
@@ -76,7 +76,7 @@ test('an agent can choose neither the digest of an image, nor what is at an addr
   });
 });
 
-test("without a key, an order is given only where 'signatures' is 'log', with a warning", async () => {
+test("without a key, a spec is given only where 'signatures' is 'log', with a warning", async () => {
   const HOME = join(home, 'other');
 
   expect(await give('deploy shop 1.2', { HOME })).toMatchObject({ code: 1, given: undefined });
@@ -86,7 +86,7 @@ test("without a key, an order is given only where 'signatures' is 'log', with a 
   });
 });
 
-test('after an order from a clock that is ahead, the next one waits and has the true time', async () => {
+test('after a spec from a clock that is ahead, the next one waits and has the true time', async () => {
   const number = Date.now() + 1_500;
 
   const { given } = await give('deploy shop 1.2', { draft: { number } });

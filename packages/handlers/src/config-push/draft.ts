@@ -31,7 +31,7 @@ export interface NewContent {
   readonly isSecret?: boolean | undefined;
 }
 
-/** `folder` belongs to this agent alone. It is for drafts where the agent may not create files. */
+/** `directory` belongs to this agent alone. It is for drafts where the agent may not create files. */
 export type DraftHost = Pick<HandlerContext, 'dir' | 'signal'>;
 
 const newFileMode = 0o644;
@@ -47,8 +47,8 @@ export class Draft {
   readonly #host: DraftHost;
 
   /**
-   * Writes a draft into the folder of the target, where relative paths in it mean the same. Its name begins with a dot, so that programs
-   * that read the whole folder leave it out, and has the ending of the target, by which programs know what it contains.
+   * Writes a draft into the directory of the target, where relative paths in it mean the same. Its name begins with a dot, so that programs
+   * that read the whole directory leave it out, and has the ending of the target, by which programs know what it contains.
    * A symbolic link stays a link: the file that it points to is replaced.
    *
    * @throws {Error} when the target is not a file, or a link to a file that does not exist
@@ -57,7 +57,7 @@ export class Draft {
     const file = await realpath(target).catch(() => refuseBrokenLink(target));
     if (content.isSecret)
       for (const path of [target, file]) await refusePublicFolder(dirname(path));
-    // Several agents may share a folder. They skip such files in their configuration: see `draftPrefix` of the agent.
+    // Several agents may share a directory. They skip such files in their configuration: see `draftPrefix` of the agent.
     const name = `.tserf-${sha256Of(host.dir).slice(0, 8)}.${basename(file)}`;
     const writeIn = (folder: string) => new Draft(join(folder, name), file, content, host).#write();
     return writeIn(dirname(file)).catch((error) => {
@@ -74,7 +74,7 @@ export class Draft {
   }
 
   /**
-   * Replaces the target in one step, so that no program reads half a file. A target that cannot be replaced by renaming is written in
+   * Replaces the target atomically, so that no program reads half a file. A target that cannot be replaced by renaming is written in
    * place.
    */
   async replaceTarget(): Promise<void> {

@@ -6,12 +6,12 @@ const command = z.string().min(1).max(1_024);
 
 const user = String.raw`([A-Za-z_][\w.-]*|\d+)`;
 
-/** What an order says about a file: its content, attributes and commands. */
+/** What a spec says about a file: its content, attributes and commands. */
 export const fileContentSchema = z.strictObject({
   file: fileRefSchema,
   /** Liquid, rendered on each node from the list of members. */
   isTemplate: z.boolean(),
-  /** Present if the file is encrypted: the hints at the keys of its receivers. */
+  /** Present if the file is encrypted: the hints at the keys of its targets. */
   secretFor: z.string().optional(),
   /** Octal digits. Default: 600 for a secret, else the mode of the existing file, or 644. */
   mode: z

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { fromDisk, type HandlerContext, runCommand } from '@tserf/agent/plugin';
-import type { FileTransfer, Item, Order, StepContext } from '@tserf/rollout';
+import type { FileTransfer, Resource, Spec, StepContext } from '@tserf/rollout';
 import { healthOf, problemsOf, sha256Of } from '@tserf/rollout';
 import { type FileContent, fileContentSchema, pathProblem } from './file-content.js';
 import { ManagedFile } from './managed-file.js';
@@ -13,7 +13,7 @@ import { renderTemplate } from './template.js';
 import type { TemplateMembers } from './template-members.js';
 import { checkTrustFile, refuseOlder, trustFileAt, withStamp } from './trust-file.js';
 
-export interface FileItemHost {
+export interface FileResourceHost {
   readonly context: Pick<
     HandlerContext<Options>,
     'dir' | 'operators' | 'options' | 'self' | 'signal'
@@ -21,21 +21,21 @@ export interface FileItemHost {
   readonly files: Pick<FileTransfer, 'fetch'>;
   readonly members: Pick<TemplateMembers, 'current' | 'ready'>;
   key(): Promise<NodeKey>;
-  /** All orders that this node knows, including those that it tries. */
-  orders(): readonly Order[];
-  /** Deletes the sent files that no order needs. Several items may have the same content. */
-  tidy(): Promise<void>;
+  /** All specs that this node knows, including those that it tries. */
+  specs(): readonly Spec[];
+  /** Deletes the sent files that no spec needs. Several resources may have the same content. */
+  prune(): Promise<void>;
 }
 
 /** The file at this path, or the reason why this node does not accept it. */
-export function fileItem(path: string, host: FileItemHost): FileItem | string {
+export function fileResource(path: string, host: FileResourceHost): FileResource | string {
   const { options } = host.context;
   if (trustFileAt(path, host.context))
     return options.unsigned
       ? `${path} needs a signed command, and this node has the option 'unsigned'`
-      : (pathProblem(path) ?? new FileItem(path, ruleSchema.parse({ path }), host));
+      : (pathProblem(path) ?? new FileResource(path, ruleSchema.parse({ path }), host));
   const rule = ruleFor(path, options);
-  if (rule !== undefined) return pathProblem(path) ?? new FileItem(path, rule, host);
+  if (rule !== undefined) return pathProblem(path) ?? new FileResource(path, rule, host);
   const allowed = options.files.map((each) => each.path).join(', ') || 'none';
   const operators = host.context.operators?.policy.files.operators;
   const hint =
@@ -46,17 +46,17 @@ export function fileItem(path: string, host: FileItemHost): FileItem | string {
 }
 
 /**
- * A pushed file. It is validated, replaced in one step, and put back when its service does not accept it. All its state is on the disk, so
+ * A pushed file. It is validated, replaced atomically, and put back when its service does not accept it. All its state is on the disk, so
  * there can be several objects for one file.
  */
-class FileItem implements Item {
-  readonly health: Item['health'];
-  readonly drainMs: Item['drainMs'];
+class FileResource implements Resource {
+  readonly health: Resource['health'];
+  readonly drainMs: Resource['drainMs'];
   readonly #rule: Rule;
-  readonly #host: FileItemHost;
+  readonly #host: FileResourceHost;
   readonly #file: ManagedFile;
 
-  constructor(path: string, rule: Rule, host: FileItemHost) {
+  constructor(path: string, rule: Rule, host: FileResourceHost) {
     const { context } = host;
     this.#rule = rule;
     this.#host = host;
@@ -66,7 +66,7 @@ class FileItem implements Item {
     this.drainMs = rule.drain;
   }
 
-  async refuses({ resource, content }: Order): Promise<string | undefined> {
+  async refuses({ resource, content }: Spec): Promise<string | undefined> {
     const rule = this.#rule;
     const { data, error } = fileContentSchema.safeParse(content);
     if (error !== undefined) return `this node cannot read the spec: ${problemsOf(error)}`;
@@ -82,44 +82,44 @@ class FileItem implements Item {
     return this.#refusesSecret(resource, data);
   }
 
-  async prepare(order: Order, context: StepContext): Promise<void> {
-    await this.#protect(order);
-    const change = await this.#change(order, context);
-    if (trustFileAt(order.resource, this.#host.context))
-      await refuseOlder(order, this.#file.path, change.content);
+  async prepare(spec: Spec, context: StepContext): Promise<void> {
+    await this.#protect(spec);
+    const change = await this.#change(spec, context);
+    if (trustFileAt(spec.resource, this.#host.context))
+      await refuseOlder(spec, this.#file.path, change.content);
     await this.#file.check(change);
   }
 
-  async place(order: Order | undefined, context: StepContext): Promise<void> {
-    const { before, order: current } = this.#file.memory;
+  async activate(spec: Spec | undefined, context: StepContext): Promise<void> {
+    const { before, spec: current } = this.#file.memory;
     // Any member can make a rollout fail, and would so bring back the keys that it removes.
-    const wouldChange = order === undefined ? before !== undefined : current !== keyOf(order);
-    if (context.isGoingBack && wouldChange && trustFileAt(this.#rule.path, this.#host.context))
+    const wouldChange = spec === undefined ? before !== undefined : current !== keyOf(spec);
+    if (context.isRollingBack && wouldChange && trustFileAt(this.#rule.path, this.#host.context))
       throw new Error('this file is never rolled back automatically (push the one that you want)');
-    if (order === undefined) return this.#file.putBack();
-    if (context.isGoingBack) {
+    if (spec === undefined) return this.#file.putBack();
+    if (context.isRollingBack) {
       // A template may have another result by now.
-      if (before?.order === keyOf(order)) return this.#file.putBack();
-      if (current === keyOf(order)) return;
+      if (before?.spec === keyOf(spec)) return this.#file.putBack();
+      if (current === keyOf(spec)) return;
     }
     await this.#file.begin();
-    await this.#protect(order);
-    await this.#file.replace(await this.#change(order, context));
+    await this.#protect(spec);
+    await this.#file.replace(await this.#change(spec, context));
   }
 
-  async start(order: Order | undefined, { enter, isGoingBack }: StepContext): Promise<void> {
+  async start(spec: Spec | undefined, { enter, isRollingBack }: StepContext): Promise<void> {
     const { before } = this.#file.memory;
     // Nothing was put back.
-    if ((order === undefined || isGoingBack) && before === undefined) return;
-    const { reload } = order === undefined ? (before ?? {}) : this.#commandsOf(order);
+    if ((spec === undefined || isRollingBack) && before === undefined) return;
+    const { reload } = spec === undefined ? (before ?? {}) : this.#commandsOf(spec);
     if (reload === undefined) return;
     enter('reloading');
     await this.#run(reload, this.#file.path, { leavesGroup: true });
   }
 
-  async tidy(orders: readonly Order[]): Promise<void> {
-    if (orders.every(({ content }) => content === undefined)) await this.#file.forget();
-    await this.#host.tidy();
+  async prune(specs: readonly Spec[]): Promise<void> {
+    if (specs.every(({ content }) => content === undefined)) await this.#file.forget();
+    await this.#host.prune();
   }
 
   async find(): Promise<undefined> {
@@ -132,16 +132,16 @@ class FileItem implements Item {
       : this.#file.difference();
   }
 
-  async isStale(order: Order): Promise<boolean> {
-    if (!contentOf(order).isTemplate || (await this.#file.difference()) !== undefined) return false;
+  async isStale(spec: Spec): Promise<boolean> {
+    if (!contentOf(spec).isTemplate || (await this.#file.difference()) !== undefined) return false;
     const step = { signal: this.#host.context.signal, sources: [], enter: () => undefined };
-    return this.#file.isNew(await this.#read(order, step));
+    return this.#file.isNew(await this.#read(spec, step));
   }
 
   async #refusesSecret(path: string, { secretFor, isTemplate, mode }: FileContent) {
     if (secretFor === undefined) return undefined;
     const { context, key } = this.#host;
-    // Otherwise, any member could order the same secret with another owner, or other commands.
+    // Otherwise, any member could spec the same secret with another owner, or other commands.
     if (context.options.unsigned || context.operators?.policy.signatures !== 'require')
       return "this node takes no secrets, because it accepts unsigned commands (set 'signatures: require')";
     if (isTemplate) return 'a secret cannot be a template';
@@ -154,33 +154,33 @@ class FileItem implements Item {
 
   /** Whether the commands may read a secret. All files of a rule have the same commands. */
   get #seesSecrets(): boolean {
-    const { context, orders } = this.#host;
-    return orders().some(
+    const { context, specs } = this.#host;
+    return specs().some(
       ({ resource, content }) =>
         content?.['secretFor'] !== undefined && ruleFor(resource, context.options) === this.#rule,
     );
   }
 
   /** Rejects if the file has changes that would be lost. */
-  async #protect(order: Order): Promise<void> {
-    if (contentOf(order).overwrites || (await this.#file.difference()) !== 'changed by hand')
+  async #protect(spec: Spec): Promise<void> {
+    if (contentOf(spec).overwrites || (await this.#file.difference()) !== 'changed by hand')
       return;
     throw new Error('the file was changed by hand (to replace it, push with -overwrite)');
   }
 
-  async #change(order: Order, context: StepContext) {
-    const isSecret = contentOf(order).secretFor !== undefined;
-    const { mode = isSecret ? '600' : undefined, owner } = contentOf(order);
-    const { validate, reload } = this.#commandsOf(order);
+  async #change(spec: Spec, context: StepContext) {
+    const isSecret = contentOf(spec).secretFor !== undefined;
+    const { mode = isSecret ? '600' : undefined, owner } = contentOf(spec);
+    const { validate, reload } = this.#commandsOf(spec);
     return {
-      content: await this.#read(order, context),
+      content: await this.#read(spec, context),
       mode: mode === undefined ? undefined : Number.parseInt(mode, 8),
       owner,
       isSecret,
-      order: keyOf(order),
+      spec: keyOf(spec),
       reload,
       validate: async (path: string) => {
-        await checkTrustFile(order, path, this.#host.context);
+        await checkTrustFile(spec, path, this.#host.context);
         if (validate === undefined) return;
         context.enter('validating');
         await this.#run(validate, path);
@@ -189,23 +189,23 @@ class FileItem implements Item {
   }
 
   /** Fetches the file, and decrypts a secret or renders a template. */
-  async #read(order: Order, { sources, signal, enter }: StepContext): Promise<Uint8Array> {
+  async #read(spec: Spec, { sources, signal, enter }: StepContext): Promise<Uint8Array> {
     const { files, members, context, key } = this.#host;
-    const { file, isTemplate, secretFor } = contentOf(order);
+    const { file, isTemplate, secretFor } = contentOf(spec);
     const onProgress = (bytes: number) =>
       enter(`fetching ${Math.floor((100 * bytes) / Math.max(1, file.sizeBytes))} %`);
     const content = await readFile(await files.fetch(file, { from: sources, signal, onProgress }));
     if (secretFor !== undefined)
-      return decryptSecret(order.resource, content, (await key()).identity);
-    if (trustFileAt(order.resource, context)) return withStamp(content, order);
+      return decryptSecret(spec.resource, content, (await key()).identity);
+    if (trustFileAt(spec.resource, context)) return withStamp(content, spec);
     if (!isTemplate) return content;
     await members.ready(signal);
     const cluster = { self: context.self, members: () => members.current(), signal };
     return Buffer.from(await renderTemplate(new TextDecoder().decode(content), cluster));
   }
 
-  #commandsOf(order: Order): Pick<FileContent, 'validate' | 'reload'> {
-    const { validate = this.#rule.validate, reload = this.#rule.reload } = contentOf(order);
+  #commandsOf(spec: Spec): Pick<FileContent, 'validate' | 'reload'> {
+    const { validate = this.#rule.validate, reload = this.#rule.reload } = contentOf(spec);
     return { validate, reload };
   }
 
@@ -218,12 +218,12 @@ class FileItem implements Item {
   }
 }
 
-/** The same for all orders that lead to the same file. */
-function keyOf(order: Order): string {
-  return sha256Of(JSON.stringify(contentOf(order)));
+/** The same for all specs that lead to the same file. */
+function keyOf(spec: Spec): string {
+  return sha256Of(JSON.stringify(contentOf(spec)));
 }
 
-/** The engine passes only orders that `refuses` has accepted. */
-function contentOf({ content }: Order): FileContent {
+/** The engine passes only specs that `refuses` has accepted. */
+function contentOf({ content }: Spec): FileContent {
   return fileContentSchema.parse(content);
 }

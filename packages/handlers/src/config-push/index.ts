@@ -1,8 +1,8 @@
 import { defineHandler, type HandlerDefinition, servicesQuery, z } from '@tserf/agent/plugin';
-import type { Order } from '@tserf/rollout';
-import { commandSchemas, onCommand, orderCommandShape, RolloutPlugin } from '@tserf/rollout';
+import type { Spec } from '@tserf/rollout';
+import { commandSchemas, onCommand, specCommandShape, RolloutPlugin } from '@tserf/rollout';
 import { fileContentSchema, pathProblem } from './file-content.js';
-import { fileItem } from './file-resource.js';
+import { fileResource } from './file-resource.js';
 import { options, ruleFor } from './options.js';
 import { askForKeys, keyQuery } from './secret/claimed-keys.js';
 import { hostProofIn, keyStatement } from './secret/host-proof.js';
@@ -17,7 +17,7 @@ export type { ClaimedKeys } from './secret/claimed-keys.js';
 const commandSchema = z.discriminatedUnion('type', [
   /** The resource is the path on the nodes. The JSON ends with a newline, and the file follows. */
   z.object({
-    ...orderCommandShape,
+    ...specCommandShape,
     file: fileContentSchema.omit({ file: true }),
     /** The user means it, even if the path has a secret. */
     isPlain: z.boolean().optional(),
@@ -27,8 +27,8 @@ const commandSchema = z.discriminatedUnion('type', [
   /** Answers with `ClaimedKeys`. */
   z.object({
     type: z.literal('keys'),
-    resource: orderCommandShape.resource,
-    to: orderCommandShape.to,
+    resource: specCommandShape.resource,
+    to: specCommandShape.to,
   }),
   ...commandSchemas,
 ]);
@@ -60,17 +60,17 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
     await makeNodeKey(context.dir).catch(() => {});
     const key = nodeKeyIn(context.dir);
     const proofOf = hostProofIn(context.dir);
-    const orders = (): readonly Order[] => rollouts.orders;
+    const specs = (): readonly Spec[] => rollouts.specs;
     const plugin = await RolloutPlugin.open(context, {
       name: 'push',
       queryName,
-      files: { folder: 'files', limitBytes: 16 * 1_024 ** 2 },
+      files: { dir: 'files', limitBytes: 16 * 1_024 ** 2 },
       action: (path) => (trustFileAt(path, context) ? 'admin' : 'push'),
-      resource: (path) => fileItem(path, { context, files, members, key, orders, tidy }),
+      resource: (path) => fileResource(path, { context, files, members, key, specs, prune }),
     });
-    const { files, rollouts } = plugin;
+    const { files, engine: rollouts } = plugin;
     const members = new TemplateMembers(context, () => rollouts.refresh());
-    const tidy = () => files.keepOnly(plugin.neededFiles);
+    const prune = () => files.keepOnly(plugin.neededFiles);
     rollouts.start();
 
     return {
@@ -92,17 +92,17 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
       onRequest: onCommand(commandSchema, async (command, content) => {
         if (command.type === 'key') return (await key()).publicKey;
         if (command.type === 'keys') return askForKeys(context, command);
-        if (command.type !== 'order') return plugin.run(command);
-        const isSecret = ({ resource, content }: Order) =>
+        if (command.type !== 'spec') return plugin.run(command);
+        const isSecret = ({ resource, content }: Spec) =>
           resource === command.resource && content?.['secretFor'] !== undefined;
-        if (!command.isPlain && command.file.secretFor === undefined && orders().some(isSecret))
+        if (!command.isPlain && command.file.secretFor === undefined && specs().some(isSecret))
           throw new Error(
             `${command.resource} was a secret before: give -secret, or -secret=false`,
           );
         if (command.file.isTemplate)
           await renderTemplate(new TextDecoder().decode(content), context);
         const file = await files.add([content]);
-        return plugin.order(command, async () => ({ ...command.file, file }));
+        return plugin.spec(command, async () => ({ ...command.file, file }));
       }),
       async stop() {
         members.stop();

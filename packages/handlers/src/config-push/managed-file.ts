@@ -14,15 +14,15 @@ type FileState = Readonly<z.output<typeof stateSchema>>;
 const memorySchema = z.object({
   /** The content that this plugin left in the file, as SHA-256. */
   sha256: z.string().optional(),
-  /** The order to which its content belongs. */
-  order: z.string().optional(),
+  /** The spec to which its content belongs. */
+  spec: z.string().optional(),
   isSecret: z.boolean().optional(),
-  /** The file may have any content: a change, or going back from it, has begun and not ended. */
+  /** The file may have any content: a change, or rolling back from it, has begun and not ended. */
   isReplacing: z.boolean().optional(),
   /** What `putBack` puts back: the file that the last change replaced, and the command for its service. Its content is in the backup. */
   before: stateSchema
     .extend({
-      order: z.string().optional(),
+      spec: z.string().optional(),
       reload: z.string().optional(),
       isSecret: z.boolean().optional(),
     })
@@ -34,8 +34,8 @@ const memorySchema = z.object({
 type Memory = Readonly<z.output<typeof memorySchema>>;
 
 interface Change extends NewContent {
-  /** Identifies the order that it belongs to. */
-  readonly order: string | undefined;
+  /** Identifies the spec that it belongs to. */
+  readonly spec: string | undefined;
   /** A command that makes the service read the file. */
   readonly reload: string | undefined;
   /** Rejects if the file at this path is wrong. */
@@ -58,7 +58,7 @@ export class ManagedFile {
     this.#memoryPath = `${saved}.json`;
   }
 
-  /** Read when it is needed: many items are opened only to see whether they exist. */
+  /** Read when it is needed: many resources are opened only to see whether they exist. */
   get memory(): Memory {
     this.#known ??= readMemory(this.#memoryPath);
     return this.#known;
@@ -90,11 +90,11 @@ export class ManagedFile {
     if (!this.memory.isReplacing) await this.#remember({ before: undefined });
   }
 
-  /** Validates a new content and replaces the file in one step. */
+  /** Validates a new content and replaces the file atomically. */
   async replace(change: Change): Promise<void> {
     const draft = await this.#draft(change);
     try {
-      const { order, reload, isSecret } = change;
+      const { spec, reload, isSecret } = change;
       const before = await stateOf(this.path);
       const next = await stateOf(draft.path);
       // After a crash, and when the backup is put back, there is one already.
@@ -102,11 +102,11 @@ export class ManagedFile {
         if (before !== undefined)
           await writeFile(this.#backup, await readFile(this.path), { mode: 0o600, flush: true });
         const old = this.memory;
-        const saved = before && { ...before, order: old.order, isSecret: old.isSecret, reload };
+        const saved = before && { ...before, spec: old.spec, isSecret: old.isSecret, reload };
         await this.#remember({ isReplacing: true, before: saved });
       }
       await draft.replaceTarget();
-      await this.#remember({ isReplacing: false, sha256: next?.sha256, order, isSecret });
+      await this.#remember({ isReplacing: false, sha256: next?.sha256, spec, isSecret });
     } finally {
       await draft.discard();
     }
@@ -116,12 +116,12 @@ export class ManagedFile {
   async putBack(): Promise<void> {
     const { before, sha256: refused } = this.memory;
     if (before === undefined) return;
-    const { mode, uid, gid, order, reload, isSecret } = before;
+    const { mode, uid, gid, spec, reload, isSecret } = before;
     const now = await stateOf(this.path);
     const owner = now?.uid === uid && now.gid === gid ? undefined : `${uid}:${gid}`;
     const content = await readFile(this.#backup);
     await this.#remember({ isReplacing: true });
-    await this.replace({ content, mode, owner, order, reload, isSecret });
+    await this.replace({ content, mode, owner, spec, reload, isSecret });
     await this.#remember({ refused });
   }
 

@@ -16,11 +16,11 @@ export const ruleSchema = z.strictObject({
 export type Rule = z.output<typeof ruleSchema>;
 
 export const options = z.strictObject({
-  /** Carries out the orders of every member, without a signature. */
+  /** Carries out the specs of every member, without a signature. */
   unsigned: z.boolean().default(false),
   /** The files that others may write on this node. */
   files: z.array(ruleSchema).default([]),
-  /** The folder that paths begin in: where a container sees the files of its host, for example. */
+  /** The directory that paths begin in: where a container sees the files of its host, for example. */
   root: z.string().startsWith('/', 'must be an absolute path').default('/'),
   /** Templates are rendered again when no member has changed for this time. */
   quiet_period: duration('2s'),

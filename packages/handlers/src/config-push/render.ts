@@ -1,6 +1,6 @@
 import { Liquid } from 'liquidjs';
 
-/** A template comes from another machine. In characters, milliseconds, and items. */
+/** A template comes from another machine. In characters, milliseconds, and resources. */
 const limits = { parseLimit: 1_000_000, renderLimit: 5_000, memoryLimit: 5_000_000 } as const;
 
 const liquid = new Liquid({

@@ -18,7 +18,7 @@ const startQuietPeriods = 5;
 type Context = Pick<HandlerContext<Options>, 'members' | 'options'>;
 
 /**
- * The members that templates contain: the living ones. If most of those with the same tag fail at once, they stay, because this node has
+ * The members that templates contain: the live ones. If most of those with the same tag fail at once, they stay, because this node has
  * probably lost its network, and a load balancer without servers would be worse than one with dead servers.
  */
 export class TemplateMembers {

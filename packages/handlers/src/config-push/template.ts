@@ -9,7 +9,7 @@ const timeoutMs = 30_000;
 const syntax = /[\p{Cc}\u2028\u2029"'`;{}<>$&|#\\]/u;
 
 /**
- * Renders a Liquid template in another thread. `members` are the living members by name, `self` is this node; both have `name`, `host`
+ * Renders a Liquid template in another thread. `members` are the live members by name, `self` is this node; both have `name`, `host`
  * and `tags`.
  *
  * @throws {Error} with line and column of a mistake

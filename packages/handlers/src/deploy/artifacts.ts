@@ -1,13 +1,13 @@
 import { runJob } from '@tserf/agent/plugin';
-import type { Draft, FetchOptions, FileRef, FileTransfer } from '@tserf/rollout';
+import type { IncomingFile, FetchOptions, FileRef, FileTransfer } from '@tserf/rollout';
 import type { ArchiveLimits } from './options.js';
 import type { DeployCommand } from './protocol.js';
 import type { unpack } from './unpack.js';
 
-/** So many archives wait for their order at most. */
+/** So many archives wait for their spec at most. */
 const takenLimit = 5;
 
-/** An upload that does not go on for this long, and whose order has not come, is deleted before the next one. */
+/** An upload that does not go on for this long, and whose spec has not come, is deleted before the next one. */
 const abandonedMs = 600_000;
 
 /** Runs in another thread, because archives are large. */
@@ -17,25 +17,25 @@ export interface ArtifactsOptions {
   readonly files: FileTransfer;
   /** The option `unpack`, as it is now. */
   limits(): ArchiveLimits;
-  /** The SHA-256 of the archives that apps and orders need. The others are deleted. */
+  /** The SHA-256 of the archives that apps and specs need. The others are deleted. */
   needed(): Promise<readonly string[]>;
 }
 
 /** An archive that the command line is sending. */
 interface Upload {
-  readonly draft: Draft;
+  readonly draft: IncomingFile;
   /** When its last part arrived. */
   usedMs: number;
 }
 
-type Artifact = NonNullable<Extract<DeployCommand, { type: 'order' }>['artifact']>;
+type Artifact = NonNullable<Extract<DeployCommand, { type: 'spec' }>['artifact']>;
 
 /** The archives of releases. The coordinator gets them from the command line or from a URL; the other nodes get them from each other. */
 export class Artifacts {
   /** By the name that the command line has chosen. */
   readonly #uploads = new Map<string, Upload>();
   readonly #options: ArtifactsOptions;
-  /** The SHA-256 of archives that were taken, and whose order is not known yet. */
+  /** The SHA-256 of archives that were taken, and whose spec is not known yet. */
   #taken: readonly string[] = [];
 
   constructor(options: ArtifactsOptions) {
@@ -74,11 +74,11 @@ export class Artifacts {
     if (sha256 !== undefined && sha256 !== file.sha256)
       throw new Error(`the artifact has the checksum sha256:${file.sha256}, not sha256:${sha256}`);
     this.#taken = [...this.#taken, file.sha256];
-    await this.tidy();
+    await this.prune();
     return file;
   }
 
-  /** Unpacks an archive that was fetched into a new folder. Its links may lead to `links` outside of the folder. */
+  /** Unpacks an archive that was fetched into a new directory. Its links may lead to `links` outside of the directory. */
   async unpack(
     archive: string,
     folder: string,
@@ -94,7 +94,7 @@ export class Artifacts {
   }
 
   /** Deletes the archives that are no longer needed. */
-  async tidy(): Promise<void> {
+  async prune(): Promise<void> {
     const needed = await this.#options.needed().catch(() => undefined);
     // The dead disk of one app must not stop the deploys of the others.
     if (needed === undefined) return;

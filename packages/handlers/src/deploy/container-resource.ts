@@ -1,6 +1,6 @@
 import { checkSchema, runCommand, z } from '@tserf/agent/plugin';
-import type { Order, Version } from '@tserf/rollout';
-import { type Health, healthOf, type Item, type StepContext, StepError } from '@tserf/rollout';
+import type { Spec, Version } from '@tserf/rollout';
+import { type HealthCheck, healthOf, type Resource, type StepContext, StepError } from '@tserf/rollout';
 import { type ContainerOptions, versionProblem } from './options.js';
 import { ReleaseList } from './release-list.js';
 
@@ -31,7 +31,7 @@ const startedMs = 3_000;
  * An app that runs in a container with the name of the app. Its versions are the tags of its image. Docker keeps the state, except for a list
  * of the images that were downloaded.
  */
-export class ContainerItem implements Item {
+export class ContainerResource implements Resource {
   readonly #app: string;
   readonly #options: ContainerOptions;
   readonly #list: ReleaseList;
@@ -54,65 +54,65 @@ export class ContainerItem implements Item {
     this.#next = `${app}.tserf-next`;
   }
 
-  /** Finds out what the tag of a version leads to now, for the content of an order. Downloads the image. */
+  /** Finds out what the tag of a version leads to now, for the content of a spec. Downloads the image. */
   async resolve(version: string, signal: AbortSignal): Promise<Version['content']> {
     const output = await this.#download({ version }, signal);
     return contentSchema.parse({ digest: /^Digest: (\S+)$/m.exec(output)?.[1] });
   }
 
-  async refuses({ version, content }: Order): Promise<string | undefined> {
+  async refuses({ version, content }: Spec): Promise<string | undefined> {
     if (!contentSchema.safeParse(content).success)
       return `${this.#app} runs in a container, and the spec is for an archive`;
     return versionProblem(version);
   }
 
-  async prepare(order: Order, { enter, signal }: StepContext): Promise<void> {
+  async prepare(spec: Spec, { enter, signal }: StepContext): Promise<void> {
     const running = await this.#imageIn(this.#app, signal);
     if (running === '') {
       const remedy = `remove it (docker rm -f ${this.#app}), and try again`;
       throw new StepError(`the container ${this.#app} is from no deploy: ${remedy}`);
     }
-    if ((await this.#list.find(this.#imageOf(order))) !== undefined) return;
+    if ((await this.#list.find(this.#imageOf(spec))) !== undefined) return;
     enter('downloading the image');
-    await this.#download(order, signal);
-    await this.#list.add(order, running);
+    await this.#download(spec, signal);
+    await this.#list.add(spec, running);
   }
 
   /** Creates the next container, so that wrong arguments are found while the current one still runs. */
-  async place(order: Order | undefined, context: StepContext): Promise<void> {
+  async activate(spec: Spec | undefined, context: StepContext): Promise<void> {
     const { signal } = context;
-    if (context.isGoingBack) await this.#list.markFailed(await this.#imageIn(this.#app, signal));
+    if (context.isRollingBack) await this.#list.markFailed(await this.#imageIn(this.#app, signal));
     if ((await this.#imageIn(this.#next, signal)) !== undefined)
       await this.#run(`docker rm -f ${this.#next}`, signal);
-    if (order === undefined) return;
-    const image = this.#imageOf(order);
+    if (spec === undefined) return;
+    const image = this.#imageOf(spec);
     if ((await this.#list.find(image))?.state === 'prepared') {
-      await this.#runHook('before', order, context);
+      await this.#runHook('before', spec, context);
       await this.#list.mark(image, 'tried');
     }
     const { run = '', command = '' } = this.#options;
     const own = `--name ${this.#next} --label ${label}=${image}`;
     const create = `docker create --restart unless-stopped ${run} ${own} ${image} ${command}`;
-    await this.#run(create, signal, order);
+    await this.#run(create, signal, spec);
   }
 
-  async start(order: Order | undefined, context: StepContext): Promise<void> {
+  async start(spec: Spec | undefined, context: StepContext): Promise<void> {
     const { enter, signal } = context;
     enter('replacing the container');
-    this.#isGone = order === undefined;
+    this.#isGone = spec === undefined;
     const hasNext = (await this.#imageIn(this.#next, signal)) !== undefined;
     if ((hasNext || this.#isGone) && (await this.#imageIn(this.#app, signal))) {
       await this.#run(`docker stop ${this.#app}`, signal);
       await this.#run(`docker rm ${this.#app}`, signal);
     }
     if (hasNext) await this.#run(`docker rename ${this.#next} ${this.#app}`, signal);
-    if (order === undefined) return;
+    if (spec === undefined) return;
     await this.#run(`docker start ${this.#app}`, signal);
-    await this.#runHook('after', order, context);
+    await this.#runHook('after', spec, context);
   }
 
   /** The container must run, and pass the check of its image, if there is one, and that of the options. */
-  get health(): Health | undefined {
+  get health(): HealthCheck | undefined {
     const { health = noCheck, log = `docker logs --tail 20 ${this.#app} 2>&1` } = this.#options;
     const service = healthOf({ ...this.#options, health, log });
     if (this.#isGone || service === undefined) return undefined;
@@ -133,8 +133,8 @@ export class ContainerItem implements Item {
     return this.#options.drain;
   }
 
-  async tidy(orders: readonly Order[]): Promise<void> {
-    await this.#list.tidy(await this.#imageIn(this.#app, noSignal), orders);
+  async prune(specs: readonly Spec[]): Promise<void> {
+    await this.#list.prune(await this.#imageIn(this.#app, noSignal), specs);
   }
 
   /** Without a digest: what the tag leads to on each node. */
@@ -172,19 +172,19 @@ export class ContainerItem implements Item {
     return output === '' ? undefined : output.trim();
   }
 
-  async #runHook(hook: 'before' | 'after', order: Order, { enter, signal }: StepContext) {
+  async #runHook(hook: 'before' | 'after', spec: Spec, { enter, signal }: StepContext) {
     const command = this.#options[hook];
     if (command === undefined) return;
     enter(`running '${hook}'`);
-    await this.#run(command, signal, order);
+    await this.#run(command, signal, spec);
   }
 
-  #run(command: string, signal: AbortSignal, order?: Order): Promise<string> {
-    const ofOrder = order && {
-      DEPLOY_VERSION: order.version,
-      DEPLOY_IMAGE: this.#imageOf(order),
+  #run(command: string, signal: AbortSignal, spec?: Spec): Promise<string> {
+    const ofSpec = spec && {
+      DEPLOY_VERSION: spec.version,
+      DEPLOY_IMAGE: this.#imageOf(spec),
     };
-    const environment = { DEPLOY_APP: this.#app, ...ofOrder };
+    const environment = { DEPLOY_APP: this.#app, ...ofSpec };
     return runCommand(command, { signal, timeoutMs: this.#options.command_timeout, environment });
   }
 }

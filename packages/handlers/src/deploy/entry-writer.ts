@@ -20,14 +20,14 @@ import type { ReadEntry } from 'tar';
 const keptModes = 0o755;
 
 /**
- * Writes the entries of an archive into a new folder. Symbolic links come last, when all folders exist. So no path leads through a link,
+ * Writes the entries of an archive into a new directory. Symbolic links come last, when all directories exist. So no path leads through a link,
  * and its text shows whether it stays inside. The library's own writer has to examine the disk for each entry, which takes much longer.
  */
 export class EntryWriter {
   readonly #folder: string;
   /** The targets of symbolic links, by path. */
   readonly #links = new Map<string, string>();
-  /** The folder of the last entry. It exists. */
+  /** The directory of the last entry. It exists. */
   #parent = '';
   #file: number | undefined;
 
@@ -35,7 +35,7 @@ export class EntryWriter {
     this.#folder = folder;
   }
 
-  /** @throws {Error} for a path out of the folder, and for special files such as devices */
+  /** @throws {Error} for a path out of the directory, and for special files such as devices */
   write(entry: ReadEntry): void {
     const { type, mode = 0o644, linkpath = '' } = entry;
     const path = this.#placeOf(entry.path);
@@ -68,14 +68,14 @@ export class EntryWriter {
     entry.resume();
   }
 
-  /** Creates the symbolic links. Throws if one leads out of the folder, except to the `allowed` paths. */
+  /** Creates the symbolic links. Throws if one leads out of the directory, except to the `allowed` paths. */
   finish(allowed: readonly string[]): void {
     for (const [path, target] of this.#links) symlinkSync(target, path);
-    const places = [this.#folder, ...allowed].flatMap((place) => [place, realPath(place) ?? place]);
+    const places = [this.#folder, ...allowed].flatMap((activate) => [activate, realPath(activate) ?? activate]);
     for (const [path, target] of this.#links) checkLink(this.#folder, path, target, places);
   }
 
-  /** Deletes the folder. */
+  /** Deletes the directory. */
   discard(): void {
     this.#closeFile();
     rmSync(this.#folder, { recursive: true, force: true });
@@ -87,7 +87,7 @@ export class EntryWriter {
     return resolve(this.#folder, path);
   }
 
-  /** An entry replaces an earlier file with the same path, but never a folder. */
+  /** An entry replaces an earlier file with the same path, but never a directory. */
   #makeRoom(path: string): void {
     const parent = dirname(path);
     if (parent !== this.#parent) mkdirSync(parent, { recursive: true });
@@ -118,10 +118,10 @@ export class EntryWriter {
 /** A link may lead through others, so its text alone does not say where it ends. */
 function checkLink(folder: string, link: string, target: string, places: readonly string[]): void {
   const end = realPath(link);
-  // The target does not exist yet. If its path has `..` behind a folder that may become a link, it cannot be checked.
+  // The target does not exist yet. If its path has `..` behind a directory that may become a link, it cannot be checked.
   const isUnclear = end === undefined && /[^./][^/]*\/+(\.\/+)*\.\.(\/|$)/.test(target);
-  const place = end ?? resolve(dirname(link), target);
-  if (!isUnclear && places.some((each) => `${place}${sep}`.startsWith(join(each, sep)))) return;
+  const activate = end ?? resolve(dirname(link), target);
+  if (!isUnclear && places.some((each) => `${activate}${sep}`.startsWith(join(each, sep)))) return;
   const name = relative(folder, link);
   const remedy = "the option 'links' can allow it";
   throw new Error(`the archive has a link outside its directory: ${name} → ${target} (${remedy})`);

@@ -6,22 +6,22 @@ import {
   servicesQuery,
   type z,
 } from '@tserf/agent/plugin';
-import type { Item, Version } from '@tserf/rollout';
+import type { Resource, Version } from '@tserf/rollout';
 import { onCommand, RolloutPlugin, versionSha256 } from '@tserf/rollout';
 import { Artifacts } from './artifacts.js';
-import { ContainerItem } from './container-resource.js';
+import { ContainerResource } from './container-resource.js';
 import { optionsSchema } from './options.js';
 import { commandSchema } from './protocol.js';
-import { ReleaseItem } from './release-resource.js';
+import { ReleaseResource } from './release-resource.js';
 
 export type { DeployCommand } from './protocol.js';
 
 const queryName = '_serf_tserf_deploy';
 
-type OrderCommand = Extract<z.output<typeof commandSchema>, { type: 'order' }>;
+type SpecCommand = Extract<z.output<typeof commandSchema>, { type: 'spec' }>;
 
 /**
- * Installs releases of apps on this node when another node orders it, and coordinates the deploys that `tserf deploy` starts on this agent.
+ * Installs releases of apps on this node when another node specs it, and coordinates the deploys that `tserf deploy` starts on this agent.
  */
 const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
   name: 'deploy',
@@ -35,33 +35,33 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
     const plugin = await RolloutPlugin.open(context, {
       name: 'deploy',
       queryName,
-      files: { folder: 'archives', limitBytes: 4 * 1_024 ** 3 },
-      items: () => [...apps.keys()],
+      files: { dir: 'archives', limitBytes: 4 * 1_024 ** 3 },
+      resources: () => [...apps.keys()],
       resource: (name) => apps.get(name) ?? `this node has no app ${name} in its option 'apps'`,
     });
     const artifacts = new Artifacts({
       files: plugin.files,
       limits: () => context.options.unpack,
       async needed() {
-        const withArchives = [...apps.values()].filter((app) => app instanceof ReleaseItem);
+        const withArchives = [...apps.values()].filter((app) => app instanceof ReleaseResource);
         const kept = (await Promise.all(withArchives.map((app) => app.releases()))).flat();
         return [...plugin.neededFiles, ...kept.flatMap((release) => versionSha256(release) ?? [])];
       },
     });
-    let apps = appItems(context.options, artifacts, dir);
-    plugin.rollouts.start();
+    let apps = appResources(context.options, artifacts, dir);
+    plugin.engine.start();
 
     async function contentOf({
       resource,
       version,
       artifact,
       sha256,
-    }: OrderCommand): Promise<Version['content']> {
+    }: SpecCommand): Promise<Version['content']> {
       if (artifact !== undefined)
         return { file: await artifacts.take(artifact, { sha256, signal }) };
       const own = apps.get(resource);
       const content =
-        own instanceof ContainerItem
+        own instanceof ContainerResource
           ? await own.resolve(version, signal)
           : await plugin.find(resource, version);
       if (content !== undefined) return withChecksum({ version, content }, sha256);
@@ -75,14 +75,14 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
 
     return {
       async reconfigure({ options }) {
-        apps = appItems(options, artifacts, dir);
-        plugin.rollouts.configured();
+        apps = appResources(options, artifacts, dir);
+        plugin.engine.configured();
       },
-      onMembers: () => plugin.rollouts.membersJoined(),
+      onMembers: () => plugin.engine.membersJoined(),
       onQuery: (query) => plugin.answer(query),
       onRequest: onCommand(commandSchema, async (command, content) => {
-        if (command.type === 'order')
-          return plugin.order(command, () => contentOf(command), command.sha256 === undefined);
+        if (command.type === 'spec')
+          return plugin.spec(command, () => contentOf(command), command.sha256 === undefined);
         if (command.type !== 'upload') return plugin.run(command);
         await artifacts.upload(command.name, command.offset, content);
         return freeBytes(content);
@@ -106,15 +106,15 @@ function withChecksum(found: Version, sha256: string | undefined): Version['cont
  *
  * @param dir where the lists of the images of containers are kept
  */
-function appItems(
+function appResources(
   { apps }: z.output<typeof optionsSchema>,
   artifacts: Artifacts,
   dir: string,
-): ReadonlyMap<string, Item> {
-  const items = new Map<string, Item>();
+): ReadonlyMap<string, Resource> {
+  const resources = new Map<string, Resource>();
   for (const [name, { dir: own, image, ...app }] of Object.entries(apps))
-    if (own !== undefined) items.set(name, new ReleaseItem(name, { ...app, dir: own }, artifacts));
+    if (own !== undefined) resources.set(name, new ReleaseResource(name, { ...app, dir: own }, artifacts));
     else if (image !== undefined)
-      items.set(name, new ContainerItem(name, { ...app, image }, join(dir, `images-${name}.json`)));
-  return items;
+      resources.set(name, new ContainerResource(name, { ...app, image }, join(dir, `images-${name}.json`)));
+  return resources;
 }

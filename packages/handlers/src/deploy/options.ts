@@ -10,7 +10,7 @@ export const nameSchema = z
     'must have 1 to 64 letters, digits, dots, dashes, plus signs or underscores, and begin with a letter or digit',
   );
 
-/** Why an order cannot have this version. It becomes part of paths and commands. */
+/** Why a spec cannot have this version. It becomes part of paths and commands. */
 export function versionProblem(version: string): string | undefined {
   const { error } = nameSchema.safeParse(version);
   return error && `the version ${error.issues[0]?.message}`;
@@ -60,7 +60,7 @@ export type ContainerOptions = Readonly<z.output<typeof appSchema> & { image: st
 /** Without any app, the agent can only start deploys. */
 export const optionsSchema = z
   .strictObject({
-    /** Carries out the orders of every member, without a signature. */
+    /** Carries out the specs of every member, without a signature. */
     unsigned: z.boolean().default(false),
     /** Limits for archives, which are checked and unpacked in a thread of their own. */
     unpack: z

@@ -1,5 +1,5 @@
 import { z } from '@tserf/agent/plugin';
-import { commandSchemas, fileRefSchema, orderCommandShape } from '@tserf/rollout';
+import { commandSchemas, fileRefSchema, specCommandShape } from '@tserf/rollout';
 import { nameSchema } from './options.js';
 
 /** What `tserf deploy` asks the plugin of its agent, as JSON. */
@@ -7,7 +7,7 @@ export const commandSchema = z.discriminatedUnion('type', [
   /** Adds bytes to a file. The JSON ends with a newline, and the bytes follow. */
   z.object({ type: z.literal('upload'), name: z.uuid(), offset: z.int().nonnegative() }),
   z.object({
-    ...orderCommandShape,
+    ...specCommandShape,
     resource: nameSchema,
     version: nameSchema,
     /** An address, or the name of an upload. Without it, the nodes must have the version, or get it from elsewhere. */

@@ -7,7 +7,7 @@ import { nameSchema } from './options.js';
 
 const releaseSchema = z.object({
   version: nameSchema,
-  /** As in its order. */
+  /** As in its spec. */
   content: z.record(z.string(), z.unknown()),
   /** A good release has been healthy. The others are deleted when the next release is prepared. */
   state: z.enum(['prepared', 'tried', 'good']),
@@ -28,7 +28,7 @@ export interface ReleaseListOptions {
   readonly keep: number;
   /** What identifies a release: its version, or its image. */
   keyOf(release: Version): string;
-  /** Deletes the folder or image of a release. */
+  /** Deletes the directory or image of a release. */
   remove(release: Release): Promise<void>;
 }
 
@@ -68,18 +68,18 @@ export class ReleaseList {
     await this.#write({ before: before === undefined ? list.before : before, releases });
   }
 
-  /** The node goes back from this release. A full disk must not prevent that, because the release may have filled it. */
+  /** The node rolls back from this release. A full disk must not prevent that, because the release may have filled it. */
   async markFailed(key: string | undefined): Promise<void> {
     await this.mark(key, 'tried').catch((error) => {
       if (!isDiskFull(error.cause)) throw error;
     });
   }
 
-  /** The release that runs is good. Deletes the oldest good ones that no order needs. */
-  async tidy(running: string | undefined, orders: readonly Version[]): Promise<void> {
+  /** The release that runs is good. Deletes the oldest good ones that no spec needs. */
+  async prune(running: string | undefined, specs: readonly Version[]): Promise<void> {
     const { keyOf, keep } = this.#options;
     await this.mark(running, 'good');
-    const needed = new Set([running, ...orders.map(keyOf)]);
+    const needed = new Set([running, ...specs.map(keyOf)]);
     const good = (await this.read()).releases.filter(({ state }) => state === 'good');
     const spare = good.filter((release) => !needed.has(keyOf(release)));
     const dropped = new Set(spare.slice(0, Math.max(0, good.length - keep)).map(keyOf));

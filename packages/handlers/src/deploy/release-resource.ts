@@ -9,12 +9,12 @@ import {
   runCommand,
   z,
 } from '@tserf/agent/plugin';
-import type { Order, Version } from '@tserf/rollout';
+import type { Spec, Version } from '@tserf/rollout';
 import {
   fileRefSchema,
-  type Health,
+  type HealthCheck,
   healthOf,
-  type Item,
+  type Resource,
   type StepContext,
   StepError,
   versionSha256,
@@ -23,13 +23,13 @@ import type { Artifacts } from './artifacts.js';
 import { type AppOptions, versionProblem } from './options.js';
 import { ReleaseList } from './release-list.js';
 
-/** What an order for an app contains: the archive of the release. */
+/** What a spec for an app contains: the archive of the release. */
 const contentSchema = z.strictObject({ file: fileRefSchema });
 
-/** Begins the names of folders that are being filled or deleted. Releases cannot have such names. */
+/** Begins the names of directories that are being filled or deleted. Releases cannot have such names. */
 const draftPrefix = '.tserf-';
 
-type Archives = Pick<Artifacts, 'fetch' | 'unpack' | 'tidy'>;
+type Archives = Pick<Artifacts, 'fetch' | 'unpack' | 'prune'>;
 
 /** The release to which `current` leads. It may be one that other tools have installed. */
 interface Running {
@@ -38,10 +38,10 @@ interface Running {
 }
 
 /**
- * The releases of an app on this node. Its folder contains `releases/VERSION` for each release, `current`, a link to the one that runs, and
- * `releases.json`, which lists the releases. Folders that are not in the list are never deleted.
+ * The releases of an app on this node. Its directory contains `releases/VERSION` for each release, `current`, a link to the one that runs, and
+ * `releases.json`, which lists the releases. Directories that are not in the list are never deleted.
  */
-export class ReleaseItem implements Item {
+export class ReleaseResource implements Resource {
   readonly #app: string;
   readonly #options: AppOptions;
   readonly #artifacts: Archives;
@@ -69,7 +69,7 @@ export class ReleaseItem implements Item {
     });
   }
 
-  async refuses({ version, content }: Order): Promise<string | undefined> {
+  async refuses({ version, content }: Spec): Promise<string | undefined> {
     const { data, success } = contentSchema.safeParse(content);
     if (!success) return `${this.#app} is installed from archives, and the spec has none`;
     const problem = versionProblem(version);
@@ -88,7 +88,7 @@ export class ReleaseItem implements Item {
       : `${version} is here with other content: choose a new version`;
   }
 
-  async prepare({ version, content }: Order, context: StepContext): Promise<void> {
+  async prepare({ version, content }: Spec, context: StepContext): Promise<void> {
     const { enter, signal, sources } = context;
     const { file } = contentSchema.parse(content);
     const folder = this.#pathOf(version);
@@ -99,7 +99,7 @@ export class ReleaseItem implements Item {
     if (isTrusted && versionSha256(known) === file.sha256 && (await this.#exists(folder))) return;
     await this.#createFolder();
     await this.#deleteDrafts();
-    // Before the folder exists: one that is not in the list would not be ours.
+    // Before the directory exists: one that is not in the list would not be ours.
     await this.#list.add({ version, content }, running);
     enter('fetching');
     const onProgress = (bytes: number) =>
@@ -113,16 +113,16 @@ export class ReleaseItem implements Item {
     this.#unpacked = version;
   }
 
-  async place(order: Order | undefined, context: StepContext): Promise<void> {
+  async activate(spec: Spec | undefined, context: StepContext): Promise<void> {
     const running = (await this.#running())?.version;
-    if (context.isGoingBack && running !== order?.version) await this.#list.markFailed(running);
-    if (order === undefined) {
+    if (context.isRollingBack && running !== spec?.version) await this.#list.markFailed(running);
+    if (spec === undefined) {
       const { before } = await this.#list.read();
       // Undefined: nothing new was tried since version 0.1.
       if (before !== undefined) await this.#link(before);
       return;
     }
-    const { version } = order;
+    const { version } = spec;
     const folder = this.#pathOf(version);
     if (!(await this.#exists(folder))) throw new StepError(`${folder} is missing`);
     if ((await this.#list.find(version))?.state === 'prepared') {
@@ -132,13 +132,13 @@ export class ReleaseItem implements Item {
     await this.#link(join('releases', version));
   }
 
-  async start(_order: Order | undefined, context: StepContext): Promise<void> {
+  async start(_order: Spec | undefined, context: StepContext): Promise<void> {
     const running = await this.#running();
     this.#isGone = running === undefined;
     if (running !== undefined) await this.#run('after', running, context);
   }
 
-  get health(): Health | undefined {
+  get health(): HealthCheck | undefined {
     if (this.#isGone) return undefined;
     const where = async () => {
       const running = await this.#running();
@@ -155,9 +155,9 @@ export class ReleaseItem implements Item {
     return this.#options.drain;
   }
 
-  async tidy(orders: readonly Order[]): Promise<void> {
-    await this.#list.tidy((await this.#running())?.version, orders);
-    await this.#artifacts.tidy();
+  async prune(specs: readonly Spec[]): Promise<void> {
+    await this.#list.prune((await this.#running())?.version, specs);
+    await this.#artifacts.prune();
   }
 
   async find(wanted: string): Promise<Version['content']> {
@@ -174,7 +174,7 @@ export class ReleaseItem implements Item {
     return (await this.#list.read()).releases;
   }
 
-  async difference({ version }: Order): Promise<string | undefined> {
+  async difference({ version }: Spec): Promise<string | undefined> {
     const target = (await this.#target()) ?? 'nothing';
     return target === join('releases', version) && (await this.#exists(this.#current))
       ? undefined
@@ -222,7 +222,7 @@ export class ReleaseItem implements Item {
       : { version: basename(target), folder: resolve(this.#options.dir, target) };
   }
 
-  /** Replaces the link in one step: at any time, `current` is a complete release. */
+  /** Replaces the link atomically: at any time, `current` is a complete release. */
   async #link(target: string | null): Promise<void> {
     if (target === null) return rm(this.#current, { force: true });
     const next = this.#newDraft();
@@ -248,7 +248,7 @@ export class ReleaseItem implements Item {
     return { folder, environment: { DEPLOY_APP: this.#app, DEPLOY_VERSION: version } };
   }
 
-  /** The folder loses its name first: after a crash, no half of a release has it. */
+  /** The directory loses its name first: after a crash, no half of a release has it. */
   async #remove(version: string): Promise<void> {
     if (await this.#exists(this.#pathOf(version)))
       await rename(this.#pathOf(version), this.#newDraft());

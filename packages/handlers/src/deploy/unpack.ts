@@ -13,14 +13,14 @@ export interface UnpackOptions {
   /** Created, and deleted when the archive is refused. */
   readonly folder: string;
   readonly limits: ArchiveLimits;
-  /** Absolute paths outside of the folder to which links may lead. Default: none. */
+  /** Absolute paths outside of the directory to which links may lead. Default: none. */
   readonly links?: readonly string[];
 }
 
 /**
- * Unpacks a `.tar.gz` into a new folder. Modes are those of the archive, but at most 755.
+ * Unpacks a `.tar.gz` into a new directory. Modes are those of the archive, but at most 755.
  *
- * @throws {Error} when the archive is damaged, empty or too large, or has paths or links that lead out of the folder. The folder is deleted then
+ * @throws {Error} when the archive is damaged, empty or too large, or has paths or links that lead out of the directory. The directory is deleted then
  */
 export async function unpack(options: UnpackOptions): Promise<void> {
   const { archive, folder, limits, links = [] } = options;

@@ -17,7 +17,7 @@ test('a template is pushed to a node, and rendered again when a member joins', a
 
   await ask(
     {
-      type: 'order',
+      type: 'spec',
       resource: '/a.conf',
       to: { name: 'self' },
       by: 'ada',

@@ -25,7 +25,7 @@ async function replace(path: string, attributes: Partial<NewContent> = {}): Prom
 const refuseRename = (code: string) =>
   vi.mocked(files.rename).mockRejectedValueOnce(Object.assign(new Error(), { code }));
 
-test('replaces a file in one step, and keeps its mode and a symbolic link', async () => {
+test('replaces a file atomically, and keeps its mode and a symbolic link', async () => {
   const path = join(folder, 'app.conf');
   const link = join(folder, 'link');
   await files.writeFile(path, 'old');
@@ -143,7 +143,7 @@ test.each([true, false])(
   },
 );
 
-test('refuses a secret in a folder where any user could have prepared the file', async () => {
+test('refuses a secret in a directory where any user could have prepared the file', async () => {
   await files.chmod(folder, 0o1777);
 
   const writing = replace(join(folder, 'db.env'), { mode: 0o600, isSecret: true });

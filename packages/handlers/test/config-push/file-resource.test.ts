@@ -7,11 +7,11 @@ import { testMember } from '@tserf/agent/testing';
 import type { SerfMember } from '@tserf/core';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { sha256Of } from '../../../rollout/src/protocol/file-ref.js';
-import { type Order, writeOrder } from '../../../rollout/src/protocol/spec.js';
-import type { Item, StepContext } from '../../../rollout/src/resource/resource.js';
+import { type Spec, writeSpec } from '../../../rollout/src/protocol/spec.js';
+import type { Resource, StepContext } from '../../../rollout/src/resource/resource.js';
 import { TestKey } from '../../../signing/test/keys.js';
 import type { FileContent } from '../../src/config-push/file-content.js';
-import { fileItem } from '../../src/config-push/file-resource.js';
+import { fileResource } from '../../src/config-push/file-resource.js';
 import { options as optionsSchema } from '../../src/config-push/options.js';
 import { nodeKeyIn } from '../../src/config-push/secret/node-key.js';
 import { TemplateMembers } from '../../src/config-push/template-members.js';
@@ -45,13 +45,13 @@ function find(rule: Rule, more = {}) {
     members: () => members,
     ...more,
   };
-  return fileItem(path, {
+  return fileResource(path, {
     context,
     members: new TemplateMembers(context, () => undefined),
     files: { fetch: async ({ sha256 }) => join(root, 'sent', sha256) },
     key: nodeKeyIn(context.dir),
-    orders: () => [],
-    tidy: async () => undefined,
+    specs: () => [],
+    prune: async () => undefined,
   });
 }
 
@@ -62,11 +62,11 @@ function open(rule: Rule = {}) {
   return resource;
 }
 
-async function order(text: string, content: Partial<FileContent> = {}): Promise<Order> {
+async function spec(text: string, content: Partial<FileContent> = {}): Promise<Spec> {
   const sha256 = sha256Of(text);
   await fs.writeFile(join(root, 'sent', sha256), text);
   const file = { sha256, sizeBytes: text.length, listSha256: sha256 };
-  return writeOrder({
+  return writeSpec({
     id: 'id',
     number: 1,
     atMs: 0,
@@ -80,12 +80,12 @@ async function order(text: string, content: Partial<FileContent> = {}): Promise<
 }
 
 const step: StepContext = { signal, sources: [], enter: () => undefined };
-const back: StepContext = { ...step, isGoingBack: true };
+const back: StepContext = { ...step, isRollingBack: true };
 
-async function apply(resource: Item, wanted: Order): Promise<void> {
-  await resource.prepare(wanted, step);
-  await resource.place(wanted, step);
-  await resource.start(wanted, step);
+async function apply(resource: Resource, desired: Spec): Promise<void> {
+  await resource.prepare(desired, step);
+  await resource.activate(desired, step);
+  await resource.start(desired, step);
 }
 
 const read = (name = path) => fs.readFile(join(root, name), 'utf8').catch(() => undefined);
@@ -96,8 +96,8 @@ test('validates a hidden draft with the ending of the file, and changes nothing'
   await write('old');
   const resource = open({ validate });
 
-  await resource.prepare(await order('good'), step);
-  await expect(resource.prepare(await order('bad'), step)).rejects.toThrow("app.conf.yaml' failed");
+  await resource.prepare(await spec('good'), step);
+  await expect(resource.prepare(await spec('bad'), step)).rejects.toThrow("app.conf.yaml' failed");
 
   expect(await read('names')).toMatch(/^(\.tserf-[0-9a-f]{8}\.app\.conf\.yaml\n){2}$/);
   expect(await read()).toBe('old');
@@ -109,9 +109,9 @@ test('a file that its service refuses is put back with its mode, and the service
   await fs.chmod(join(root, path), 0o640);
   const resource = open({ reload: `cat {} >> ${root}/reloads; ! grep bad {}` });
 
-  await expect(apply(resource, await order('bad', { mode: '600' }))).rejects.toThrow('failed');
+  await expect(apply(resource, await spec('bad', { mode: '600' }))).rejects.toThrow('failed');
   expect(await read()).toBe('bad');
-  await resource.place(undefined, back);
+  await resource.activate(undefined, back);
   await resource.start(undefined, back);
 
   expect(await read()).toBe('old');
@@ -119,15 +119,15 @@ test('a file that its service refuses is put back with its mode, and the service
   expect(await read('reloads')).toBe('badold');
 });
 
-test('says so when a full disk has kept the file from going back, until the next push', async () => {
-  const good = await order('good');
+test('says so when a full disk has kept the file from rolling back, until the next push', async () => {
+  const good = await spec('good');
   await apply(open(), good);
-  await apply(open(), await order('bad'));
+  await apply(open(), await spec('bad'));
   vi.mocked(fs.rename).mockImplementation(async (from, to) => {
     if (to === join(root, path)) throw new Error('no space left on device');
     renameSync(from, to);
   });
-  await expect(open().place(good, back)).rejects.toThrow('no space');
+  await expect(open().activate(good, back)).rejects.toThrow('no space');
   vi.mocked(fs.rename).mockReset();
 
   expect(await open().difference()).toContain('incomplete');
@@ -138,34 +138,34 @@ test('says so when a full disk has kept the file from going back, until the next
 
 test('a new file stays although its service does not run yet, and the next attempt succeeds', async () => {
   const resource = open({ reload: `date >> ${root}/reloads; test -e ${root}/app` });
-  const wanted = await order('new');
+  const desired = await spec('new');
 
   for (const _ of [1, 2]) {
-    await expect(apply(resource, wanted)).rejects.toThrow('failed');
-    await resource.place(undefined, back);
+    await expect(apply(resource, desired)).rejects.toThrow('failed');
+    await resource.activate(undefined, back);
     await resource.start(undefined, back);
     expect(await read()).toBe('new');
   }
   await fs.writeFile(join(root, 'app'), '');
-  await apply(resource, wanted);
+  await apply(resource, desired);
 
   expect((await read('reloads'))?.trim().split('\n')).toHaveLength(3);
 });
 
-test('goes back to the file before the first order after a crash while it was replaced', async () => {
+test('rolls back to the file before the first spec after a crash while it was replaced', async () => {
   await write('old');
-  const wanted = await order('new');
+  const desired = await spec('new');
   vi.mocked(fs.rename).mockImplementation(async (from, to) => {
     const actual = await vi.importActual<typeof fs>('node:fs/promises');
     await actual.rename(from, to);
     if (to === join(root, path)) throw new Error('crash');
   });
-  await expect(open().place(wanted, step)).rejects.toThrow('crash');
+  await expect(open().activate(desired, step)).rejects.toThrow('crash');
   vi.mocked(fs.rename).mockReset();
 
-  await open().place(wanted, step);
+  await open().activate(desired, step);
   expect(await read()).toBe('new');
-  await open().place(undefined, step);
+  await open().activate(undefined, step);
 
   expect(await read()).toBe('old');
 });
@@ -173,27 +173,27 @@ test('goes back to the file before the first order after a crash while it was re
 test('a change that fails before the file was replaced leaves it as it is', async () => {
   await write('old');
   const resource = open({ validate: '! grep bad {}', reload: `date >> ${root}/reloads` });
-  await resource.place(await order('good'), step);
+  await resource.activate(await spec('good'), step);
 
-  await expect(resource.place(await order('bad'), step)).rejects.toThrow('failed');
-  await resource.place(await order('good'), back);
-  await resource.start(await order('good'), back);
+  await expect(resource.activate(await spec('bad'), step)).rejects.toThrow('failed');
+  await resource.activate(await spec('good'), back);
+  await resource.start(await spec('good'), back);
 
   expect(await read()).toBe('good');
   expect(await read('reloads')).toBeUndefined();
 });
 
-test('replaces a file that was changed by hand only if the order says so', async () => {
+test('replaces a file that was changed by hand only if the spec says so', async () => {
   const resource = open();
-  await apply(resource, await order('one'));
+  await apply(resource, await spec('one'));
   expect(await resource.difference()).toBeUndefined();
   await write('by hand');
   expect(await resource.difference()).toBe('changed by hand');
 
-  await expect(resource.prepare(await order('two'), step)).rejects.toThrow('changed by hand');
-  await expect(resource.place(await order('two'), step)).rejects.toThrow('changed by hand');
+  await expect(resource.prepare(await spec('two'), step)).rejects.toThrow('changed by hand');
+  await expect(resource.activate(await spec('two'), step)).rejects.toThrow('changed by hand');
   expect(await read()).toBe('by hand');
-  await apply(resource, await order('two', { overwrites: true }));
+  await apply(resource, await spec('two', { overwrites: true }));
 
   expect(await read()).toBe('two');
   expect(await resource.difference()).toBeUndefined();
@@ -201,38 +201,38 @@ test('replaces a file that was changed by hand only if the order says so', async
 
 const memberNames = '{% for member in members %}{{ member.name }} {% endfor %}';
 
-test('goes back to the order before a template that was rendered several times', async () => {
+test('rolls back to the spec before a template that was rendered several times', async () => {
   const resource = open();
-  const before = await order('old');
-  const wanted = await order(memberNames, { isTemplate: true });
+  const before = await spec('old');
+  const desired = await spec(memberNames, { isTemplate: true });
   await apply(resource, before);
   for (const name of ['web-1', 'web-2']) {
     members.push(testMember({ name }));
-    await apply(resource, wanted);
+    await apply(resource, desired);
   }
 
-  await resource.place(before, back);
+  await resource.activate(before, back);
 
   expect(await read()).toBe('old');
 });
 
 test('renders a template again when members have changed, but not with a result that was refused', async () => {
   const resource = open({ reload: '! grep web-2 {}' });
-  const wanted = await order(memberNames, { isTemplate: true });
+  const desired = await spec(memberNames, { isTemplate: true });
   members.push(testMember({ name: 'web-1' }));
-  await apply(resource, wanted);
+  await apply(resource, desired);
   expect(await read()).toBe('self web-1 ');
-  expect(await resource.isStale(wanted)).toBe(false);
+  expect(await resource.isStale(desired)).toBe(false);
 
   members.push(testMember({ name: 'web-2' }));
-  expect(await resource.isStale(wanted)).toBe(true);
-  await expect(apply(resource, wanted)).rejects.toThrow('failed');
-  await resource.place(wanted, back);
+  expect(await resource.isStale(desired)).toBe(true);
+  await expect(apply(resource, desired)).rejects.toThrow('failed');
+  await resource.activate(desired, back);
 
   expect(await read()).toBe('self web-1 ');
-  expect(await open().isStale(wanted)).toBe(false);
+  expect(await open().isStale(desired)).toBe(false);
   members.push(testMember({ name: 'web-3' }));
-  expect(await open().isStale(wanted)).toBe(true);
+  expect(await open().isStale(desired)).toBe(true);
 });
 
 test('does not accept a file that the configuration does not allow', () => {
@@ -247,26 +247,26 @@ test.each<[string, Rule, Partial<FileContent> & { readonly more?: string }]>([
   ['cannot read the spec: owner must be', {}, { owner: 'root; reboot' }],
   ['cannot read the spec: Unrecognized key', {}, { more: '' }],
 ])('says that the node %s', async (problem, rule, content) => {
-  expect(await open(rule).refuses(await order('', content))).toContain(problem);
+  expect(await open(rule).refuses(await spec('', content))).toContain(problem);
 });
 
-test('accepts a command of the order if the configuration allows it', async () => {
-  const wanted = await order('', { reload: 'reboot' });
-  expect(await open({ allow_commands: true }).refuses(wanted)).toBeUndefined();
-  expect(await open({ reload: 'reboot' }).refuses(wanted)).toBeUndefined();
+test('accepts a command of the spec if the configuration allows it', async () => {
+  const desired = await spec('', { reload: 'reboot' });
+  expect(await open({ allow_commands: true }).refuses(desired)).toBeUndefined();
+  expect(await open({ reload: 'reboot' }).refuses(desired)).toBeUndefined();
 });
 
-test('refuses secrets where orders need no signature', async () => {
-  expect(await open().refuses(await order('x', { secretFor: '' }))).toContain('takes no secrets');
+test('refuses secrets where specs need no signature', async () => {
+  expect(await open().refuses(await spec('x', { secretFor: '' }))).toContain('takes no secrets');
 });
 
-test('the operators file neither goes back, nor is a copy of it replaced by an older order', async () => {
+test('the operators file neither rolls back, nor is a copy of it replaced by an older spec', async () => {
   const ada = TestKey.make(root, 'ada');
   const operators = { policy: { files: { operators: join(root, path) } } };
   const push = async (text: string, atMs: number) => {
-    const fields = { ...(await order(`ada ${ada.line}\n${text}`)), atMs, text: undefined };
+    const fields = { ...(await spec(`ada ${ada.line}\n${text}`)), atMs, text: undefined };
     const signed = ada.order({ ...fields, action: 'admin' }, 'admin@tserf');
-    await apply(find({}, { operators }) as Item, { ...fields, text: signed });
+    await apply(find({}, { operators }) as Resource, { ...fields, text: signed });
   };
   const becomeNewNode = () => fs.rm(join(root, 'data'), { recursive: true });
   await push('# without Bob', 2_000);
@@ -276,7 +276,7 @@ test('the operators file neither goes back, nor is a copy of it replaced by an o
   await push('# without Bob', 2_000);
   await becomeNewNode();
   await push(`${await read()}# with Carol\n`, 3_000);
-  await expect((find({}, { operators }) as Item).place(undefined, back)).rejects.toThrow('never');
+  await expect((find({}, { operators }) as Resource).activate(undefined, back)).rejects.toThrow('never');
 
   expect(await read()).toMatch(/Bob\n# with Carol\n# tserf: signed at \S+:03.000Z\n$/);
 });

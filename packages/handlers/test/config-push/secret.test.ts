@@ -7,7 +7,7 @@ import { hostProofIn, saveSignatures } from '../../src/config-push/secret/host-p
 import {
   decryptSecret,
   encryptSecret,
-  receiversLimit,
+  recipientsLimit,
 } from '../../src/config-push/secret/index.js';
 import { nodeKeyIn } from '../../src/config-push/secret/node-key.js';
 
@@ -27,9 +27,9 @@ test('a secret cannot be ordered to another path', async () => {
   await expect(decryptSecret('/db', bytes, identity)).rejects.toThrow('another path');
 });
 
-test('the hints of all receivers leave room for the rest of a rollback', async () => {
+test('the hints of all recipients leave room for the rest of a rollback', async () => {
   const { hints } = await encryptSecret('/a', content, [(await nodeKeyIn(folder)()).publicKey]);
-  expect(5 * receiversLimit * hints.length).toBeLessThan(signedTextLimit - 10_000);
+  expect(5 * recipientsLimit * hints.length).toBeLessThan(signedTextLimit - 10_000);
 });
 
 test('a node keeps its key private, also when the file is damaged', async () => {

@@ -13,7 +13,7 @@ const { signal } = new AbortController();
 const render = (text: string) =>
   renderTemplate(text, { self: testMember({ name: 'lb-1' }), members: () => members, signal });
 
-test('lists the living members with a tag by name', async () => {
+test('lists the live members with a tag by name', async () => {
   const text = `{{ self.name }}:{% assign servers = members | where: "tags.role", "web" %}
 {%- for server in servers %} {{ server.name }}={{ server.host }}{% endfor %}`;
 

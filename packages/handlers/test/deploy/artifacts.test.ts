@@ -27,7 +27,7 @@ const limits = { max_mib: 10, max_files: 100, timeout: 60_000 };
 let folder: string;
 let archive: Buffer;
 let artifacts: Artifacts;
-/** The SHA-256 of the archives that apps and orders need. */
+/** The SHA-256 of the archives that apps and specs need. */
 let needed: string[];
 let server: Server | undefined;
 beforeEach(async () => {
@@ -39,7 +39,7 @@ beforeEach(async () => {
   const query = () => Promise.reject(new Error('alone'));
   const network = { self, count: () => {}, members: () => [self], query };
   const files = await FileTransfer.open(network, {
-    folder: join(folder, 'archives'),
+    dir: join(folder, 'archives'),
     queryName: 'deploy-file',
     limitBytes: 1_000_000,
     mayRead: () => true,
@@ -75,19 +75,19 @@ test('takes an archive from an address, or in parts from the command line', asyn
   expect(readFileSync(await artifacts.fetch(file, { from: [], signal }))).toEqual(archive);
 });
 
-test('an archive stays until its order is known, and then as long as it is needed', async () => {
+test('an archive stays until its spec is known, and then as long as it is needed', async () => {
   const source = await serve((_request, response) => response.end(archive));
   const { sha256 } = await take(source);
   const isHere = () => existsSync(join(folder, 'archives', sha256));
 
-  await artifacts.tidy();
-  await artifacts.tidy();
+  await artifacts.prune();
+  await artifacts.prune();
   expect(isHere()).toBe(true);
 
   needed = [sha256];
-  await artifacts.tidy();
+  await artifacts.prune();
   needed = [];
-  await artifacts.tidy();
+  await artifacts.prune();
   expect(isHere()).toBe(false);
 });
 

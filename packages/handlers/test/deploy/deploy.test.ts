@@ -27,9 +27,9 @@ test('a node deploys to itself, reports a dead app, and starts it again when the
     const line = Buffer.from(`${JSON.stringify(command)}\n`);
     return JSON.parse((await handler.request(Buffer.concat([line, bytes]))) ?? 'null');
   };
-  const order = async (version: string, artifact?: object, resource = 'shop') => {
+  const spec = async (version: string, artifact?: object, resource = 'shop') => {
     const plan = { canary: 1, batch: '1', maxFailures: 0 };
-    const about = { type: 'order', resource, to: {}, by: 'ada', plan };
+    const about = { type: 'spec', resource, to: {}, by: 'ada', plan };
     const { id } = await ask({ ...about, version, artifact });
     return vi.waitFor(
       async () => {
@@ -48,20 +48,20 @@ test('a node deploys to itself, reports a dead app, and starts it again when the
     return { upload: name };
   };
 
-  expect(await order('1', await upload('one'))).toMatchObject({ result: 'succeeded' });
-  expect(await order('2', await upload('two'))).toMatchObject({ result: 'succeeded' });
-  expect(await order('1')).toMatchObject({ result: 'succeeded' });
+  expect(await spec('1', await upload('one'))).toMatchObject({ result: 'succeeded' });
+  expect(await spec('2', await upload('two'))).toMatchObject({ result: 'succeeded' });
+  expect(await spec('1')).toMatchObject({ result: 'succeeded' });
 
   expect(readlinkSync(join(folder, 'shop', 'current'))).toBe('releases/1');
-  expect(await order('3')).toMatchObject({
+  expect(await spec('3')).toMatchObject({
     result: 'failed',
     reason: 'no node has kept shop 3: send it with -artifact',
   });
-  expect(await order('3', undefined, 'shpo')).toMatchObject({
+  expect(await spec('3', undefined, 'shpo')).toMatchObject({
     result: 'failed',
     reason: "no node has an app 'shpo' (there are: shop)",
   });
-  expect(await order('3', await upload('three'), 'shpo')).toMatchObject({
+  expect(await spec('3', await upload('three'), 'shpo')).toMatchObject({
     result: 'failed',
     reason: "self says: this node has no app shpo in its option 'apps'",
   });
@@ -77,7 +77,7 @@ test('a node deploys to itself, reports a dead app, and starts it again when the
   const problem = expect.stringContaining('its service is down');
   expect(await ask({ type: 'status' })).toMatchObject([{ nodes: [{ isCurrent: true, problem }] }]);
 
-  expect(await order('1')).toMatchObject({ result: 'succeeded' });
+  expect(await spec('1')).toMatchObject({ result: 'succeeded' });
   expect(existsSync(isAlive)).toBe(true);
   await handler.stop();
 
@@ -102,14 +102,14 @@ test('readers cannot ask for the progress, which has the output of failed steps'
 });
 
 test('a member that reports many apps neither blocks the status nor hides the real ones', async () => {
-  const items = Array.from({ length: 30_000 }, (_, index) => ({
+  const resources = Array.from({ length: 30_000 }, (_, index) => ({
     resource: `${index}`,
     isCurrent: true,
   }));
   await using handler = await TestHandler.start(deploy, {
     options: { apps: { shop: { dir: join(folder, 'shop') } }, unsigned: true },
     members: [testMember({ name: 'evil' })],
-    answer: () => ({ evil: JSON.stringify({ items }) }),
+    answer: () => ({ evil: JSON.stringify({ resources }) }),
   });
 
   const report = JSON.parse((await handler.request('{"type":"status"}')) ?? '');

@@ -16,12 +16,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { replaceFile, type z } from '@tserf/agent/plugin';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { ItemChanger } from '../../../rollout/src/executor/resource-changer.js';
+import { ResourceChanger } from '../../../rollout/src/executor/resource-changer.js';
 import type { RolloutHost } from '../../../rollout/src/host/host.js';
-import { type Order, writeOrder } from '../../../rollout/src/protocol/spec.js';
+import { type Spec, writeSpec } from '../../../rollout/src/protocol/spec.js';
 import type { StepContext } from '../../../rollout/src/resource/resource.js';
 import { optionsSchema } from '../../src/deploy/options.js';
-import { ReleaseItem } from '../../src/deploy/release-resource.js';
+import { ReleaseResource } from '../../src/deploy/release-resource.js';
 import { unpack } from '../../src/deploy/unpack.js';
 
 vi.mock('@tserf/agent/plugin', async (original) => {
@@ -49,10 +49,10 @@ afterEach(() => rmSync(root, { recursive: true, force: true }));
 
 type AppInput = Partial<z.input<typeof optionsSchema>['apps'] & object>[string];
 
-function open(options: Partial<AppInput> = {}): ReleaseItem {
+function open(options: Partial<AppInput> = {}): ReleaseResource {
   const { shop: app } = optionsSchema.parse({ apps: { shop: { dir: folder, ...options } } }).apps;
   if (app === undefined) throw new Error('no options');
-  return new ReleaseItem(
+  return new ReleaseResource(
     'shop',
     { ...app, dir: folder },
     {
@@ -61,13 +61,13 @@ function open(options: Partial<AppInput> = {}): ReleaseItem {
         await unpack({ archive, folder: to, limits });
         if (unpackError !== undefined) throw unpackError;
       },
-      tidy: async () => {},
+      prune: async () => {},
     },
   );
 }
 
-/** An order for a release with the file `version`, which has this text. */
-function orderFor(version: string, text = version): Order {
+/** A spec for a release with the file `version`, which has this text. */
+function specFor(version: string, text = version): Spec {
   const source = mkdtempSync(join(root, 'source-'));
   writeFileSync(join(source, 'version'), text);
   const archive = execFileSync('tar', ['--mtime=@0', '-cz', '-C', source, 'version']);
@@ -76,31 +76,31 @@ function orderFor(version: string, text = version): Order {
   const file = { sha256, sizeBytes: archive.length, listSha256: sha256 };
   const plan = { canary: 1, batch: '1', maxFailures: 0 };
   const about = { id: version, number: 1, atMs: 0, resource: 'shop', to: {}, by: 'ada', plan };
-  return writeOrder({ ...about, version, content: { file } });
+  return writeSpec({ ...about, version, content: { file } });
 }
 
-async function deploy(resource: ReleaseItem, order: Order): Promise<void> {
-  expect(await resource.refuses(order)).toBeUndefined();
-  await resource.prepare(order, context);
-  await resource.place(order, context);
-  await resource.start(order, context);
+async function deploy(resource: ReleaseResource, spec: Spec): Promise<void> {
+  expect(await resource.refuses(spec)).toBeUndefined();
+  await resource.prepare(spec, context);
+  await resource.activate(spec, context);
+  await resource.start(spec, context);
 }
 
 const runs = () => readFileSync(join(folder, 'current', 'version'), 'utf8');
 const releases = () => readdirSync(join(folder, 'releases')).sort();
 
-test('runs its commands in the folder of the release: `before` once, `after` each time', async () => {
+test('runs its commands in the directory of the release: `before` once, `after` each time', async () => {
   const log = join(root, 'log');
   const show = (hook: string) =>
     `echo "${hook} $DEPLOY_APP $DEPLOY_VERSION $(cat version)/$(cat ../../current/version)" >> ${log}`;
   const resource = open({ before: show('before'), after: show('after') });
-  const one = orderFor('1');
-  const two = orderFor('2');
+  const one = specFor('1');
+  const two = specFor('2');
 
   await deploy(resource, one);
-  await resource.tidy([one]);
+  await resource.prune([one]);
   await deploy(resource, two);
-  await resource.place(one, context);
+  await resource.activate(one, context);
   await resource.start(one, context);
 
   expect(readFileSync(log, 'utf8').trim().split('\n')).toEqual([
@@ -112,13 +112,13 @@ test('runs its commands in the folder of the release: `before` once, `after` eac
   ]);
 });
 
-describe('without an order, the app is as before the first one', () => {
+describe('without a spec, the app is as before the first one', () => {
   test('nothing runs if there was no release', async () => {
     const resource = open({ after: 'true', health: 'true' });
-    await deploy(resource, orderFor('1'));
+    await deploy(resource, specFor('1'));
     expect(resource.health).toBeDefined();
 
-    await resource.place(undefined, context);
+    await resource.activate(undefined, context);
     await resource.start(undefined, context);
 
     expect(existsSync(join(folder, 'current'))).toBe(false);
@@ -132,8 +132,8 @@ describe('without an order, the app is as before the first one', () => {
     symlinkSync('../shop-0.9', join(folder, 'current'));
     const resource = open({ after: `echo "$DEPLOY_VERSION $(basename "$(pwd -P)")" >> ${log}` });
 
-    await deploy(resource, orderFor('1'));
-    await resource.place(undefined, context);
+    await deploy(resource, specFor('1'));
+    await resource.activate(undefined, context);
     await resource.start(undefined, context);
 
     expect(readlinkSync(join(folder, 'current'))).toBe('../shop-0.9');
@@ -155,11 +155,11 @@ test('the engine returns to the release before when a new one is not healthy', a
     },
     signal: context.signal,
   };
-  const engine = new ItemChanger('shop', host as Partial<RolloutHost> as RolloutHost);
-  await engine.apply(orderFor('1', 'good'), { ...context, resource });
-  await resource.tidy(engine.orders);
+  const engine = new ResourceChanger('shop', host as Partial<RolloutHost> as RolloutHost);
+  await engine.apply(specFor('1', 'good'), { ...context, resource });
+  await resource.prune(engine.specs);
 
-  await expect(engine.apply(orderFor('2', 'bad'), { ...context, resource })).rejects.toMatchObject({
+  await expect(engine.apply(specFor('2', 'bad'), { ...context, resource })).rejects.toMatchObject({
     message: expect.stringMatching(/not healthy after 1 s.*\(1 runs again\)/),
     output: '2',
   });
@@ -169,55 +169,55 @@ test('the engine returns to the release before when a new one is not healthy', a
   expect(await resource.find('1')).toBeDefined();
 });
 
-test('goes back although the disk is full', async () => {
+test('rolls back although the disk is full', async () => {
   const resource = open();
-  const one = orderFor('1');
-  const two = orderFor('2');
-  for (const order of [one, two]) {
-    await deploy(resource, order);
-    await resource.tidy([order]);
+  const one = specFor('1');
+  const two = specFor('2');
+  for (const spec of [one, two]) {
+    await deploy(resource, spec);
+    await resource.prune([spec]);
   }
   vi.mocked(replaceFile).mockRejectedValueOnce(Object.assign(new Error(), { code: 'ENOSPC' }));
 
-  await resource.place(one, { ...context, isGoingBack: true });
+  await resource.activate(one, { ...context, isRollingBack: true });
 
   expect(runs()).toBe('1');
 });
 
 describe('keeps releases', () => {
-  test('the newest that were healthy, and those that the orders name', async () => {
+  test('the newest that were healthy, and those that the specs name', async () => {
     const resource = open({ keep: 3 });
-    const orders = ['1', '2', '3', '4', '5'].map((version) => orderFor(version));
-    for (const order of orders) {
-      await deploy(resource, order);
-      await resource.tidy([order]);
+    const specs = ['1', '2', '3', '4', '5'].map((version) => specFor(version));
+    for (const spec of specs) {
+      await deploy(resource, spec);
+      await resource.prune([spec]);
     }
     expect(releases()).toEqual(['3', '4', '5']);
-    const [, , three = orderFor('3')] = orders;
-    const failed = orderFor('6');
+    const [, , three = specFor('3')] = specs;
+    const failed = specFor('6');
 
     await deploy(resource, failed);
-    await resource.place(three, context);
-    await resource.tidy([three]);
-    await deploy(resource, orderFor('7'));
-    await resource.tidy([three, orderFor('7')]);
+    await resource.activate(three, context);
+    await resource.prune([three]);
+    await deploy(resource, specFor('7'));
+    await resource.prune([three, specFor('7')]);
 
     expect(releases()).toEqual(['3', '5', '7']);
     expect(await resource.find('3')).toEqual(three.content);
     expect(await resource.find('4')).toBeUndefined();
   });
 
-  test('but never deletes folders of others, or takes them for its own', async () => {
+  test('but never deletes directories of others, or takes them for its own', async () => {
     const resource = open({ keep: 2 });
     mkdirSync(join(folder, 'releases', 'mine'), { recursive: true });
 
     for (const version of ['1', '2', '3']) {
-      await deploy(resource, orderFor(version));
-      await resource.tidy([orderFor(version)]);
+      await deploy(resource, specFor(version));
+      await resource.prune([specFor(version)]);
     }
 
     expect(releases()).toEqual(['2', '3', 'mine']);
-    expect(await resource.refuses(orderFor('mine'))).toMatch(
+    expect(await resource.refuses(specFor('mine'))).toMatch(
       /releases\/mine is from no deploy: move it away/,
     );
   });
@@ -225,78 +225,78 @@ describe('keeps releases', () => {
 
 test('a version stands for one content, unless the node went back from it', async () => {
   const resource = open();
-  const good = orderFor('1');
-  const bad = orderFor('2', 'bad');
-  for (const order of [good, bad]) {
-    await deploy(resource, order);
-    await resource.tidy([order]);
+  const good = specFor('1');
+  const bad = specFor('2', 'bad');
+  for (const spec of [good, bad]) {
+    await deploy(resource, spec);
+    await resource.prune([spec]);
   }
-  await resource.place(good, { ...context, isGoingBack: true });
-  await resource.tidy([good, bad]);
+  await resource.activate(good, { ...context, isRollingBack: true });
+  await resource.prune([good, bad]);
 
-  expect(await resource.refuses(orderFor('1', 'changed'))).toBe(
+  expect(await resource.refuses(specFor('1', 'changed'))).toBe(
     '1 is here with other content: choose a new version',
   );
-  await deploy(resource, orderFor('2', 'repaired'));
+  await deploy(resource, specFor('2', 'repaired'));
   expect(runs()).toBe('repaired');
 });
 
 test('an attempt that ended in the middle leaves no release, and the next one works', async () => {
   const resource = open();
-  const order = orderFor('1');
+  const spec = specFor('1');
   unpackError = new Error('the agent stops');
 
-  await expect(resource.prepare(order, context)).rejects.toThrow('the agent stops');
+  await expect(resource.prepare(spec, context)).rejects.toThrow('the agent stops');
   expect(existsSync(join(folder, 'releases', '1'))).toBe(false);
 
   unpackError = undefined;
-  await deploy(resource, order);
+  await deploy(resource, spec);
   expect(runs()).toBe('1');
   expect(releases()).toEqual(['1']);
 });
 
 test('a release that has never run is unpacked again after a restart, which may be from a power cut', async () => {
-  const order = orderFor('1');
-  await open().prepare(order, context);
+  const spec = specFor('1');
+  await open().prepare(spec, context);
   writeFileSync(join(folder, 'releases', '1', 'version'), '');
 
-  await deploy(open(), order);
+  await deploy(open(), spec);
 
   expect(runs()).toBe('1');
 });
 
 test('the release that runs is not replaced, even if it has never been healthy', async () => {
-  const order = orderFor('1');
-  await open().prepare(order, context);
+  const spec = specFor('1');
+  await open().prepare(spec, context);
   symlinkSync('releases/1', join(folder, 'current'));
   unpackError = new Error('it was unpacked again');
 
-  await open().prepare(order, context);
+  await open().prepare(spec, context);
 
-  expect(await open().refuses(orderFor('1', 'changed'))).toContain('with other content');
+  expect(await open().refuses(specFor('1', 'changed'))).toContain('with other content');
 });
 
 test('refuses what it cannot install, before anything changes', async () => {
   const resource = open();
   mkdirSync(join(folder, 'current'), { recursive: true });
-  const order = orderFor('1');
+  const spec = specFor('1');
 
-  expect(await resource.refuses(order)).toMatch(/current must be a link: move it away/);
-  expect(await resource.refuses({ ...order, version: '../1' })).toMatch('the version must have');
-  expect(await resource.refuses({ ...order, content: { file: { sha256: '' } } })).toMatch(
+  expect(await resource.refuses(spec)).toMatch(/current must be a link: move it away/);
+  expect(await resource.refuses({ ...spec, version: '../1' })).toMatch('the version must have');
+  expect(await resource.refuses({ ...spec, content: { file: { sha256: '' } } })).toMatch(
     'from archives',
   );
 });
 
-test('says who must own the folder', async () => {
+test('says who must own the directory', async () => {
   const resource = open();
-  const order = orderFor('1');
+  const spec = specFor('1');
   chmodSync(root, 0o755);
   mkdirSync(folder, { mode: 0o555 });
   const isRoot = process.geteuid?.() === 0;
   if (isRoot) process.seteuid?.(65_534);
   try {
-    await expect(resource.prepare(order, context)).rejects.toThrow(
+    await expect(resource.prepare(spec, context)).rejects.toThrow(
       `${folder} must belong to the user of the agent`,
     );
   } finally {
@@ -306,11 +306,11 @@ test('says who must own the folder', async () => {
 
 test('says when `current` was changed by hand', async () => {
   const resource = open();
-  const order = orderFor('1');
-  await deploy(resource, order);
-  expect(await resource.difference(order)).toBeUndefined();
+  const spec = specFor('1');
+  await deploy(resource, spec);
+  expect(await resource.difference(spec)).toBeUndefined();
 
   rmSync(join(folder, 'current'));
 
-  expect(await resource.difference(order)).toMatch('current leads to nothing');
+  expect(await resource.difference(spec)).toMatch('current leads to nothing');
 });

@@ -39,11 +39,11 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
-/** Packs the folder `app` with the system's tar, which also packs what it should not. */
+/** Packs the directory `app` with the system's tar, which also packs what it should not. */
 const pack = (...options: string[]) =>
   execFileSync('tar', ['-czf', archive, '-C', join(folder, 'app'), ...options, '.']);
 
-test('unpacks files and links inside the folder', async () => {
+test('unpacks files and links inside the directory', async () => {
   symlinkSync('../server.js', join(folder, 'app', 'bin', 'start'));
   symlinkSync('not-there-yet', join(folder, 'app', 'bin', 'later'));
   pack();
@@ -131,7 +131,7 @@ test('nothing is written through a link of the archive', async () => {
   expect(readdirSync(join(folder, 'outside'))).toEqual([]);
 });
 
-test('refuses paths out of the folder', async () => {
+test('refuses paths out of the directory', async () => {
   pack('-P', '--transform=s,server,../../outside,');
 
   await expect(unpack({ archive, folder: release, limits })).rejects.toThrow('..');

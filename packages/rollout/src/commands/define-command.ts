@@ -22,9 +22,9 @@ import type { Progress } from '../coordinator/rollout.js';
 import type { RolloutCommand, StatusReport } from '../protocol/requests.js';
 import { withMissedNodes } from './missed-nodes.js';
 import { countNodes, openRolloutView, resultText } from './progress-text.js';
-import { giveOrder, type Wish } from './submit.js';
+import { giveSpec, type Wish } from './submit.js';
 
-/** The words of a plugin whose items are changed by rollouts. */
+/** The words of a plugin whose resources are changed by rollouts. */
 export interface RolloutKind {
   /** The name of the plugin, and of its commands. */
   readonly plugin: 'deploy' | 'config-push';
@@ -40,8 +40,8 @@ const batchFlag = {
   batch: text('N', 'How many nodes change at the same time: a number, or a percentage.', '25%'),
 } satisfies FlagTable;
 
-/** The flags of commands that give an order. */
-export const orderFlags = {
+/** The flags of commands that give a spec. */
+export const specFlags = {
   ...toFlag,
   canary: integer('N', 'How many nodes go first. If one of them fails, no other node changes.', 1),
   ...batchFlag,
@@ -49,17 +49,17 @@ export const orderFlags = {
   ...signerFlags,
 } satisfies FlagTable;
 
-/** The person who gives an order, such as `ada@laptop`. */
+/** The person who gives a spec, such as `ada@laptop`. */
 function whoami(): string {
   const { SUDO_USER: user = userInfo().username } = process.env;
   return `${user}@${hostname()}`;
 }
 
-/** What all orders have. */
-export function orderOf(flags: FlagValues<typeof orderFlags>, resource: string) {
+/** What all specs have. */
+export function specOf(flags: FlagValues<typeof specFlags>, resource: string) {
   const { to, canary, batch, 'max-failures': maxFailures } = flags;
   return {
-    type: 'order',
+    type: 'spec',
     resource,
     to,
     by: whoami(),
@@ -84,7 +84,7 @@ const pollMs = 250;
 const restartLimitMs = 30_000;
 
 /**
- * Gives an order that begins a rollout, and shows its progress until it ends. The exit code is 0 when it succeeded. The agent goes on
+ * Gives a spec that begins a rollout, and shows its progress until it ends. The exit code is 0 when it succeeded. The agent goes on
  * when this ends early.
  */
 export async function startRollout(
@@ -94,7 +94,7 @@ export async function startRollout(
   wish: Wish,
 ): Promise<Outcome> {
   const { flags, io, connect } = context;
-  const first = await giveOrder<Progress>(context, client, kind, wish, progressSample);
+  const first = await giveSpec<Progress>(context, client, kind, wish, progressSample);
   const resource = showValue(first.resource);
   const hint = `see "tserf ${kind.command} status ${resource}"`;
   const show = flags.format === 'text' ? openRolloutView(io) : () => {};
@@ -180,7 +180,7 @@ export function rolloutCommands(kind: RolloutKind) {
         .map((each) => ({ ...each, nodes: each.nodes.filter(isConcerned) }))
         .filter(({ nodes }) => nodes.length > 0);
       const none = `No node has ${resource === undefined ? 'anything' : showValue(resource)}`;
-      const text = report.map(itemText).join('\n\n') || none;
+      const text = report.map(resourceText).join('\n\n') || none;
       const exitCode = report.every(({ nodes }) => nodes.every(isGood)) ? 0 : 1;
       return { text, json: report as unknown as JsonValue, exitCode };
     },
@@ -217,7 +217,7 @@ export function rolloutCommands(kind: RolloutKind) {
     async run(context, client) {
       const [resource = ''] = context.args;
       const command = { type: 'forget', resource, by: whoami() } as const;
-      await giveOrder(context, client, kind, { resource, request: () => ({ command }) }, null);
+      await giveSpec(context, client, kind, { resource, request: () => ({ command }) }, null);
       return {
         text: `${showValue(resource)} is no longer managed`,
         json: { [argument]: resource },
@@ -233,7 +233,7 @@ export function rolloutCommands(kind: RolloutKind) {
   } as const;
 }
 
-function itemText({ resource, nodes }: StatusReport[number]): string {
+function resourceText({ resource, nodes }: StatusReport[number]): string {
   const coordinator = nodes.find((node) => node.coordinator !== undefined)?.coordinator;
   const state =
     coordinator === undefined

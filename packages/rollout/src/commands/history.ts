@@ -85,7 +85,7 @@ async function entriesOf(client: RpcClient, kind: RolloutKind, sinceMs: number):
 
 function lineOf(entry: Entry): readonly string[] {
   const { endedMs, by, command, action, resource, version, result, reason, nodes } = entry;
-  const isCatchUp = action === 'reconcile';
+  const isReconcile = action === 'reconcile';
   const target = [resource, version].filter((part) => part !== '');
   const what = {
     update: `${command} ${target.join(' ')}`,
@@ -95,7 +95,7 @@ function lineOf(entry: Entry): readonly string[] {
   const where = nodes.length === 1 ? nodes[0] : countNodes(nodes.length);
   const outcome = nodes.length === 0 ? result : `${result} on ${where}`;
   const why = reason === undefined ? '' : `: ${reason}`;
-  return [timeText(endedMs), isCatchUp ? action : by, what, outcome + why].map(showValue);
+  return [timeText(endedMs), isReconcile ? action : by, what, outcome + why].map(showValue);
 }
 
 /** In local time, such as `Dec 24 02:10`. */

@@ -9,8 +9,8 @@ import type { Progress } from '../coordinator/rollout.js';
  * with another path, and a lost key would go on working there.
  */
 export async function withMissedNodes(client: RpcClient, progress: Progress): Promise<Progress> {
-  const { order, end, resource } = progress;
-  const signed = parseCommand(splitSignedText(order?.text ?? '').json);
+  const { spec, end, resource } = progress;
+  const signed = parseCommand(splitSignedText(spec?.text ?? '').json);
   if (signed?.action !== 'admin' || end?.result !== 'succeeded') return progress;
   const isSelected = await memberSelector(signed.to);
   const members = (await client.members()).filter(isSelected);

@@ -39,8 +39,8 @@ export function openRolloutView({ stdout }: Pick<Io, 'stdout'>): (progress: Prog
   return (progress) => {
     const { nodes } = progress;
     if (stdout.isTTY !== true) {
-      // Before there is an order, it is not known who takes part.
-      if (progress.order !== undefined)
+      // Before there is a spec, it is not known who takes part.
+      if (progress.spec !== undefined)
         printNews('', `${titleOf(progress)}: ${countNodes(nodes.length)}`);
       for (const node of nodes.filter(isOver))
         printNews(node.name, `  ${showValue(node.name)}: ${words[node.state]}`);

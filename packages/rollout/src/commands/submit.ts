@@ -12,14 +12,14 @@ import {
   type Unsigned,
 } from '@tserf/command';
 import { commandLifetimeMs, payloadHash } from '@tserf/signing';
-import type { Draft } from '../coordinator/admission.js';
+import type { SpecDraft } from '../coordinator/admission.js';
 import type { SigningRule } from '../protocol/requests.js';
 
 /** What the user has asked for. The agent cannot change any of it. */
 export interface Request {
-  /** For the plugin, as it is sent where orders need no signature. */
+  /** For the plugin, as it is sent where specs need no signature. */
   readonly command: {
-    readonly type: 'order' | 'rollback' | 'forget';
+    readonly type: 'spec' | 'rollback' | 'forget';
     readonly resource: string;
     readonly by: string;
     readonly plan?: object;
@@ -31,10 +31,10 @@ export interface Request {
    * The content as the user knows it, completed by harmless parts of the one that the agent offers. Undefined if the user does not know it:
    * then the nodes take it only if an operator has signed it before.
    */
-  content?(offered: NonNullable<Draft['content']>): Draft['content'];
+  content?(offered: NonNullable<SpecDraft['content']>): SpecDraft['content'];
 }
 
-/** An order about an resource. `request` may take long, so it is called when the key for the signature has been found. */
+/** A spec about a resource. `request` may take long, so it is called when the key for the signature has been found. */
 export interface Wish {
   readonly resource: string;
   request(isSigned: boolean): Request | Promise<Request>;
@@ -42,8 +42,8 @@ export interface Wish {
 
 const draftSample = [{ version: '', to: {}, 'content?': {}, number: 0, basis: [''] }];
 
-/** Gives an order, signed if the plugin asks for that. Resolves to the answer of the plugin. */
-export async function giveOrder<Answer>(
+/** Gives a spec, signed if the plugin asks for that. Resolves to the answer of the plugin. */
+export async function giveSpec<Answer>(
   context: SignerContext,
   client: RpcClient,
   { plugin, command: own }: { readonly plugin: string; readonly command: string },
@@ -74,24 +74,24 @@ export async function giveOrder<Answer>(
     for (const warning of await trustWarnings(client, resource, `${Buffer.from(request.bytes)}`))
       tell(`Warning: ${warning}`);
   const command = { ...request.command, isDraft: true };
-  const drafts = await askPlugin<Draft[]>(client, plugin, command, draftSample, request.bytes);
-  const orders: string[] = [];
+  const drafts = await askPlugin<SpecDraft[]>(client, plugin, command, draftSample, request.bytes);
+  const specs: string[] = [];
   for (const draft of drafts.slice(0, command.type === 'forget' ? 100 : 1)) {
     await waitUntil(draft.number, tell);
     const fields = fieldsOf(request, draft);
-    if (fields.isRollback) tell(`Back to ${fields.version} on ${receiversText(fields.to)}`);
+    if (fields.isRollback) tell(`Back to ${fields.version} on ${targetsText(fields.to)}`);
     // Without it, any member could claim that the rollout has succeeded. `forget` has no rollout.
     const receipt = command.type === 'forget' ? undefined : randomBytes(16).toString('base64url');
     const receiptSha256 = receipt && payloadHash(Buffer.from(receipt));
     const text = await sign({ action, resource, ...fields, receiptSha256 } satisfies Unsigned);
     const basis = fields.isKept || fields.isRollback ? draft.basis : [];
-    orders.push([text, ...basis, receipt ?? []].flat().join('\n'));
+    specs.push([text, ...basis, receipt ?? []].flat().join('\n'));
   }
-  return askPlugin(client, plugin, { type: 'signed', orders }, sample);
+  return askPlugin(client, plugin, { type: 'signed', specs }, sample);
 }
 
 /**
- * The last order may be from somebody whose clock is ahead. To sign a later time instead of waiting would let the agent keep this order,
+ * The last spec may be from somebody whose clock is ahead. To sign a later time instead of waiting would let the agent keep this spec,
  * and outrank the next ones with it.
  */
 async function waitUntil(atMs: number, tell: (text: string) => void): Promise<void> {
@@ -103,7 +103,7 @@ async function waitUntil(atMs: number, tell: (text: string) => void): Promise<vo
   while (Date.now() < atMs) await pause(atMs - Date.now());
 }
 
-function fieldsOf({ command, content: known }: Request, draft: Draft) {
+function fieldsOf({ command, content: known }: Request, draft: SpecDraft) {
   const { type, by, to = draft.to, version = draft.version } = command;
   const { plan = { canary: 0, batch: '100%', maxFailures: 0 } } = command;
   const atMs = Date.now();
@@ -123,7 +123,7 @@ function fieldsOf({ command, content: known }: Request, draft: Draft) {
   };
 }
 
-function receiversText(to: Patterns): string {
+function targetsText(to: Patterns): string {
   const patterns = Object.entries(to).map((pair) => pair.join('='));
   return patterns.length === 0 ? 'all nodes' : `the nodes with ${patterns.join(' ')}`;
 }

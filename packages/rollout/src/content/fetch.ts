@@ -89,7 +89,7 @@ export class Fetch {
     const { ref, store } = this.#parts;
     const { sha256, sizeBytes } = ref;
     await this.#useEarlierChunks();
-    // A false size or chunk list must not destroy a file that other orders need.
+    // A false size or chunk list must not destroy a file that other specs need.
     if (!this.#isComplete && (await store.isIntact(sha256))) return;
     const file = await open(store.path(sha256), 'a', 0o600);
     try {

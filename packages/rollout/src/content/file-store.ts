@@ -18,27 +18,27 @@ import { chunkBytes, type FileRef, listEntry, sha256Of } from '../protocol/file-
 const draftPrefix = 'new-';
 
 /**
- * Files in a folder of their own, named by their SHA-256. `SHA256.list` contains the chunk list. A file may be incomplete or damaged: its
+ * Files in a directory of their own, named by their SHA-256. `SHA256.list` contains the chunk list. A file may be incomplete or damaged: its
  * readers compare each chunk with the list.
  */
 export class FileStore {
-  readonly #folder: string;
+  readonly #dir: string;
 
-  /** Creates the folder if it does not exist. Other users cannot read it: the files may contain passwords. */
-  static async open(folder: string): Promise<FileStore> {
-    await mkdir(folder, { recursive: true, mode: 0o700 });
-    for (const name of await readdir(folder))
-      if (name.startsWith(draftPrefix)) await rm(join(folder, name), { force: true });
-    return new FileStore(folder);
+  /** Creates the directory if it does not exist. Other users cannot read it: the files may contain passwords. */
+  static async open(dir: string): Promise<FileStore> {
+    await mkdir(dir, { recursive: true, mode: 0o700 });
+    for (const name of await readdir(dir))
+      if (name.startsWith(draftPrefix)) await rm(join(dir, name), { force: true });
+    return new FileStore(dir);
   }
 
-  private constructor(folder: string) {
-    this.#folder = folder;
+  private constructor(dir: string) {
+    this.#dir = dir;
   }
 
   /** The path of a file, whether it exists or not. */
   path(sha256: string): string {
-    return join(this.#folder, sha256);
+    return join(this.#dir, sha256);
   }
 
   /** Undefined when there is none. */
@@ -80,16 +80,16 @@ export class FileStore {
 
   /** Deletes the files whose SHA-256 is not wanted. */
   async deleteUnless(isWanted: (sha256: string) => boolean): Promise<void> {
-    for (const name of await readdir(this.#folder)) {
+    for (const name of await readdir(this.#dir)) {
       const [sha256 = ''] = name.split('.');
       if (!name.startsWith(draftPrefix) && !isWanted(sha256))
-        await rm(join(this.#folder, name), { force: true });
+        await rm(join(this.#dir, name), { force: true });
     }
   }
 }
 
 /** A file that arrives in parts of any size, one after another. After an error, it is gone. */
-export class Draft {
+export class IncomingFile {
   readonly #store: FileStore;
   readonly #limitBytes: number;
   readonly #path: string;

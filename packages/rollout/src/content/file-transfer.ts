@@ -18,11 +18,11 @@ import {
   requestSchema,
   type TransferHost,
 } from './fetch.js';
-import { Draft, FileStore, sizeError } from './file-store.js';
+import { IncomingFile, FileStore, sizeError } from './file-store.js';
 
 export interface TransferOptions {
-  /** Where the files are kept: a folder of their own, such as `join(context.dir, 'files')`. */
-  readonly folder: string;
+  /** Where the files are kept: a directory of their own, such as `join(context.dir, 'files')`. */
+  readonly dir: string;
   /** The name of the queries between the members, such as `_serf_tserf_deploy-file`. The plugin must pass them to `answer`. */
   readonly queryName: string;
   /** Larger files are refused. */
@@ -36,7 +36,7 @@ export interface TransferOptions {
  * passes them on at the same time.
  *
  * ```ts
- * const files = await FileTransfer.open(context, { folder, queryName, limitBytes, mayRead });
+ * const files = await FileTransfer.open(context, { directory, queryName, limitBytes, mayRead });
  * const ref = await files.add([bytes]);                  // on one member; `ref` travels in a query
  * const path = await files.fetch(ref, { from, signal }); // on the others
  * // onQuery(query) { if (query.name === queryName) return files.answer(query); }
@@ -61,9 +61,9 @@ export class FileTransfer {
   /** A cleaning would delete a file that is just getting its name. */
   readonly #inTurn = oneAtATime();
 
-  /** Call it in `setup`. Creates the folder if it does not exist. */
+  /** Call it in `setup`. Creates the directory if it does not exist. */
   static async open(host: TransferHost, options: TransferOptions): Promise<FileTransfer> {
-    return new FileTransfer(host, options, await FileStore.open(options.folder));
+    return new FileTransfer(host, options, await FileStore.open(options.dir));
   }
 
   private constructor(host: TransferHost, options: TransferOptions, store: FileStore) {
@@ -89,11 +89,11 @@ export class FileTransfer {
   }
 
   /** Begins a file whose parts arrive over some time. Pass it to `keep` when it is complete, or discard it. */
-  begin(): Draft {
-    return new Draft(this.#store, this.#options.limitBytes);
+  begin(): IncomingFile {
+    return new IncomingFile(this.#store, this.#options.limitBytes);
   }
 
-  keep(draft: Draft): Promise<FileRef> {
+  keep(draft: IncomingFile): Promise<FileRef> {
     return this.#inTurn(async () => {
       const ref = await draft.finish();
       this.#added.add(ref.sha256);
@@ -110,7 +110,7 @@ export class FileTransfer {
    */
   async fetch(ref: FileRef, options: FetchOptions): Promise<string> {
     const checked = fileRefSchema.parse(ref);
-    const { folder, limitBytes, queryName } = this.#options;
+    const { dir, limitBytes, queryName } = this.#options;
     if (checked.sizeBytes > limitBytes) throw sizeError(limitBytes);
     const { sha256 } = checked;
     const isFresh = isDeepStrictEqual(checked, this.#fresh);
@@ -126,7 +126,7 @@ export class FileTransfer {
       if (isDiskFull(error)) await this.#store.delete(sha256);
       throw error;
     });
-    const running = writingTo(folder, work).finally(() => this.#running.delete(sha256));
+    const running = writingTo(dir, work).finally(() => this.#running.delete(sha256));
     this.#running.set(sha256, running);
     await running;
     return this.#store.path(sha256);

@@ -1,47 +1,47 @@
 import { memberSelector } from '@tserf/agent/plugin';
 import { commandLifetimeMs } from '@tserf/signing';
-import type { OrderBook } from '../desired-state/spec-store.js';
-import type { Guard } from '../desired-state/verifier.js';
+import type { SpecStore } from '../desired-state/spec-store.js';
+import type { Verifier } from '../desired-state/verifier.js';
 import type { RolloutHost } from '../host/host.js';
 import type { SigningRule } from '../protocol/requests.js';
 import {
-  type Order,
-  readOrder,
+  type Spec,
+  readSpec,
   splitReceipt,
   type Version,
   versionBefore,
   withoutBasis,
 } from '../protocol/spec.js';
-import type { Wish } from './rollout.js';
+import type { RolloutRequest } from './rollout.js';
 
-/** What the command line must know to sign an order. It takes from here only what it cannot know itself. */
-export interface Draft extends Version, Pick<Order, 'to' | 'before'> {
-  /** The lowest number, and so the earliest time, that the order can have. */
+/** What the command line must know to sign a spec. It takes from here only what it cannot know itself. */
+export interface SpecDraft extends Version, Pick<Spec, 'to' | 'before'> {
+  /** The lowest number, and so the earliest time, that the spec can have. */
   readonly number: number;
-  /** Earlier signed orders, which confirm the content and the receivers. */
+  /** Earlier signed specs, which confirm the content and the targets. */
   readonly basis: readonly string[];
 }
 
-/** Turns what an operator asks of this node into wishes for new orders. Its errors are for the operator. */
-export class Intake {
+/** Turns what an operator asks of this node into wishes for new specs. Its errors are for the operator. */
+export class Admission {
   readonly #host: RolloutHost;
-  readonly #book: OrderBook;
-  readonly #guard: Guard;
+  readonly #store: SpecStore;
+  readonly #verifier: Verifier;
 
-  constructor(host: RolloutHost, book: OrderBook, guard: Guard) {
+  constructor(host: RolloutHost, store: SpecStore, verifier: Verifier) {
     this.#host = host;
-    this.#book = book;
-    this.#guard = guard;
+    this.#store = store;
+    this.#verifier = verifier;
   }
 
-  /** Undefined if orders need no signature. */
+  /** Undefined if specs need no signature. */
   rule(resource: string): SigningRule | undefined {
     const signatures = this.#host.operators?.policy.signatures;
     return signatures && { signatures, action: this.#host.action(resource) };
   }
 
-  /** Goes back from the newest order to the version before it. A second rollback changes nothing. */
-  rollback({ resource, by, plan }: Pick<Order, 'resource' | 'by' | 'plan'>): Wish {
+  /** Rolls back from the newest spec to the previous version it. A second rollback changes nothing. */
+  rollback({ resource, by, plan }: Pick<Spec, 'resource' | 'by' | 'plan'>): RolloutRequest {
     const newest = this.#newest(resource);
     const target = newest.isRollback ? newest : newest.before;
     if (target === undefined)
@@ -51,30 +51,30 @@ export class Intake {
     return { resource, by, plan, to: newest.to, version, isRollback: true, fetchContent };
   }
 
-  /** An order without content for each set of receivers. */
-  forget({ resource, by }: Pick<Order, 'resource' | 'by'>): Wish[] {
+  /** A spec without content for each set of targets. */
+  forget({ resource, by }: Pick<Spec, 'resource' | 'by'>): RolloutRequest[] {
     this.#newest(resource);
-    const orders = this.#book.of(resource).filter(({ content }) => content !== undefined);
-    return orders.map(({ to, plan, version }) => ({ resource, by, plan, to, version }));
+    const specs = this.#store.of(resource).filter(({ content }) => content !== undefined);
+    return specs.map(({ to, plan, version }) => ({ resource, by, plan, to, version }));
   }
 
-  /** `askOthers` resolves to the orders that other members have for this version, and is undefined if the signer has the content. */
-  async draft(wish: Wish, askOthers?: () => Promise<readonly string[]>): Promise<Draft> {
-    const { resource, to, version, isRollback } = wish;
-    const content = await wish.fetchContent?.();
-    const receivers = this.#host.members().filter(await memberSelector(to));
-    const wanted = receivers.flatMap((member) => this.#book.wantedBy(member, resource) ?? []);
-    const before = content && !isRollback ? versionBefore({ version, content }, wanted) : undefined;
+  /** `askOthers` resolves to the specs that other members have for this version, and is undefined if the signer has the content. */
+  async draft(request: RolloutRequest, askOthers?: () => Promise<readonly string[]>): Promise<SpecDraft> {
+    const { resource, to, version, isRollback } = request;
+    const content = await request.fetchContent?.();
+    const targets = this.#host.members().filter(await memberSelector(to));
+    const desired = targets.flatMap((member) => this.#store.desiredFor(member, resource) ?? []);
+    const before = content && !isRollback ? versionBefore({ version, content }, desired) : undefined;
     const originalIn = (texts: readonly string[] = []) =>
-      this.#guard.originalOf(
+      this.#verifier.originalOf(
         resource,
         { version, content },
-        texts.flatMap((text) => readOrder(text) ?? []),
+        texts.flatMap((text) => readSpec(text) ?? []),
       );
     const original =
-      (await originalIn(this.#guard.originals(resource, version))) ??
+      (await originalIn(this.#verifier.originals(resource, version))) ??
       (await originalIn(await askOthers?.()));
-    const newest = this.#book.newest(resource);
+    const newest = this.#store.newest(resource);
     const basis = [original, isRollback ? newest : undefined];
     return {
       to,
@@ -82,27 +82,27 @@ export class Intake {
       content,
       before,
       number: (newest?.number ?? 0) + 1,
-      basis: basis.flatMap((order) => (order === undefined ? [] : withoutBasis(order))),
+      basis: basis.flatMap((spec) => (spec === undefined ? [] : withoutBasis(spec))),
     };
   }
 
-  /** Each receiver checks the order again. This check keeps a bad one from taking their locks. */
-  async signed(text: string): Promise<Wish & { readonly signed: Order }> {
-    const given = readOrder(text);
+  /** Each target checks the spec again. This check keeps a bad one from taking their leases. */
+  async signed(text: string): Promise<RolloutRequest & { readonly signed: Spec }> {
+    const given = readSpec(text);
     if (given === undefined) throw new Error('the command cannot be read');
-    const { order, receipt } = splitReceipt(given);
-    const { refusal, signer = order.by } = await this.#guard.check(order);
+    const { spec, receipt } = splitReceipt(given);
+    const { refusal, signer = spec.by } = await this.#verifier.check(spec);
     if (refusal !== undefined) throw new Error(refusal);
-    if (this.#host.clockMs() - order.atMs > commandLifetimeMs)
+    if (this.#host.clockMs() - spec.atMs > commandLifetimeMs)
       throw new Error(
         'the command has expired (is the clock of the agent or of the signer wrong?)',
       );
-    return { ...order, by: signer, signed: order, receipt };
+    return { ...spec, by: signer, signed: spec, receipt };
   }
 
-  /** @throws {Error} when there is no order: probably, the name is misspelt */
-  #newest(resource: string): Order {
-    const newest = this.#book.newest(resource);
+  /** @throws {Error} when there is no spec: probably, the name is misspelt */
+  #newest(resource: string): Spec {
+    const newest = this.#store.newest(resource);
     if (newest === undefined) throw new Error(`${resource} has no version yet`);
     return newest;
   }

@@ -25,17 +25,17 @@ export interface PlannedNode {
   readonly name: string;
   readonly state: NodeState;
   /** Its service does not work at the moment, maybe because of an earlier rollout. */
-  readonly isOut: boolean;
+  readonly isUnavailable: boolean;
   /** A canary that has been checked once more. */
   readonly isConfirmed: boolean;
 }
 
 export interface Limits {
   readonly canary: number;
-  /** How many nodes may be out of use at the same time. */
+  /** How many nodes may be unavailable at the same time. */
   readonly batch: number;
   readonly maxFailures: number;
-  /** Whether the nodes go back when the rollout fails. */
+  /** Whether the nodes roll back when the rollout fails. */
   readonly undoes: boolean;
 }
 
@@ -59,8 +59,8 @@ export function decide(limits: Limits, nodes: readonly PlannedNode[]): Decision 
   const named = (...states: readonly NodeState[]) =>
     nodes.filter(({ state }) => states.includes(state)).map(({ name }) => name);
   const busy = nodes.filter(isBusy);
-  const outOfUse = nodes.filter((node) => node.isOut || isBusy(node));
-  const free = Math.max(0, limits.batch - outOfUse.length);
+  const unavailable = nodes.filter((node) => node.isUnavailable || isBusy(node));
+  const free = Math.max(0, limits.batch - unavailable.length);
   const canaries = nodes
     .filter((node) => node.state !== 'unchanged' && !isAbsent(node))
     .slice(0, limits.canary);
@@ -76,7 +76,7 @@ export function decide(limits: Limits, nodes: readonly PlannedNode[]): Decision 
   const fresh = named('new');
   const preparing = named('preparing');
   // A node that is still busy with an earlier change may take minutes. The others begin without it.
-  if (fresh.length > 0 || nodes.some(({ state, isOut }) => state === 'preparing' && !isOut))
+  if (fresh.length > 0 || nodes.some(({ state, isUnavailable }) => state === 'preparing' && !isUnavailable))
     return { type: 'prepare', nodes: fresh.slice(0, preparingLimit - preparing.length) };
 
   const waiting = named('waiting');

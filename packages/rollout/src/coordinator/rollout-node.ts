@@ -1,7 +1,7 @@
 import { z } from '@tserf/agent/plugin';
-import { lockLimitMs } from '../protocol/lease.js';
+import { leaseTtlMs } from '../protocol/lease.js';
 import type { Answer, Report, StepName } from '../protocol/messages.js';
-import { type Order, readOrder } from '../protocol/spec.js';
+import { type Spec, readSpec } from '../protocol/spec.js';
 import { type NodeState, nodeStates } from './plan.js';
 
 /** What the coordinator knows of a node, also after a restart. */
@@ -9,7 +9,7 @@ export const savedNodeSchema = z.object({
   name: z.string(),
   state: z.enum(nodeStates),
   isConfirmed: z.boolean(),
-  isOut: z.boolean().default(false),
+  isUnavailable: z.boolean().default(false),
   hasRefused: z.boolean().default(false),
 });
 
@@ -35,14 +35,14 @@ export class RolloutNode {
   output: string | undefined;
   /** Its last answer; undefined if the last question got none. */
   report: Report | undefined;
-  /** The orders in this answer. */
-  has: Order | undefined;
-  wanted: Order | undefined;
+  /** The specs in this answer. */
+  actual: Spec | undefined;
+  desired: Spec | undefined;
   /** Whether the last question got an answer, even if it cannot be read. */
   hasAnswered = false;
-  /** Its service is out of use, or may be at any moment, because it still carries out a change that this rollout has not asked for. */
-  isOut = false;
-  token = '';
+  /** Its service is unavailable, or may be at any moment, because it still carries out a change that this rollout has not asked for. */
+  isUnavailable = false;
+  fencingToken = '';
   /** When it last obeyed this rollout. */
   heardMs = Number.NEGATIVE_INFINITY;
   readonly #rollout: string;
@@ -54,8 +54,8 @@ export class RolloutNode {
     this.#startedMs = nowMs;
   }
 
-  /** Whether its lock belongs to this rollout, by its last answer. */
-  get isMine(): boolean {
+  /** Whether its lease belongs to this rollout, by its last answer. */
+  get holdsLease(): boolean {
     return this.report?.owner?.rollout === this.#rollout;
   }
 
@@ -88,14 +88,14 @@ export class RolloutNode {
 
   hear(answer: Answer | undefined, resource: string, nowMs: number): void {
     this.report = answer?.reports?.[resource];
-    this.has = readOrder(this.report?.has);
-    this.wanted = readOrder(this.report?.wanted);
+    this.actual = readSpec(this.report?.actual);
+    this.desired = readSpec(this.report?.desired);
     this.hasAnswered = answer !== undefined;
-    this.token = this.report?.token ?? this.token;
-    if (this.isMine) this.heardMs = nowMs;
+    this.fencingToken = this.report?.fencingToken ?? this.fencingToken;
+    if (this.holdsLease) this.heardMs = nowMs;
     // A lost answer does not bring a node back into use.
     if (this.report !== undefined)
-      this.isOut = this.report.isOut || this.#changesForOthers(this.report);
+      this.isUnavailable = this.report.isUnavailable || this.#changesForOthers(this.report);
   }
 
   #changesForOthers({ step }: Report): boolean {
@@ -104,8 +104,8 @@ export class RolloutNode {
   }
 
   /** Whether it obeyed this rollout a short while ago. */
-  isNear(nowMs: number): boolean {
-    return nowMs - this.heardMs < lockLimitMs / 2;
+  hasFreshLease(nowMs: number): boolean {
+    return nowMs - this.heardMs < leaseTtlMs / 2;
   }
 
   /** Ends the step if the last report says so. */
@@ -119,12 +119,12 @@ export class RolloutNode {
 
   /** A silent node fails after a while, or as soon as the cluster knows that it has failed. One that has left may be restarting. */
   miss(hasFailed: boolean, nowMs: number): void {
-    const isLost = nowMs - Math.max(this.heardMs, this.#startedMs) > lockLimitMs;
+    const isLost = nowMs - Math.max(this.heardMs, this.#startedMs) > leaseTtlMs;
     // A coordinator that has just started takes all other members for failed ones.
     const isGone = hasFailed && Number.isFinite(this.heardMs);
     if (!isGone && !isLost) return;
     // A dead node must not keep its place in the batch.
-    this.isOut = false;
+    this.isUnavailable = false;
     // Nothing has changed there, and it gets the version when it returns.
     if (this.step === 'prepare') this.leaveOut(this.silence);
     else this.finish(this.silence);
@@ -144,11 +144,11 @@ export class RolloutNode {
 
 /**
  * The nodes to ask in a round. Questions slow down nodes that fetch and unpack, and the rollout has to wait for all of them anyway. So
- * they are asked in turn, one in each round, unless a step has just begun or ended (`isNews`).
+ * they are asked in turn, one in each round, unless a step has just begun or ended (`hasChanged`).
  */
-export function toAsk(nodes: readonly RolloutNode[], isNews: boolean): readonly RolloutNode[] {
-  const busy = nodes.filter(({ step, isOut }) => isOut || step !== undefined);
-  const canWait = busy.filter(({ step, isOut, isMine }) => step === 'prepare' && isMine && !isOut);
-  const [, ...skipped] = isNews ? [] : canWait.sort((one, other) => one.heardMs - other.heardMs);
+export function toAsk(nodes: readonly RolloutNode[], hasChanged: boolean): readonly RolloutNode[] {
+  const busy = nodes.filter(({ step, isUnavailable }) => isUnavailable || step !== undefined);
+  const canWait = busy.filter(({ step, isUnavailable, holdsLease }) => step === 'prepare' && holdsLease && !isUnavailable);
+  const [, ...skipped] = hasChanged ? [] : canWait.sort((one, other) => one.heardMs - other.heardMs);
   return busy.filter((node) => !skipped.includes(node));
 }

@@ -7,8 +7,8 @@ const fileName = 'history';
 
 const entriesLimit = 500;
 
-/** The rollouts in which this node took part, as coordinator or receiver. */
-export class History {
+/** The rollouts in which this node took part, as coordinator or target. */
+export class HistoryStore {
   readonly #host: RolloutHost;
   /** The latest comes last. */
   #entries: readonly HistoryEntry[];

@@ -1,103 +1,103 @@
 import { reasonOf } from '@tserf/agent/plugin';
-import type { Guard } from '../desired-state/verifier.js';
+import type { Verifier } from '../desired-state/verifier.js';
 import type { RolloutHost } from '../host/host.js';
-import { type Lock, lockAfter, lockNow } from '../protocol/lease.js';
+import { type Lease, leaseAfter, leaseNow } from '../protocol/lease.js';
 import type {
-  ItemState,
-  LockMessage,
+  ResourceState,
+  LeaseMessage,
   Report,
   StepName,
   StepReport,
   WorkMessage,
 } from '../protocol/messages.js';
-import { compare, isSame, jsonOf, type Order, readOrder } from '../protocol/spec.js';
-import { type Health, StepError } from '../resource/resource.js';
+import { compare, isSame, jsonOf, type Spec, readSpec } from '../protocol/spec.js';
+import { type HealthCheck, StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
-import { type Attempt, ItemChanger, type Job } from './resource-changer.js';
+import { type Attempt, ResourceChanger, type ChangeContext } from './resource-changer.js';
 
 /** A version that failed is tried again after a minute, then after two, and so on up to an hour. */
-const againMs = { first: 60_000, longest: 3_600_000 };
+const retryMs = { first: 60_000, longest: 3_600_000 };
 
 interface Failure {
-  /** The order that failed. */
+  /** The spec that failed. */
   readonly id: string;
   readonly times: number;
-  readonly againMs: number;
+  readonly retryMs: number;
   readonly reason: string;
 }
 
 type CurrentStep = { -readonly [Key in keyof StepReport]: StepReport[Key] };
 
-/** An resource on this node, as the rollouts see it: it obeys one of them, does one step at a time, and ends what it has begun. */
-export class Receiver {
-  readonly changer: ItemChanger;
+/** A resource on this node, as the rollouts see it: it obeys one of them, does one step at a time, and ends what it has begun. */
+export class Executor {
+  readonly changer: ResourceChanger;
   readonly #name: string;
   readonly #host: RolloutHost;
-  readonly #wanted: () => Order | undefined;
-  readonly #audit: Pick<Guard, 'record'> | undefined;
-  #lock: Lock;
-  /** The rollout whose lock an operator has freed. */
+  readonly #desired: () => Spec | undefined;
+  readonly #audit: Pick<Verifier, 'record'> | undefined;
+  #lease: Lease;
+  /** The rollout whose lease an operator has freed. */
   #refused: string | undefined;
   #step: CurrentStep | undefined;
-  /** The order of the last step. */
-  #order: Order | undefined;
-  /** The token of the lock under which the resource has changed last. */
+  /** The spec of the last step. */
+  #spec: Spec | undefined;
+  /** The token of the lease under which the resource has changed last. */
   #applied: string | undefined;
-  /** The last order whose success is in the audit log. */
+  /** The last spec whose success is in the audit log. */
   #recorded: string | undefined;
   #failure: Failure | undefined;
   #last: Promise<void> = Promise.resolve();
 
-  /** `wanted` returns the newest order for this node that has succeeded. */
+  /** `desired` returns the newest spec for this node that has succeeded. */
   constructor(
     name: string,
     host: RolloutHost,
-    wanted: () => Order | undefined,
-    audit?: Pick<Guard, 'record'>,
+    desired: () => Spec | undefined,
+    audit?: Pick<Verifier, 'record'>,
   ) {
     this.#audit = audit;
     this.#name = name;
     this.#host = host;
-    this.#wanted = wanted;
-    this.changer = new ItemChanger(name, host);
-    this.#lock = { token: host.newId() };
+    this.#desired = desired;
+    this.changer = new ResourceChanger(name, host);
+    this.#lease = { fencingToken: host.newId() };
     if (this.changer.unfinished !== undefined)
-      this.#begin('restart of the agent', (job) => this.changer.resume(job));
+      this.#begin('restart of the agent', (change) => this.changer.resume(change));
   }
 
-  /** The orders that this node has carried out, prepares or tries. */
-  get orders(): readonly Order[] {
-    return this.#order === undefined ? this.changer.orders : [...this.changer.orders, this.#order];
+  /** The specs that this node has carried out, prepares or tries. */
+  get specs(): readonly Spec[] {
+    return this.#spec === undefined ? this.changer.specs : [...this.changer.specs, this.#spec];
   }
 
   /** Whether only the name of the resource is known, which any member can make up. */
   get isBlank(): boolean {
-    return this.orders.length === 0 && !this.#wanted() && !this.changer.unfinished;
+    return this.specs.length === 0 && !this.#desired() && !this.changer.unfinished;
   }
 
-  /** Whether a rollout has the lock, or a step runs. */
+  /** Whether a rollout has the lease, or a step runs. */
   get isBusy(): boolean {
-    return this.#currentLock().owner !== undefined || this.#step?.result === 'running';
+    return this.#currentLease().owner !== undefined || this.#step?.result === 'running';
   }
 
-  /** Whether the wanted version has just failed here. */
-  get isLater(): boolean {
+  /** Whether the desired version has just failed here. */
+  get inBackoff(): boolean {
     const failure = this.#failure;
-    return failure?.id === this.#wanted()?.id && (failure?.againMs ?? 0) > this.#host.nowMs();
+    return failure?.id === this.#desired()?.id && (failure?.retryMs ?? 0) > this.#host.nowMs();
   }
 
   /** How to check the service of what is here; undefined if nothing is, or if it is not checked. */
-  get health(): Health | undefined {
+  get health(): HealthCheck | undefined {
     const resource = this.#host.resource(this.#name);
-    const { has } = this.changer;
-    return typeof resource === 'string' || has?.content === undefined ? undefined : resource.health;
+    const { actual } = this.changer;
+    return typeof resource === 'string' || actual?.content === undefined ? undefined : resource.health;
   }
 
-  /** Why the wanted version could not be carried out here. */
+  /** Why the desired version could not be carried out here. */
   get failure(): string | undefined {
-    const wanted = this.#wanted();
+    const desired = this.#desired();
     const { id, reason } = this.#failure ?? {};
-    return id === wanted?.id && !isSame(this.changer.has, wanted) ? reason : undefined;
+    return id === desired?.id && !isSame(this.changer.actual, desired) ? reason : undefined;
   }
 
   /** Tries versions that have failed without a pause, because the configuration has changed. */
@@ -106,45 +106,45 @@ export class Receiver {
   }
 
   /**
-   * Takes or renews the lock and starts the step of a message, or frees the lock. Returns whether the sender has, or had, the lock. With a
-   * `refusal` of the order, the step fails at once.
+   * Takes or renews the lease and starts the step of a message, or frees the lease. Returns whether the sender has, or had, the lease. With a
+   * `refusal` of the spec, the step fails at once.
    */
-  take(message: LockMessage, refusal?: string): boolean {
+  take(message: LeaseMessage, refusal?: string): boolean {
     if (message.rollout === this.#refused) return false;
     const nowMs = this.#host.nowMs();
     const newToken = this.#host.newId();
-    const { isMine, lock } = lockAfter(this.#lock, message, { nowMs, newToken });
-    this.#lock = isMine && message.type === 'end' ? { token: newToken } : lock;
-    if (isMine && message.type === 'work') this.#work(message, refusal);
-    return isMine;
+    const { holdsLease, lease } = leaseAfter(this.#lease, message, { nowMs, newToken });
+    this.#lease = holdsLease && message.type === 'end' ? { fencingToken: newToken } : lease;
+    if (holdsLease && message.type === 'work') this.#work(message, refusal);
+    return holdsLease;
   }
 
-  /** Frees the lock. Returns the rollout that had it, which does not get it again. */
+  /** Frees the lease. Returns the rollout that had it, which does not get it again. */
   unlock(): string | undefined {
-    this.#refused = this.#lock.owner?.rollout;
-    this.#lock = { token: this.#host.newId() };
+    this.#refused = this.#lease.owner?.rollout;
+    this.#lease = { fencingToken: this.#host.newId() };
     return this.#refused;
   }
 
   /** The resource is no longer managed. What is here stays as it is. */
-  forget(order: Order): Promise<void> {
+  forget(spec: Spec): Promise<void> {
     const work = this.#last.then(async () => {
       await this.changer.forget();
-      await this.#audit?.record(order, 'succeeded', 'forget');
-      await this.#tidy();
+      await this.#audit?.record(spec, 'succeeded', 'forget');
+      await this.#prune();
     });
-    // A step that begins meanwhile waits, because an resource does one thing at a time.
+    // A step that begins meanwhile waits, because a resource does one thing at a time.
     this.#last = work.catch(() => undefined);
     return work;
   }
 
-  /** Carries out the last order again if it has another result now. */
+  /** Carries out the last spec again if it has another result now. */
   async refresh(): Promise<void> {
-    const { has } = this.changer;
+    const { actual } = this.changer;
     const resource = this.#host.resource(this.#name);
-    if (has?.content === undefined || typeof resource === 'string' || this.isBusy) return;
-    if ((await resource.isStale?.(has)) && !this.isBusy)
-      this.#begin(`refresh ${this.#host.newId()}`, (job) => this.changer.apply(has, job));
+    if (actual?.content === undefined || typeof resource === 'string' || this.isBusy) return;
+    if ((await resource.isStale?.(actual)) && !this.isBusy)
+      this.#begin(`refresh ${this.#host.newId()}`, (change) => this.changer.apply(actual, change));
   }
 
   /** Resolves when no step runs. */
@@ -152,122 +152,122 @@ export class Receiver {
     return this.#last;
   }
 
-  /** Says also whether this node accepts an order: if none is given, the one that is wanted. */
-  async report(order = this.#wanted()): Promise<Report> {
+  /** Says also whether this node accepts a spec: if none is given, the one that is wanted. */
+  async report(spec = this.#desired()): Promise<Report> {
     const problem = await this.#problem();
     const resource = this.#host.resource(this.#name);
     const refuses =
       typeof resource === 'string'
         ? resource
-        : order && (await resource.refuses(order).catch(reasonOf));
+        : spec && (await resource.refuses(spec).catch(reasonOf));
     return {
-      ...this.#currentLock(),
-      has: this.changer.has?.text,
-      wanted: this.#wanted()?.text,
+      ...this.#currentLease(),
+      actual: this.changer.actual?.text,
+      desired: this.#desired()?.text,
       step: this.#step && { ...this.#step },
-      isOut: this.changer.isOut,
-      isLater: this.isLater,
+      isUnavailable: this.changer.isUnavailable,
+      inBackoff: this.inBackoff,
       refuses,
       problem,
     };
   }
 
   /** For the operator. */
-  async state(): Promise<ItemState> {
+  async state(): Promise<ResourceState> {
     const { owner, step, problem, refuses } = await this.report();
-    const { has } = this.changer;
-    const wanted = this.#wanted();
+    const { actual } = this.changer;
+    const desired = this.#desired();
     return {
       resource: this.#name,
-      version: has?.version,
-      desired: wanted?.version,
-      isCurrent: wanted === undefined || isSame(has, wanted),
+      version: actual?.version,
+      desired: desired?.version,
+      isCurrent: desired === undefined || isSame(actual, desired),
       phase: step?.result === 'running' ? step.phase : undefined,
       coordinator: owner?.coordinator,
       problem: problem ?? refuses ?? this.#host.failure(this.#name),
     };
   }
 
-  /** Why this node has not what is wanted, or not what it should have, or why the service of what is wanted is down. */
+  /** Why this node has not the desired state, or not what it should have, or why the service of the desired state is down. */
   async #problem(): Promise<string | undefined> {
-    const { has } = this.changer;
-    if (!isSame(has, this.#wanted())) return this.failure;
+    const { actual } = this.changer;
+    if (!isSame(actual, this.#desired())) return this.failure;
     const resource = this.#host.resource(this.#name);
-    if (typeof resource === 'string' || has === undefined) return undefined;
-    return (await resource.difference?.(has).catch(reasonOf)) ?? this.#host.failure(this.#name);
+    if (typeof resource === 'string' || actual === undefined) return undefined;
+    return (await resource.difference?.(actual).catch(reasonOf)) ?? this.#host.failure(this.#name);
   }
 
-  #currentLock(): Lock {
-    this.#lock = lockNow(this.#lock, { nowMs: this.#host.nowMs(), newToken: this.#host.newId() });
-    return this.#lock;
+  #currentLease(): Lease {
+    this.#lease = leaseNow(this.#lease, { nowMs: this.#host.nowMs(), newToken: this.#host.newId() });
+    return this.#lease;
   }
 
-  #work({ rollout, step, order: text, sources }: WorkMessage, refusal?: string): void {
-    const order = readOrder(text);
+  #work({ rollout, step, spec: text, sources }: WorkMessage, refusal?: string): void {
+    const spec = readSpec(text);
     const key = `${rollout} ${step}`;
-    if (step === undefined || order === undefined) return;
+    if (step === undefined || spec === undefined) return;
     if (this.#step?.key === key || this.#step?.result === 'running') return;
-    const reason = refusal ?? this.#obstacle(order);
+    const reason = refusal ?? this.#obstacle(spec);
     if (reason !== undefined) this.#step = { key, phase: '', result: 'failed', reason };
-    else if (this.#isNeedless(step, order)) this.#step = { key, phase: '', result: 'done' };
-    else this.#begin(key, (job) => this.#carryOut(step, order, job), order, sources);
+    else if (this.#isNeedless(step, spec)) this.#step = { key, phase: '', result: 'done' };
+    else this.#begin(key, (change) => this.#carryOut(step, spec, change), spec, sources);
   }
 
   /** Coordinators know these rules too, but are not trusted. */
-  #obstacle(order: Order): string | undefined {
-    const wanted = this.#wanted();
-    if (wanted !== undefined && compare(order, wanted) < 0)
-      return `a newer spec requires ${wanted.version} here`;
-    const { id, againMs = 0, reason } = this.#failure ?? {};
-    return id === order.id && againMs > this.#host.nowMs() ? reason : undefined;
+  #obstacle(spec: Spec): string | undefined {
+    const desired = this.#desired();
+    if (desired !== undefined && compare(spec, desired) < 0)
+      return `a newer spec requires ${desired.version} here`;
+    const { id, retryMs = 0, reason } = this.#failure ?? {};
+    return id === spec.id && retryMs > this.#host.nowMs() ? reason : undefined;
   }
 
   /** No member can take back what has succeeded, or have it done again, which would overwrite a repair by hand. */
-  #isNeedless(step: StepName, order: Order): boolean {
-    const has = this.changer.has;
-    const wanted = this.#wanted();
-    const isWanted = wanted !== undefined && isSame(has, wanted);
-    if (step === 'prepare' || step === 'apply') return isWanted && compare(order, wanted) === 0;
-    // A catch-up checks what it has just brought.
-    const isNew = step === 'check' && this.#applied === this.#lock.token;
-    // Another order for the same version has changed nothing here. Going back from it would bring an older one.
-    const isFromOrder = has !== undefined && jsonOf(has) === jsonOf(order);
-    return !isFromOrder || (isWanted && !isNew);
+  #isNeedless(step: StepName, spec: Spec): boolean {
+    const actual = this.changer.actual;
+    const desired = this.#desired();
+    const isDesired = desired !== undefined && isSame(actual, desired);
+    if (step === 'prepare' || step === 'apply') return isDesired && compare(spec, desired) === 0;
+    // A reconciliation checks what it has just brought.
+    const isNew = step === 'check' && this.#applied === this.#lease.fencingToken;
+    // Another spec for the same version has changed nothing here. Rolling back from it would bring an older one.
+    const isFromSpec = actual !== undefined && jsonOf(actual) === jsonOf(spec);
+    return !isFromSpec || (isDesired && !isNew);
   }
 
-  async #carryOut(step: StepName, order: Order, job: Job): Promise<void> {
-    const { token } = this.#lock;
-    const refusal = await job.resource.refuses(order);
+  async #carryOut(step: StepName, spec: Spec, change: ChangeContext): Promise<void> {
+    const { fencingToken } = this.#lease;
+    const refusal = await change.resource.refuses(spec);
     if (refusal !== undefined) throw new StepError(refusal);
-    if (step === 'check') return this.changer.check(job);
+    if (step === 'check') return this.changer.check(change);
     if (step === 'undo') {
-      await this.changer.undo(order, job);
-      return this.#audit?.record(order, 'failed', 'undone, because it has failed on other nodes');
+      await this.changer.undo(spec, change);
+      return this.#audit?.record(spec, 'failed', 'undone, because it has failed on other nodes');
     }
-    if (step === 'prepare') return job.resource.prepare(order, job);
+    if (step === 'prepare') return change.resource.prepare(spec, change);
     // A restart of the agent may have completed the step, and forgotten that it was told to do it.
-    const isDone = isSame(this.changer.has, order) && (await this.#problem()) === undefined;
+    const isDone = isSame(this.changer.actual, spec) && (await this.#problem()) === undefined;
     if (!isDone) {
-      await this.changer.apply(order, job);
-      this.#applied = token;
-    } else if (this.#recorded === jsonOf(order)) return;
-    this.#recorded = jsonOf(order);
-    await this.#audit?.record(order, 'succeeded');
+      await this.changer.apply(spec, change);
+      this.#applied = fencingToken;
+    } else if (this.#recorded === jsonOf(spec)) return;
+    this.#recorded = jsonOf(spec);
+    await this.#audit?.record(spec, 'succeeded');
   }
 
   /** Starts work when the step before has ended. */
   #begin(
     key: string,
-    work: (job: Job) => Promise<void>,
-    order?: Order,
+    work: (change: ChangeContext) => Promise<void>,
+    spec?: Spec,
     sources: readonly string[] = [],
   ): void {
     const step: CurrentStep = { key, phase: '', result: 'running' };
     this.#step = step;
-    this.#order = order;
+    this.#spec = spec;
     const tried =
-      order ?? this.changer.orders.find(({ id }) => id === this.changer.unfinished?.attempt?.id);
-    const attempt = order ? this.#attempt(key, order) : this.changer.unfinished?.attempt;
+      spec ?? this.changer.specs.find(({ id }) => id === this.changer.unfinished?.attempt?.id);
+    const attempt = spec ? this.#attempt(key, spec) : this.changer.unfinished?.attempt;
     const { log, signal } = this.#host;
     const enter = (phase: string) => {
       step.phase = phase;
@@ -276,13 +276,13 @@ export class Receiver {
       try {
         const resource = this.#host.resource(this.#name);
         if (typeof resource === 'string') throw new StepError(resource);
-        const before = this.changer.has;
+        const before = this.changer.actual;
         await work({ resource, signal, enter, sources, attempt });
         step.result = 'done';
-        const { has } = this.changer;
-        if (!isSame(before, has))
-          log.info(`${this.#name}: changed to ${has?.version ?? 'no version'}`);
-        await this.#tidy();
+        const { actual } = this.changer;
+        if (!isSame(before, actual))
+          log.info(`${this.#name}: changed to ${actual?.version ?? 'no version'}`);
+        await this.#prune();
       } catch (error) {
         if (signal.aborted) return;
         const { message: reason, output } = stepError(error);
@@ -296,25 +296,25 @@ export class Receiver {
     this.#last = this.#last.then(run);
   }
 
-  async #tidy(): Promise<void> {
+  async #prune(): Promise<void> {
     const resource = this.#host.resource(this.#name);
-    const wanted = this.#wanted();
+    const desired = this.#desired();
     if (typeof resource === 'string') return;
     try {
-      await resource.tidy(
-        wanted === undefined ? this.changer.orders : [...this.changer.orders, wanted],
+      await resource.prune(
+        desired === undefined ? this.changer.specs : [...this.changer.specs, desired],
       );
     } catch (error) {
       this.#host.log.warn(`${this.#name}: cannot delete old versions: ${reasonOf(error)}`);
     }
   }
 
-  #attempt(key: string, { id }: Order): Attempt {
+  #attempt(key: string, { id }: Spec): Attempt {
     return { key, id, failures: this.#failure?.id === id ? this.#failure.times : 0 };
   }
 
   #fail({ id, failures }: Attempt, reason: string): void {
-    const pauseMs = Math.min(againMs.longest, againMs.first * 2 ** failures);
-    this.#failure = { id, times: failures + 1, reason, againMs: this.#host.nowMs() + pauseMs };
+    const pauseMs = Math.min(retryMs.longest, retryMs.first * 2 ** failures);
+    this.#failure = { id, times: failures + 1, reason, retryMs: this.#host.nowMs() + pauseMs };
   }
 }

@@ -1,13 +1,13 @@
 import { reasonOf } from '@tserf/agent/plugin';
-import type { OrderBook } from '../desired-state/spec-store.js';
+import type { SpecStore } from '../desired-state/spec-store.js';
 import type { RolloutHost } from '../host/host.js';
-import { isSame, type Order } from '../protocol/spec.js';
-import type { Receiver } from './executor.js';
+import { isSame, type Spec } from '../protocol/spec.js';
+import type { Executor } from './executor.js';
 
-/** A node that has just started knows neither the members nor the newest orders. */
+/** A node that has just started knows neither the members nor the newest specs. */
 export const startMs = 5_000;
 
-/** Between two comparisons of what a node has with what is wanted. */
+/** Between two comparisons of what a node has with the desired state. */
 const lookMs = 2_000;
 
 /** Between two calls for help. The pause doubles each time. */
@@ -17,42 +17,42 @@ const callMs = { first: 10_000, longest: 120_000 };
 const gatherMs = 3_000;
 
 interface Call {
-  /** The order that this node lacks. */
-  readonly order: string;
+  /** The spec that this node lacks. */
+  readonly spec: string;
   readonly times: number;
   readonly nextMs: number;
 }
 
-export interface CatchUpOptions {
+export interface ReconcilerOptions {
   readonly host: RolloutHost;
-  readonly book: OrderBook;
-  receiver(resource: string): Receiver;
-  /** Runs a rollout for the nodes that lack what this order wants. Resolves when it is over. */
-  run(order: Order): Promise<unknown>;
+  readonly store: SpecStore;
+  executor(resource: string): Executor;
+  /** Runs a rollout for the nodes that lack what this spec wants. Resolves when it is over. */
+  run(spec: Spec): Promise<unknown>;
 }
 
-/** Brings the wanted versions to nodes that were away or are new. A node that lacks a version asks another member for a catch-up. */
-export class CatchUp {
-  readonly #options: CatchUpOptions;
+/** Brings the desired versions to nodes that were away or are new. A node that lacks a version asks another member for a reconciliation. */
+export class Reconciler {
+  readonly #options: ReconcilerOptions;
   /** By resource. */
   readonly #calls = new Map<string, Call>();
-  /** The items that this node looks after at the moment. */
-  readonly #caresFor = new Set<string>();
+  /** The resources that this node looks after at the moment. */
+  readonly #inProgress = new Set<string>();
 
-  constructor(options: CatchUpOptions) {
+  constructor(options: ReconcilerOptions) {
     this.#options = options;
   }
 
-  /** Compares what this node has with what is wanted. Never resolves. */
+  /** Compares what this node has with the desired state. Never resolves. */
   async run(): Promise<void> {
-    const { host, book } = this.#options;
-    await Promise.all(host.items().map((resource) => this.#drainEmpty(resource)));
+    const { host, store } = this.#options;
+    await Promise.all(host.resources().map((resource) => this.#drainEmpty(resource)));
     await host.pause(startMs);
     for (;;) {
-      const items = [...new Set([...host.items(), ...book.items])];
-      await Promise.all(items.map((resource) => this.#look(resource)));
-      const failures = items.map(
-        (resource) => [resource, this.#options.receiver(resource).failure] as const,
+      const resources = [...new Set([...host.resources(), ...store.resources])];
+      await Promise.all(resources.map((resource) => this.#look(resource)));
+      const failures = resources.map(
+        (resource) => [resource, this.#options.executor(resource).failure] as const,
       );
       host.report(
         failures.flatMap(([resource, text]) => (text === undefined ? [] : `${resource}: ${text}`)),
@@ -61,16 +61,16 @@ export class CatchUp {
     }
   }
 
-  /** Another node, or this one, lacks what this order wants. */
-  async help(order: Order): Promise<void> {
-    const { resource } = order;
-    if (this.#caresFor.has(resource) || this.#options.receiver(resource).isBusy) return;
-    this.#caresFor.add(resource);
+  /** Another node, or this one, lacks what this spec wants. */
+  async help(spec: Spec): Promise<void> {
+    const { resource } = spec;
+    if (this.#inProgress.has(resource) || this.#options.executor(resource).isBusy) return;
+    this.#inProgress.add(resource);
     try {
       await this.#options.host.pause(gatherMs);
-      await this.#options.run(order);
+      await this.#options.run(spec);
     } finally {
-      this.#caresFor.delete(resource);
+      this.#inProgress.delete(resource);
     }
   }
 
@@ -83,44 +83,44 @@ export class CatchUp {
   }
 
   async #look(name: string): Promise<void> {
-    const { host, book, receiver: receiverOf } = this.#options;
-    const receiver = receiverOf(name);
-    if (receiver.isBusy) return;
-    const { has } = receiver.changer;
-    const wanted = book.wantedBy(host.self, name);
-    if (wanted?.content === undefined || isSame(has, wanted)) {
+    const { host, store, executor: executorOf } = this.#options;
+    const executor = executorOf(name);
+    if (executor.isBusy) return;
+    const { actual } = executor.changer;
+    const desired = store.desiredFor(host.self, name);
+    if (desired?.content === undefined || isSame(actual, desired)) {
       this.#calls.delete(name);
-      if (wanted !== undefined && wanted.content === undefined && has !== undefined)
-        await receiver.forget(wanted);
+      if (desired !== undefined && desired.content === undefined && actual !== undefined)
+        await executor.forget(desired);
       await host.drain(name, false);
       return;
     }
     const resource = host.resource(name);
-    if (typeof resource === 'string' || (await resource.refuses(wanted).catch(reasonOf))) return;
+    if (typeof resource === 'string' || (await resource.refuses(desired).catch(reasonOf))) return;
     await this.#drainEmpty(name);
-    if (!receiver.isLater) await this.#call(wanted);
+    if (!executor.inBackoff) await this.#call(desired);
   }
 
-  /** Asks a receiver of the order for a catch-up, and after some time the next one. All nodes begin with the same one. */
-  async #call(order: Order): Promise<void> {
-    const { host, book } = this.#options;
-    const last = this.#calls.get(order.resource);
-    const { times, nextMs } = last?.order === order.id ? last : { times: 0, nextMs: 0 };
+  /** Asks a target of the spec for a reconciliation, and after some time the next one. All nodes begin with the same one. */
+  async #call(spec: Spec): Promise<void> {
+    const { host, store } = this.#options;
+    const last = this.#calls.get(spec.resource);
+    const { times, nextMs } = last?.spec === spec.id ? last : { times: 0, nextMs: 0 };
     if (host.nowMs() < nextMs) return;
     const names = host
       .members()
-      .filter((member) => member.status === 'alive' && book.isFor(order, member))
+      .filter((member) => member.status === 'alive' && store.isFor(spec, member))
       .map(({ name }) => name)
       .sort();
     const name = names[times % names.length];
     if (name === undefined) return;
     const answer = await host.ask(name, {
       type: 'behind',
-      resource: order.resource,
-      order: order.text,
+      resource: spec.resource,
+      spec: spec.text,
     });
     const pauseMs = answer && Math.min(callMs.longest, callMs.first * 2 ** times);
-    const next = { order: order.id, times: times + 1, nextMs: host.nowMs() + (pauseMs ?? 0) };
-    this.#calls.set(order.resource, next);
+    const next = { spec: spec.id, times: times + 1, nextMs: host.nowMs() + (pauseMs ?? 0) };
+    this.#calls.set(spec.resource, next);
   }
 }

@@ -3,7 +3,7 @@ import { reasonOf } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import type { Operators } from '@tserf/signing';
 import type { Answer, HistoryEntry, Message } from '../protocol/messages.js';
-import type { Item } from '../resource/resource.js';
+import type { Resource } from '../resource/resource.js';
 
 export type Member = Pick<SerfMember, 'name' | 'tags' | 'status'>;
 
@@ -11,25 +11,25 @@ export type Member = Pick<SerfMember, 'name' | 'tags' | 'status'>;
 export interface RolloutHost {
   readonly log: HandlerLog;
   readonly self: Member;
-  /** Undefined if orders need no signature. */
+  /** Undefined if specs need no signature. */
   readonly operators: Operators | undefined;
-  /** What the signed orders for an resource must name as their action, such as `deploy`. */
+  /** What the signed specs for a resource must name as their action, such as `deploy`. */
   action(resource: string): string;
   /** All members of any status, this node included. */
   members(): readonly Member[];
-  /** The items that the configuration of this node names. There may be others. */
-  items(): readonly string[];
-  /** An resource of this node, or the reason why it has none of this name. */
-  resource(name: string): Item | string;
+  /** The resources that the configuration of this node names. There may be others. */
+  resources(): readonly string[];
+  /** A resource of this node, or the reason why it has none of this name. */
+  resource(name: string): Resource | string;
   /** Undefined when the member does not answer in time. This node can ask itself. */
   ask(member: string, message: Message): Promise<Answer | undefined>;
   /** Sends a message to all members, and expects no answers. */
   tellAll(message: Message): void;
-  /** An order or a rollback that this node coordinated is over. */
+  /** A spec or a rollback that this node coordinated is over. */
   ended(entry: HistoryEntry): void;
-  /** Why items of this node are not what they should be. */
+  /** Why resources of this node are not what they should be. */
   report(problems: readonly string[]): void;
-  /** Why the service of an resource is down; undefined when it is not. */
+  /** Why the service of a resource is down; undefined when it is not. */
   failure(resource: string): string | undefined;
   /** The clock of this node, in milliseconds since the epoch. It may be wrong. */
   clockMs(): number;
@@ -50,7 +50,7 @@ export interface RolloutHost {
   drain(resource: string, isDraining: boolean): Promise<void>;
 }
 
-/** Writes, and only logs a failure. A node with a full disk must still answer, coordinate, and go back to the version before. */
+/** Writes, and only logs a failure. A node with a full disk must still answer, coordinate, and roll back to the version before. */
 export function tryToWrite(
   host: RolloutHost,
   name: string,

@@ -19,23 +19,23 @@ import {
 } from '@tserf/agent/plugin';
 import type { Payload, QueryEvent, SerfMember } from '@tserf/core';
 import { FileTransfer } from '../content/file-transfer.js';
-import type { Draft } from '../coordinator/admission.js';
-import type { Progress, Wish } from '../coordinator/rollout.js';
-import { itemsLimit } from '../desired-state/spec-store.js';
-import { Rollouts } from '../engine/engine.js';
+import type { SpecDraft } from '../coordinator/admission.js';
+import type { Progress, RolloutRequest } from '../coordinator/rollout.js';
+import { resourcesLimit } from '../desired-state/spec-store.js';
+import { Engine } from '../engine/engine.js';
 import { startMs } from '../executor/reconciler.js';
 import type { RolloutHost } from '../host/host.js';
 import {
   type Answer,
   answerSchema,
   type HistoryEntry,
-  type ItemState,
+  type ResourceState,
   type Message,
   messageSchema,
 } from '../protocol/messages.js';
-import type { OrderCommand, RolloutCommand, StatusReport } from '../protocol/requests.js';
-import { type Order, readOrder, type Version } from '../protocol/spec.js';
-import { Store } from './state-files.js';
+import type { SpecCommand, RolloutCommand, StatusReport } from '../protocol/requests.js';
+import { type Spec, readSpec, type Version } from '../protocol/spec.js';
+import { StateFiles } from './state-files.js';
 import { viewOf } from './view.js';
 
 /** How often the list of services to be watched is updated. */
@@ -50,7 +50,7 @@ const serviceName = (resource: string) =>
 /** Nodes without the plugin never answer. */
 const answerLimitMs = 3_000;
 
-/** Asks living members, by default all, this one included. Resolves to the answers that came in time. */
+/** Asks live members, by default all, this one included. Resolves to the answers that came in time. */
 type Ask = (message: Message, name?: string) => Promise<ReadonlyMap<string, Answer>>;
 
 interface Options {
@@ -61,32 +61,32 @@ interface Options {
    * and `servicesQuery`, too.
    */
   readonly queryName: string;
-  /** The name of the folder for sent files, and the size of the largest one. */
-  readonly files: { readonly folder: string; readonly limitBytes: number };
+  /** The name of the directory for sent files, and the size of the largest one. */
+  readonly files: { readonly dir: string; readonly limitBytes: number };
   /** Default: the name of the plugin. */
   readonly action?: RolloutHost['action'];
   readonly resource: RolloutHost['resource'];
-  readonly items?: RolloutHost['items'];
+  readonly resources?: RolloutHost['resources'];
 }
 
-/** Connects the engine with the agent, for a plugin whose items are changed by rollouts. */
+/** Connects the engine with the agent, for a plugin whose resources are changed by rollouts. */
 export class RolloutPlugin {
-  readonly rollouts: Rollouts;
-  /** What orders refer to, sent between the members. */
+  readonly engine: Engine;
+  /** What specs refer to, sent between the members. */
   readonly files: FileTransfer;
   readonly #context: HandlerContext;
   readonly #ask: Ask;
   readonly #openedMs = performance.now();
   readonly #services: Services;
 
-  /** Call `rollouts.start()` when the items are available. */
+  /** Call `rollouts.start()` when the resources are available. */
   static async open(
     context: HandlerContext<{ readonly unsigned: boolean }>,
     options: Options,
   ): Promise<RolloutPlugin> {
-    const folder = join(context.dir, 'rollouts');
-    const store = await Store.open(folder);
-    /** The items that keep this node out of the load balancers. */
+    const dir = join(context.dir, 'rollouts');
+    const store = await StateFiles.open(dir);
+    /** The resources that keep this node out of the load balancers. */
     const draining = new Set<string>();
     /** Why the availability of the services cannot be saved. */
     let unsaved: string | undefined;
@@ -95,9 +95,9 @@ export class RolloutPlugin {
     };
     const watcher = new Services({ ...context, problem });
     await watcher.restore();
-    const ask = askerOf(context, options.queryName, (message) => rollouts.answer(message));
+    const ask = askerOf(context, options.queryName, (message) => engine.answer(message));
     const { log, signal } = context;
-    const { resource, items = () => [], action = () => options.name } = options;
+    const { resource, resources = () => [], action = () => options.name } = options;
     // A reload that removes the setting must not open this node before the plugin has stopped.
     let operators = context.operators;
     const currentOperators = () => {
@@ -107,11 +107,11 @@ export class RolloutPlugin {
       throw new Error("the agent needs the setting 'operators', or this plugin 'unsigned: true'");
     };
     currentOperators();
-    const rollouts = await Rollouts.open({
+    const engine = await Engine.open({
       log,
       signal,
       resource,
-      items,
+      resources,
       action,
       saved: store.saved,
       get operators() {
@@ -131,9 +131,9 @@ export class RolloutPlugin {
         }
       },
       tellAll(message) {
-        const receivers = { filterTags: onlyTserf, timeoutMs: answerLimitMs };
+        const targets = { filterTags: onlyTserf, timeoutMs: answerLimitMs };
         context
-          .query(options.queryName, JSON.stringify(message), receivers)
+          .query(options.queryName, JSON.stringify(message), targets)
           .then((query) => query.close())
           .catch((error) => log.debug(`cannot tell the others: ${reasonOf(error)}`));
       },
@@ -151,7 +151,7 @@ export class RolloutPlugin {
       },
       random: () => Math.random(),
       newId: () => randomUUID(),
-      write: (name, text) => writingTo(folder, store.write(name, text)),
+      write: (name, text) => writingTo(dir, store.write(name, text)),
       drain(name, isDraining) {
         draining[isDraining ? 'add' : 'delete'](name);
         return context.setTag('drain', draining.size > 0 ? 'true' : undefined);
@@ -160,7 +160,7 @@ export class RolloutPlugin {
     let isStart = true;
     const watch = setInterval(() => {
       const services = new Map<string, Service>();
-      for (const [resource, service] of rollouts.services) {
+      for (const [resource, service] of engine.services) {
         const name = serviceName(resource);
         services.set(name, service);
         // What has just been installed was healthy. After a start of the agent, the first check decides.
@@ -172,23 +172,23 @@ export class RolloutPlugin {
     }, servicesMs);
     signal.addEventListener('abort', () => clearInterval(watch));
     const files = await FileTransfer.open(context, {
-      folder: join(context.dir, options.files.folder),
+      dir: join(context.dir, options.files.dir),
       queryName: `${options.queryName}-file`,
       limitBytes: options.files.limitBytes,
-      mayRead: (sha256, member) => mayRead(rollouts.orders, sha256, member),
+      mayRead: (sha256, member) => mayRead(engine.specs, sha256, member),
     });
-    return new RolloutPlugin(context, rollouts, files, ask, watcher);
+    return new RolloutPlugin(context, engine, files, ask, watcher);
   }
 
   private constructor(
     context: HandlerContext,
-    rollouts: Rollouts,
+    engine: Engine,
     files: FileTransfer,
     ask: Ask,
     services: Services,
   ) {
     this.#services = services;
-    this.rollouts = rollouts;
+    this.engine = engine;
     this.files = files;
     this.#context = context;
     this.#ask = ask;
@@ -196,7 +196,7 @@ export class RolloutPlugin {
 
   /** Resolves when no step runs, and the availability of the services is saved. */
   async stop(): Promise<void> {
-    await Promise.all([this.#services.stop(), this.rollouts.idle()]);
+    await Promise.all([this.#services.stop(), this.engine.idle()]);
   }
 
   /** Answers a query of another member, which may be anything. */
@@ -204,30 +204,30 @@ export class RolloutPlugin {
     if (query.name === servicesQuery)
       return query.text === '' ? this.#services.answer() : undefined;
     if (query.name.endsWith('-file')) return this.files.answer(query);
-    if (query.text === 'view') return JSON.stringify(await viewOf(this.rollouts));
+    if (query.text === 'view') return JSON.stringify(await viewOf(this.engine));
     const message = readJson(messageSchema, query.text);
     if (message === undefined) return undefined;
-    const answer = await this.rollouts.answer(message);
-    return message.type === 'news' ? undefined : JSON.stringify(answer);
+    const answer = await this.engine.answer(message);
+    return message.type === 'digest' ? undefined : JSON.stringify(answer);
   }
 
-  /** The SHA-256 of the files that orders, or a rollback of them, need. */
+  /** The SHA-256 of the files that specs, or a rollback of them, need. */
   get neededFiles(): readonly string[] {
-    const versions = this.rollouts.orders.flatMap((order) => [order, order.before]);
+    const versions = this.engine.specs.flatMap((spec) => [spec, spec.before]);
     return versions.flatMap((version) => versionSha256(version) ?? []);
   }
 
-  /** Begins a rollout to a new version, which continues in the background, or drafts its order. `isKept`: the operator lacks the content. */
-  order(
-    { resource, to, by, plan, version, isDraft }: OrderCommand,
-    fetchContent: () => Promise<Order['content']>,
+  /** Begins a rollout to a new version, which continues in the background, or drafts its spec. `isKept`: the operator lacks the content. */
+  spec(
+    { resource, to, by, plan, version, isDraft }: SpecCommand,
+    fetchContent: () => Promise<Spec['content']>,
     isKept = false,
-  ): Promise<Progress | Draft[]> {
+  ): Promise<Progress | SpecDraft[]> {
     return this.#give({ resource, to, by, plan, version, fetchContent }, { isDraft, isKept });
   }
 
   /** The content of a version, if some node has it. */
-  async find(resource: string, version: string): Promise<Order['content']> {
+  async find(resource: string, version: string): Promise<Spec['content']> {
     const answers = await this.#ask({ type: 'find', resource, version });
     return [...answers.values()].find(({ content }) => content !== undefined)?.content;
   }
@@ -238,21 +238,21 @@ export class RolloutPlugin {
    * @throws {Error} with a message for the operator
    */
   async run(command: RolloutCommand): Promise<unknown> {
-    const { intake } = this.rollouts;
+    const { admission } = this.engine;
     switch (command.type) {
       case 'signing':
-        return intake.rule(command.resource);
+        return admission.rule(command.resource);
       case 'signed': {
-        const wishes = await Promise.all(command.orders.map((text) => intake.signed(text)));
-        const change = wishes.find(({ signed }) => signed.content !== undefined);
-        return change ? this.rollouts.begin(change).progress : this.rollouts.forget(wishes);
+        const requests = await Promise.all(command.specs.map((text) => admission.signed(text)));
+        const change = requests.find(({ signed }) => signed.content !== undefined);
+        return change ? this.engine.begin(change).progress : this.engine.forget(requests);
       }
       case 'rollback':
-        return this.#give(intake.rollback(command), { isDraft: command.isDraft, isKept: true });
+        return this.#give(admission.rollback(command), { isDraft: command.isDraft, isKept: true });
       case 'restart':
         return this.#restart(command);
       case 'progress':
-        return this.rollouts.last(command.resource)?.progress;
+        return this.engine.last(command.resource)?.progress;
       case 'status':
         await this.#awaitMembers();
         return this.status(command.resource);
@@ -262,10 +262,10 @@ export class RolloutPlugin {
         return before;
       }
       case 'forget': {
-        const wishes = intake.forget(command);
+        const requests = admission.forget(command);
         return command.isDraft
-          ? Promise.all(wishes.map((wish) => intake.draft(wish)))
-          : this.rollouts.forget(wishes);
+          ? Promise.all(requests.map((request) => admission.draft(request)))
+          : this.engine.forget(requests);
       }
       case 'history': {
         const answers = [...(await this.#ask(command)).values()];
@@ -284,52 +284,52 @@ export class RolloutPlugin {
       await pause(100, signal);
   }
 
-  async #give(wish: Wish, { isDraft, isKept }: { isDraft: boolean | undefined; isKept: boolean }) {
-    if (!isDraft) return this.rollouts.begin(wish).progress;
+  async #give(request: RolloutRequest, { isDraft, isKept }: { isDraft: boolean | undefined; isKept: boolean }) {
+    if (!isDraft) return this.engine.begin(request).progress;
     const askOthers = async () => {
       const answers = await this.#ask({
         type: 'find',
-        resource: wish.resource,
-        version: wish.version,
+        resource: request.resource,
+        version: request.version,
       });
-      return [...answers.values()].flatMap(({ orders = [] }) => orders);
+      return [...answers.values()].flatMap(({ specs = [] }) => specs);
     };
-    return [await this.rollouts.intake.draft(wish, isKept ? askOthers : undefined)];
+    return [await this.engine.admission.draft(request, isKept ? askOthers : undefined)];
   }
 
   async #restart(command: Extract<RolloutCommand, { type: 'restart' }>): Promise<Progress> {
     const { resource, by, rollout, coordinator } = command;
     const answers = await this.#ask({ type: 'tried', resource, rollout }, coordinator);
-    const tried = readOrder(answers.get(coordinator)?.orders?.[0]);
+    const tried = readSpec(answers.get(coordinator)?.specs?.[0]);
     if (tried === undefined)
       throw new Error(`${coordinator} does not have this spec: repeat the command in a terminal`);
     const { to, plan, version, content, isRollback } = tried;
     const fetchContent = async () => content;
-    return this.rollouts.begin({ resource, to, by, plan, version, isRollback, fetchContent })
+    return this.engine.begin({ resource, to, by, plan, version, isRollback, fetchContent })
       .progress;
   }
 
   /**
-   * The state of one resource, or of all items, on each node. Items without any deploy are included. What a member should have is what this node
+   * The state of one resource, or of all resources, on each node. Resources without any deploy are included. What a member should have is what this node
    * knows: one that has failed does not answer, and one that has just returned may not know it.
    */
   async status(resource?: string): Promise<StatusReport> {
     let answers = await this.#ask({ type: 'status', resource });
-    // This node may be the one that has just returned. A member that hands out orders without end must not hold up the status.
-    if (await within(answerLimitMs, this.rollouts.learnFrom(answers), false))
+    // This node may be the one that has just returned. A member that hands out specs without end must not hold up the status.
+    if (await within(answerLimitMs, this.engine.learnFrom(answers), false))
       answers = await this.#ask({ type: 'status', resource });
-    const refusals = new Map<Order | undefined, string | undefined>();
-    for (const order of this.rollouts.orders)
-      if (order.resource === (resource ?? order.resource))
-        refusals.set(order, (await this.rollouts.guard.verify(order)).refusal);
-    const states = new Map<string, Map<string, ItemState>>();
-    for (const [node, { items = [] }] of answers)
-      for (const state of items)
-        if (states.size < itemsLimit || states.has(state.resource))
+    const refusals = new Map<Spec | undefined, string | undefined>();
+    for (const spec of this.engine.specs)
+      if (spec.resource === (resource ?? spec.resource))
+        refusals.set(spec, (await this.engine.verifier.verify(spec)).refusal);
+    const states = new Map<string, Map<string, ResourceState>>();
+    for (const [node, { resources = [] }] of answers)
+      for (const state of resources)
+        if (states.size < resourcesLimit || states.has(state.resource))
           states.set(state.resource, (states.get(state.resource) ?? new Map()).set(node, state));
     const stateOf = (name: string, member: SerfMember): StatusReport[number]['nodes'] => {
-      const order = this.rollouts.wantedBy(member, name);
-      const desired = order?.content && order.version;
+      const spec = this.engine.desiredFor(member, name);
+      const desired = spec?.content && spec.version;
       const answer = states.get(name)?.get(member.name);
       if (answer === undefined)
         return member.status === 'failed' && desired !== undefined
@@ -337,7 +337,7 @@ export class RolloutPlugin {
           : [];
       const { resource: _, ...state } = answer;
       const isCurrent = state.isCurrent && (desired ?? state.version) === state.version;
-      const problem = state.problem ?? (isCurrent ? undefined : refusals.get(order));
+      const problem = state.problem ?? (isCurrent ? undefined : refusals.get(spec));
       return [
         { name: member.name, ...state, desired: desired ?? state.desired, isCurrent, problem },
       ];
@@ -350,10 +350,10 @@ export class RolloutPlugin {
   }
 }
 
-/** Whether a member may have a file: it must be a receiver of an order with this SHA-256. */
-async function mayRead(orders: readonly Order[], sha256: string, member: SerfMember) {
-  for (const order of orders)
-    if (versionSha256(order) === sha256 && (await memberSelector(order.to))(member)) return true;
+/** Whether a member may have a file: it must be a target of a spec with this SHA-256. */
+async function mayRead(specs: readonly Spec[], sha256: string, member: SerfMember) {
+  for (const spec of specs)
+    if (versionSha256(spec) === sha256 && (await memberSelector(spec.to))(member)) return true;
   return false;
 }
 
@@ -379,8 +379,8 @@ function askerOf(
     if (names.includes(self.name)) answers.set(self.name, await answerSelf(message));
     const others = names.filter((each) => each !== self.name);
     if (others.length === 0) return answers;
-    const receivers = { filterNodes: others, filterTags: onlyTserf, isDirect: true };
-    const options = { ...receivers, timeoutMs: answerLimitMs };
+    const targets = { filterNodes: others, filterTags: onlyTserf, isDirect: true };
+    const options = { ...targets, timeoutMs: answerLimitMs };
     const asked = await query(queryName, JSON.stringify(message), options);
     for await (const { from, text } of asked.responses()) {
       const answer = readJson(answerSchema, text);

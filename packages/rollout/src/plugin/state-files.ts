@@ -5,30 +5,30 @@ import { createFolder, oneAtATime, readJson, replaceFile, z } from '@tserf/agent
 
 const entrySchema = z.object({ name: z.string(), text: z.string() });
 
-/** Texts by name, each in a file of its own that is replaced in one step. */
-export class Store {
+/** Texts by name, each in a file of its own that is replaced atomically. */
+export class StateFiles {
   /** What was there when the store was opened. */
   readonly saved = new Map<string, string>();
-  readonly #folder: string;
+  readonly #dir: string;
   readonly #inTurn = oneAtATime();
 
-  static async open(folder: string): Promise<Store> {
-    const store = new Store(folder);
-    createFolder(folder);
-    for (const file of await readdir(folder)) {
-      const entry = readJson(entrySchema, await readFile(join(folder, file)));
+  static async open(dir: string): Promise<StateFiles> {
+    const store = new StateFiles(dir);
+    createFolder(dir);
+    for (const file of await readdir(dir)) {
+      const entry = readJson(entrySchema, await readFile(join(dir, file)));
       if (entry !== undefined) store.saved.set(entry.name, entry.text);
     }
     return store;
   }
 
-  private constructor(folder: string) {
-    this.#folder = folder;
+  private constructor(dir: string) {
+    this.#dir = dir;
   }
 
   /** Resolves when the text would survive a power cut. Without a text, deletes it. */
   write(name: string, text: string | undefined): Promise<void> {
-    const path = join(this.#folder, `${createHash('sha256').update(name).digest('hex')}.json`);
+    const path = join(this.#dir, `${createHash('sha256').update(name).digest('hex')}.json`);
     return this.#inTurn(() =>
       text === undefined
         ? rm(path, { force: true })

@@ -1,49 +1,49 @@
 import type { RolloutReport } from '@tserf/agent/plugin';
 import { nodeCount } from '../coordinator/plan.js';
 import type { Progress } from '../coordinator/rollout.js';
-import type { Rollouts } from '../engine/engine.js';
-import type { ItemState } from '../protocol/messages.js';
-import type { Order } from '../protocol/spec.js';
+import type { Engine } from '../engine/engine.js';
+import type { ResourceState } from '../protocol/messages.js';
+import type { Spec } from '../protocol/spec.js';
 
-type Item = RolloutReport['items'][number];
+type Resource = RolloutReport['items'][number];
 
 /** An answer has limited room, and nodes mostly fail for the same reason. */
 const limits = { outputs: 3, reasonCharacters: 500 };
 
 /** What this node contributes to the dashboard of any agent. */
-export async function viewOf(rollouts: Rollouts): Promise<RolloutReport> {
-  const { items: states = [] } = await rollouts.answer({ type: 'status' });
-  const { history } = await rollouts.answer({ type: 'history', sinceMs: 0 });
-  const items = rollouts.overview.map(async ({ resource, newest, progress }): Promise<Item[]> => {
+export async function viewOf(engine: Engine): Promise<RolloutReport> {
+  const { resources: states = [] } = await engine.answer({ type: 'status' });
+  const { history } = await engine.answer({ type: 'history', sinceMs: 0 });
+  const resources = engine.overview.map(async ({ resource, newest, progress }): Promise<Resource[]> => {
     const isForgotten = newest !== undefined && newest.content === undefined;
     if (isForgotten && (progress?.beganMs ?? 0) < newest.atMs) return [];
     const state = states.find((each) => each.resource === resource);
-    const order = newest && !isForgotten ? await orderOf(newest, rollouts) : undefined;
+    const spec = newest && !isForgotten ? await specOf(newest, engine) : undefined;
     const rollout = progress && rolloutOf(progress);
-    return [{ name: resource, here: state && hereOf(state), spec: order, rollout }];
+    return [{ name: resource, here: state && hereOf(state), spec: spec, rollout }];
   });
-  return { items: (await Promise.all(items)).flat(), lastEnded: history?.at(-1)?.id };
+  return { items: (await Promise.all(resources)).flat(), lastEnded: history?.at(-1)?.id };
 }
 
-function hereOf({ version, desired, isCurrent, phase, ...rest }: ItemState): Item['here'] {
+function hereOf({ version, desired, isCurrent, phase, ...rest }: ResourceState): Resource['here'] {
   if ((version ?? desired ?? phase) === undefined) return undefined;
-  // During a rollout, the new version is not yet the wanted one.
+  // During a rollout, the new version is not yet the desired one.
   const isFine = isCurrent || rest.coordinator !== undefined;
   const state = phase !== undefined ? 'changing' : isFine ? 'current' : 'behind';
   return { version, desired, state, problem: rest.problem };
 }
 
-/** An order says itself who gave it, but its signature proves it. The dashboard asks often, so each order is checked once. */
-const signers = new WeakMap<Order, string>();
+/** A spec says itself who gave it, but its signature proves it. The dashboard asks often, so each spec is checked once. */
+const signers = new WeakMap<Spec, string>();
 
-async function orderOf(order: Order, { guard }: Rollouts): Promise<Item['spec']> {
-  const { id, number, version, before, to, atMs } = order;
-  const by = signers.get(order) ?? (await guard.verify(order)).signer ?? order.by;
-  signers.set(order, by);
+async function specOf(spec: Spec, { verifier }: Engine): Promise<Resource['spec']> {
+  const { id, number, version, before, to, atMs } = spec;
+  const by = signers.get(spec) ?? (await verifier.verify(spec)).signer ?? spec.by;
+  signers.set(spec, by);
   return { id, number, version, previous: before?.version, to, by, at: atMs };
 }
 
-function rolloutOf({ order, nodes, end, ...progress }: Progress): Item['rollout'] {
+function rolloutOf({ spec, nodes, end, ...progress }: Progress): Resource['rollout'] {
   const { id, action, version, by, beganMs: at, coordinator, away } = progress;
   const withOutput = nodes.filter(({ output }) => output).slice(0, limits.outputs);
   return {
@@ -53,9 +53,9 @@ function rolloutOf({ order, nodes, end, ...progress }: Progress): Item['rollout'
     by,
     at,
     coordinator,
-    to: order?.to,
+    to: spec?.to,
     away: [...away],
-    plan: order && { ...order.plan, batch: nodeCount(order.plan.batch, nodes.length) },
+    plan: spec && { ...spec.plan, batch: nodeCount(spec.plan.batch, nodes.length) },
     nodes: nodes.map((node) => ({
       ...node,
       reason: node.reason?.slice(0, limits.reasonCharacters),

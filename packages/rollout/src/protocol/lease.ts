@@ -1,17 +1,17 @@
-import type { LockMessage } from './messages.js';
+import type { LeaseMessage } from './messages.js';
 
-/** A rollout that has been silent for this long loses its locks. It renews them three times as often. */
-export const lockLimitMs = 30_000;
+/** A rollout that has been silent for this long loses its leases. It renews them three times as often. */
+export const leaseTtlMs = 30_000;
 
-/** Which rollout a node obeys. A free lock is only a token. */
-export interface Lock {
-  /** A random text that changes whenever the lock is taken or freed. A request must contain it, so recorded requests fail. */
-  readonly token: string;
+/** Which rollout a node obeys. A free lease is only a token. */
+export interface Lease {
+  /** A random text that changes whenever the lease is taken or freed. A request must contain it, so recorded requests fail. */
+  readonly fencingToken: string;
   readonly owner?: Owner;
 }
 
 interface Owner
-  extends Pick<LockMessage, 'rollout' | 'isCatchUp' | 'seq' | 'coordinator' | 'version'> {
+  extends Pick<LeaseMessage, 'rollout' | 'isReconcile' | 'seq' | 'coordinator' | 'version'> {
   readonly renewedMs: number;
 }
 
@@ -20,24 +20,24 @@ interface Moment {
   readonly newToken: string;
 }
 
-/** The lock after a message, and whether its sender has it now. An order takes the lock of a catch-up, but never that of an order. */
-export function lockAfter(
-  old: Lock,
-  { token, rollout, isCatchUp, seq, coordinator, version }: Omit<Owner, 'renewedMs'> & Lock,
+/** The lease after a message, and whether its sender has it now. A spec takes the lease of a reconciliation, but never that of a spec. */
+export function leaseAfter(
+  old: Lease,
+  { fencingToken, rollout, isReconcile, seq, coordinator, version }: Omit<Owner, 'renewedMs'> & Lease,
   { nowMs, newToken }: Moment,
-): { readonly isMine: boolean; readonly lock: Lock } {
-  const lock = lockNow(old, { nowMs, newToken });
-  const { owner } = lock;
+): { readonly holdsLease: boolean; readonly lease: Lease } {
+  const lease = leaseNow(old, { nowMs, newToken });
+  const { owner } = lease;
   const isSame = owner?.rollout === rollout;
-  const isFree = owner === undefined || (owner.isCatchUp && !isCatchUp);
-  const isMine = owner !== undefined && isSame ? seq > owner.seq : isFree && token === lock.token;
-  if (!isMine) return { isMine, lock };
-  const newOwner = { rollout, isCatchUp, seq, coordinator, version, renewedMs: nowMs };
-  return { isMine, lock: { token: isSame ? lock.token : newToken, owner: newOwner } };
+  const isFree = owner === undefined || (owner.isReconcile && !isReconcile);
+  const holdsLease = owner !== undefined && isSame ? seq > owner.seq : isFree && fencingToken === lease.fencingToken;
+  if (!holdsLease) return { holdsLease, lease };
+  const newOwner = { rollout, isReconcile, seq, coordinator, version, renewedMs: nowMs };
+  return { holdsLease, lease: { fencingToken: isSame ? lease.fencingToken : newToken, owner: newOwner } };
 }
 
-/** The lock without an owner that has been silent for too long. */
-export function lockNow(lock: Lock, { nowMs, newToken }: Moment): Lock {
-  const isOver = lock.owner !== undefined && nowMs - lock.owner.renewedMs > lockLimitMs;
-  return isOver ? { token: newToken } : lock;
+/** The lease without an owner that has been silent for too long. */
+export function leaseNow(lease: Lease, { nowMs, newToken }: Moment): Lease {
+  const isOver = lease.owner !== undefined && nowMs - lease.owner.renewedMs > leaseTtlMs;
+  return isOver ? { fencingToken: newToken } : lease;
 }

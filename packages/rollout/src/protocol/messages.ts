@@ -3,27 +3,27 @@ import { signedTextLimit } from '@tserf/signing';
 import { versionSchema } from './spec.js';
 
 const idSchema = z.string().min(1).max(64);
-const itemSchema = z.string().min(1).max(4_096);
+const resourceSchema = z.string().min(1).max(4_096);
 /** The name of a member or a person. */
 const nameSchema = z.string().max(256);
 const textSchema = z.string().max(10_000);
 
-/** The `text` of an order. */
-const orderTextSchema = z.string().max(signedTextLimit);
+/** The `text` of a spec. */
+const specTextSchema = z.string().max(signedTextLimit);
 
-const lockSchema = z.object({
-  resource: itemSchema,
+const leaseSchema = z.object({
+  resource: resourceSchema,
   rollout: idSchema,
   /** The member that runs the rollout. */
   coordinator: nameSchema,
   /** The version that it brings. */
   version: versionSchema.shape.version.optional(),
-  /** Brings nodes to what is wanted already. */
-  isCatchUp: z.boolean(),
+  /** Brings nodes to the desired state already. */
+  isReconcile: z.boolean(),
   /** Rises with each message of a rollout. */
   seq: z.int().nonnegative(),
   /** The one in the node's last answer. */
-  token: z.string().max(64),
+  fencingToken: z.string().max(64),
 });
 
 const stepNameSchema = z.enum(['prepare', 'apply', 'check', 'undo']);
@@ -34,7 +34,7 @@ export type StepName = z.output<typeof stepNameSchema>;
 export const entrySchema = z.object({
   /** The rollout. */
   id: idSchema,
-  resource: itemSchema,
+  resource: resourceSchema,
   action: z.enum(['update', 'rollback', 'reconcile']),
   version: z.string().max(64),
   by: nameSchema,
@@ -54,44 +54,44 @@ export type HistoryEntry = Readonly<z.output<typeof entrySchema>>;
  * tserf understand each other as long as new fields are optional, here and in the answers.
  */
 export const messageSchema = z.discriminatedUnion('type', [
-  /** Takes or renews the lock, and starts the step unless it has begun. */
-  lockSchema.extend({
+  /** Takes or renews the lease, and starts the step unless it has begun. */
+  leaseSchema.extend({
     type: z.literal('work'),
-    order: orderTextSchema.optional(),
+    spec: specTextSchema.optional(),
     step: stepNameSchema.optional(),
     /** The members that have the content, or are getting it too. */
     sources: z.array(nameSchema).max(10_000).optional(),
   }),
-  /** Frees the lock. */
-  lockSchema.extend({
+  /** Frees the lease. */
+  leaseSchema.extend({
     type: z.literal('end'),
-    /** Only an order that has succeeded. The node stores it. */
-    order: orderTextSchema.optional(),
+    /** Only a spec that has succeeded. The node stores it. */
+    spec: specTextSchema.optional(),
     entry: entrySchema.optional(),
   }),
-  /** Frees the lock of any rollout, which does not get it again. */
-  z.object({ type: z.literal('unlock'), resource: itemSchema }),
-  /** "I lack what this order wants." */
-  z.object({ type: z.literal('behind'), resource: itemSchema, order: orderTextSchema }),
+  /** Frees the lease of any rollout, which does not get it again. */
+  z.object({ type: z.literal('unlock'), resource: resourceSchema }),
+  /** "I lack what this spec wants." */
+  z.object({ type: z.literal('behind'), resource: resourceSchema, spec: specTextSchema }),
   /** Tells what the sender knows. It goes to all, and needs no answer. */
-  z.object({ type: z.literal('news'), from: nameSchema, digest: z.string().max(64) }),
-  /** Asks for all orders that have succeeded, from the `offset`-th. */
-  z.object({ type: z.literal('orders'), offset: z.int().nonnegative() }),
-  /** Asks for the content of a version that the operator has not sent, and for the orders in which it was signed. */
-  z.object({ type: z.literal('find'), resource: itemSchema, version: versionSchema.shape.version }),
-  /** Asks for the order of a rollout that this member has coordinated. */
-  z.object({ type: z.literal('tried'), resource: itemSchema, rollout: idSchema }),
-  z.object({ type: z.literal('status'), resource: itemSchema.optional() }),
+  z.object({ type: z.literal('digest'), from: nameSchema, digest: z.string().max(64) }),
+  /** Asks for all specs that have succeeded, from the `offset`-th. */
+  z.object({ type: z.literal('specs'), offset: z.int().nonnegative() }),
+  /** Asks for the content of a version that the operator has not sent, and for the specs in which it was signed. */
+  z.object({ type: z.literal('find'), resource: resourceSchema, version: versionSchema.shape.version }),
+  /** Asks for the spec of a rollout that this member has coordinated. */
+  z.object({ type: z.literal('tried'), resource: resourceSchema, rollout: idSchema }),
+  z.object({ type: z.literal('status'), resource: resourceSchema.optional() }),
   z.object({ type: z.literal('history'), sinceMs: z.number() }),
 ]);
 
 export type Message = Readonly<z.output<typeof messageSchema>>;
 
-export type News = Extract<Message, { type: 'news' }>;
+export type DigestMessage = Extract<Message, { type: 'digest' }>;
 
 export type WorkMessage = Extract<Message, { type: 'work' }>;
 
-export type LockMessage = Extract<Message, { type: 'work' | 'end' }>;
+export type LeaseMessage = Extract<Message, { type: 'work' | 'end' }>;
 
 const stepSchema = z.object({
   /** The rollout and the step, such as `2f1c apply`. */
@@ -106,36 +106,36 @@ const stepSchema = z.object({
 
 export type StepReport = Readonly<z.output<typeof stepSchema>>;
 
-/** What a node says about an resource. */
+/** What a node says about a resource. */
 const reportSchema = z.object({
-  /** The rollout that has the lock. */
-  owner: lockSchema
-    .pick({ rollout: true, isCatchUp: true, coordinator: true, version: true })
+  /** The rollout that has the lease. */
+  owner: leaseSchema
+    .pick({ rollout: true, isReconcile: true, coordinator: true, version: true })
     .optional(),
-  token: z.string().max(64),
-  /** The order that this node has carried out. */
-  has: orderTextSchema.optional(),
-  /** The newest order for this node that has succeeded. */
-  wanted: orderTextSchema.optional(),
+  fencingToken: z.string().max(64),
+  /** The spec that this node has carried out. */
+  actual: specTextSchema.optional(),
+  /** The newest spec for this node that has succeeded. */
+  desired: specTextSchema.optional(),
   step: stepSchema.optional(),
-  /** The service is out of use, for whatever rollout. */
-  isOut: z.boolean(),
+  /** The service is unavailable, for whatever rollout. */
+  isUnavailable: z.boolean(),
   /** The wanted version has just failed here, and is tried again later. */
-  isLater: z.boolean(),
+  inBackoff: z.boolean(),
   /** Why the node does not accept the resource. */
   refuses: textSchema.optional(),
-  /** Why the node has not what is wanted, or not what it should have. */
+  /** Why the node has not the desired state, or not what it should have. */
   problem: textSchema.optional(),
 });
 
 export type Report = Readonly<z.output<typeof reportSchema>>;
 
-const itemStateSchema = z.object({
-  resource: itemSchema,
+const resourceStateSchema = z.object({
+  resource: resourceSchema,
   /** The version that was carried out last. */
   version: z.string().max(64).optional(),
   desired: z.string().max(64).optional(),
-  /** Whether the node has what is wanted. */
+  /** Whether the node has the desired state. */
   isCurrent: z.boolean(),
   /** What it does now. */
   phase: textSchema.optional(),
@@ -144,15 +144,15 @@ const itemStateSchema = z.object({
   problem: textSchema.optional(),
 });
 
-/** An resource on one node, for the operator. */
-export type ItemState = Readonly<z.output<typeof itemStateSchema>>;
+/** A resource on one node, for the operator. */
+export type ResourceState = Readonly<z.output<typeof resourceStateSchema>>;
 
 /** The answer to each message. Only the fields that the message asks for are there. */
 export const answerSchema = z.object({
-  reports: z.record(itemSchema, reportSchema).optional(),
-  orders: z.array(orderTextSchema).max(10_000).optional(),
-  items: z.array(itemStateSchema).max(100_000).optional(),
-  /** With `items`: stands for the orders that the member knows, as in `news`. */
+  reports: z.record(resourceSchema, reportSchema).optional(),
+  specs: z.array(specTextSchema).max(10_000).optional(),
+  resources: z.array(resourceStateSchema).max(100_000).optional(),
+  /** With `resources`: stands for the specs that the member knows, as in `digest`. */
   digest: z.string().max(64).optional(),
   content: versionSchema.shape.content,
   history: z.array(entrySchema).max(1_000).optional(),

@@ -1,15 +1,15 @@
 import { z } from '@tserf/agent/plugin';
-import type { ItemState } from './messages.js';
-import { orderSchema, ordersLimit } from './spec.js';
+import type { ResourceState } from './messages.js';
+import { specSchema, specsLimit } from './spec.js';
 
-const { resource, to, by, plan, version } = orderSchema.shape;
+const { resource, to, by, plan, version } = specSchema.shape;
 
-/** Changes nothing, and answers with the drafts of the orders to be signed. */
+/** Changes nothing, and answers with the drafts of the specs to be signed. */
 const isDraft = z.boolean().optional();
 
-/** The fields of a command that orders a new version. Each kind of resource adds its own ones. */
-export const orderCommandShape = {
-  type: z.literal('order'),
+/** The fields of a command that specs a new version. Each kind of resource adds its own ones. */
+export const specCommandShape = {
+  type: z.literal('spec'),
   resource,
   to,
   by,
@@ -18,16 +18,16 @@ export const orderCommandShape = {
   isDraft,
 };
 
-export type OrderCommand = Readonly<z.output<z.ZodObject<typeof orderCommandShape>>>;
+export type SpecCommand = Readonly<z.output<z.ZodObject<typeof specCommandShape>>>;
 
-/** What the command line asks a plugin of its agent, as JSON, besides orders. */
+/** What the command line asks a plugin of its agent, as JSON, besides specs. */
 export const commandSchemas = [
   z.object({ type: z.literal('rollback'), resource, by, plan, isDraft }),
-  /** Answers with a `SigningRule`, or with null if orders need no signature. */
+  /** Answers with a `SigningRule`, or with null if specs need no signature. */
   z.object({ type: z.literal('signing'), resource }),
-  /** One order for a version, or those that end the management of an resource. */
-  z.object({ type: z.literal('signed'), orders: z.array(z.string()).max(ordersLimit) }),
-  /** Gives the order of a rollout that has failed once more. */
+  /** One spec for a version, or those that end the management of a resource. */
+  z.object({ type: z.literal('signed'), specs: z.array(z.string()).max(specsLimit) }),
+  /** Gives the spec of a rollout that has failed once more. */
   z.object({
     type: z.literal('restart'),
     resource,
@@ -35,7 +35,7 @@ export const commandSchemas = [
     rollout: z.string(),
     coordinator: z.string(),
   }),
-  /** The last rollout of an resource that this agent coordinated. Not for readers: it has the output of failed steps. */
+  /** The last rollout of a resource that this agent coordinated. Not for readers: it has the output of failed steps. */
   z.object({ type: z.literal('progress'), resource }),
   z.object({ type: z.literal('status'), resource: resource.optional() }),
   z.object({ type: z.literal('unlock'), resource }),
@@ -45,7 +45,7 @@ export const commandSchemas = [
 
 export type RolloutCommand = Readonly<z.output<(typeof commandSchemas)[number]>>;
 
-/** How the orders for an resource are signed. */
+/** How the specs for a resource are signed. */
 export interface SigningRule {
   readonly action: string;
   readonly signatures: 'require' | 'log';
@@ -54,5 +54,5 @@ export interface SigningRule {
 /** The answer to `status`, sorted by name. */
 export type StatusReport = readonly {
   readonly resource: string;
-  readonly nodes: readonly (Omit<ItemState, 'resource'> & { readonly name: string })[];
+  readonly nodes: readonly (Omit<ResourceState, 'resource'> & { readonly name: string })[];
 }[];

@@ -3,8 +3,8 @@ import { readJson, z } from '@tserf/agent/plugin';
 import { payloadHash, signedTextLimit } from '@tserf/signing';
 import { jsonBytes } from './message-size.js';
 
-/** So many orders of one resource, for different receivers, are stored: the newest. */
-export const ordersLimit = 100;
+/** So many specs of one resource, for different targets, are stored: the newest. */
+export const specsLimit = 100;
 
 export const versionSchema = z.object({
   version: z.string().min(1).max(64),
@@ -12,13 +12,13 @@ export const versionSchema = z.object({
   content: z.record(z.string(), z.unknown()).optional(),
 });
 
-/** A version of an resource. */
+/** A version of a resource. */
 export type Version = Readonly<z.output<typeof versionSchema>>;
 
 const planSchema = z.object({
   /** How many nodes go first. The others start when all of these have succeeded. */
   canary: z.int().nonnegative('must be 0 or more'),
-  /** At most this many nodes are out of use at the same time: a number, or a percentage of the receivers. */
+  /** At most this many nodes are unavailable at the same time: a number, or a percentage of the targets. */
   batch: z
     .string()
     .regex(/^[1-9]\d{0,5}%?$/, 'must be a number of nodes or a percentage: 3 or 25%'),
@@ -26,14 +26,14 @@ const planSchema = z.object({
   maxFailures: z.int().nonnegative('must be 0 or more'),
 });
 
-export const orderSchema = versionSchema.extend({
+export const specSchema = versionSchema.extend({
   id: z.string().min(1).max(64),
-  /** One more than the highest number that its coordinator knew for this resource. In a signed order, the same as `atMs`. */
+  /** One more than the highest number that its coordinator knew for this resource. In a signed spec, the same as `atMs`. */
   number: z.int().positive(),
   /** The clock of the signer or of the coordinator, in milliseconds since the epoch. */
   atMs: z.number(),
   resource: z.string().min(1).max(4_096),
-  /** Selects the receivers: see `memberSelector`. */
+  /** Selects the targets: see `memberSelector`. */
   to: z
     .record(z.string(), z.string())
     .refine((to) => Object.keys(to).length <= 20, 'has too many patterns'),
@@ -50,54 +50,54 @@ export const orderSchema = versionSchema.extend({
 });
 
 /** "The members with these tags shall have this version of this resource." */
-export type Order = Readonly<z.output<typeof orderSchema>> & {
+export type Spec = Readonly<z.output<typeof specSchema>> & {
   /**
-   * The order as a line of JSON. A line with its signature may follow, and then the earlier signed orders that it is based on. After a
+   * The spec as a line of JSON. A line with its signature may follow, and then the earlier signed specs that it is based on. After a
    * success, the last line is the receipt. Members store and pass on these characters, so unknown fields survive.
    */
   readonly text: string;
 };
 
-/** Everything of an order that its coordinator decides. */
-export type OrderFields = z.input<typeof orderSchema>;
+/** Everything of a spec that its coordinator decides. */
+export type SpecFields = z.input<typeof specSchema>;
 
-export function writeOrder(fields: OrderFields): Order {
-  return { ...orderSchema.parse(fields), text: JSON.stringify(fields) };
+export function writeSpec(fields: SpecFields): Spec {
+  return { ...specSchema.parse(fields), text: JSON.stringify(fields) };
 }
 
-/** Undefined if the text, which may come from another member, is no order, or if there is none. */
-export function readOrder(text: string | undefined): Order | undefined {
+/** Undefined if the text, which may come from another member, is no spec, or if there is none. */
+export function readSpec(text: string | undefined): Spec | undefined {
   if (text === undefined || jsonBytes(text) > signedTextLimit) return undefined;
-  const fields = readJson(orderSchema, jsonOf({ text }));
+  const fields = readJson(specSchema, jsonOf({ text }));
   return fields && { ...fields, text };
 }
 
 /** The line that was signed. Any member can change the lines behind the signature. */
-export function jsonOf({ text }: Pick<Order, 'text'>): string {
+export function jsonOf({ text }: Pick<Spec, 'text'>): string {
   return text.split('\n', 1).join();
 }
 
-/** The earlier orders that come with this one: two at most. Their signatures are not checked. */
-export function basisOf({ text }: Order): readonly Order[] {
+/** The earlier specs that come with this one: two at most. Their signatures are not checked. */
+export function basisOf({ text }: Spec): readonly Spec[] {
   const lines = text.split('\n', 6);
-  return [2, 4].flatMap((start) => readOrder(lines.slice(start, start + 2).join('\n')) ?? []);
+  return [2, 4].flatMap((start) => readSpec(lines.slice(start, start + 2).join('\n')) ?? []);
 }
 
-export function withoutBasis({ text }: Order): string {
+export function withoutBasis({ text }: Spec): string {
   const [json, signature = ''] = text.split('\n', 2);
   return `${json}\n${signature}`;
 }
 
-/** Separates the receipt from an order. It is undefined if the last line is not the one that the order names. */
-export function splitReceipt(order: Order): { readonly order: Order; readonly receipt?: string } {
-  const end = order.text.lastIndexOf('\n');
-  const receipt = order.text.slice(end + 1);
-  if (payloadHash(Buffer.from(receipt)) !== order.receiptSha256) return { order };
-  return { order: { ...order, text: order.text.slice(0, end) }, receipt };
+/** Separates the receipt from a spec. It is undefined if the last line is not the one that the spec names. */
+export function splitReceipt(spec: Spec): { readonly spec: Spec; readonly receipt?: string } {
+  const end = spec.text.lastIndexOf('\n');
+  const receipt = spec.text.slice(end + 1);
+  if (payloadHash(Buffer.from(receipt)) !== spec.receiptSha256) return { spec };
+  return { spec: { ...spec, text: spec.text.slice(0, end) }, receipt };
 }
 
-/** Positive if `one` is newer. The clock decides only between orders of the same number, which did not know of each other. */
-export function compare(one: Order, other: Order): number {
+/** Positive if `one` is newer. The clock decides only between specs of the same number, which did not know of each other. */
+export function compare(one: Spec, other: Spec): number {
   return (
     one.number - other.number ||
     one.atMs - other.atMs ||
@@ -105,31 +105,31 @@ export function compare(one: Order, other: Order): number {
   );
 }
 
-/** Whether two orders lead to the same version with the same content. */
+/** Whether two specs lead to the same version with the same content. */
 export function isSame(one: Version | undefined, other: Version | undefined): boolean {
   return one?.version === other?.version && isDeepStrictEqual(one?.content, other?.content);
 }
 
-/** Where a rollback from `next` will lead, if its receivers want these orders now. To order a version again does not change that. */
-export function versionBefore(next: Version, wanted: readonly Order[]): Version | undefined {
-  const newest = [...wanted].sort(compare).at(-1);
+/** Where a rollback from `next` will lead, if its targets want these specs now. To spec a version again does not change that. */
+export function versionBefore(next: Version, desired: readonly Spec[]): Version | undefined {
+  const newest = [...desired].sort(compare).at(-1);
   return newest && (isSame(newest, next) ? newest.before : versionSchema.parse(newest));
 }
 
-/** Adds an order that has succeeded. Of those for the same receivers, the newest is kept. */
-export function remember(orders: readonly Order[], order: Order): readonly Order[] {
-  const known = orders.find((each) => hasSameReceivers(each, order));
-  if (known !== undefined && compare(known, order) >= 0) return orders;
-  const others = orders.filter((each) => each !== known);
-  const newest = [...others, order].sort(compare).slice(-ordersLimit);
-  return newest.includes(order) ? newest : orders;
+/** Adds a spec that has succeeded. Of those for the same targets, the newest is kept. */
+export function remember(specs: readonly Spec[], spec: Spec): readonly Spec[] {
+  const known = specs.find((each) => hasSameTargets(each, spec));
+  if (known !== undefined && compare(known, spec) >= 0) return specs;
+  const others = specs.filter((each) => each !== known);
+  const newest = [...others, spec].sort(compare).slice(-specsLimit);
+  return newest.includes(spec) ? newest : specs;
 }
 
-export function hasSameReceivers(one: Order, other: Order): boolean {
+export function hasSameTargets(one: Spec, other: Spec): boolean {
   return canonical(one.to) === canonical(other.to);
 }
 
-function canonical(tags: Order['to']): string {
+function canonical(tags: Spec['to']): string {
   return JSON.stringify(Object.entries(tags).sort(([one], [other]) => (one < other ? -1 : 1)));
 }
 
@@ -137,7 +137,7 @@ function canonical(tags: Order['to']): string {
 const numberLimit = 1_000_000;
 
 /**
- * Whether a number is possible. An absurd one is ignored, but a member that was away for a long time catches up in the end. Signed orders
+ * Whether a number is possible. An absurd one is ignored, but a member that was away for a long time catches up in the end. Signed specs
  * have their time as their number, so all up to `clockMs` are possible.
  */
 export function admit(

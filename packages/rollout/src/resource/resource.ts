@@ -1,5 +1,5 @@
 import type { Service } from '@tserf/agent/plugin';
-import type { Order } from '../protocol/spec.js';
+import type { Spec } from '../protocol/spec.js';
 
 /** What a step gets from the engine. */
 export interface StepContext {
@@ -7,8 +7,8 @@ export interface StepContext {
   readonly signal: AbortSignal;
   /** The members that have the content, or are getting it too. The first one has it. */
   readonly sources: readonly string[];
-  /** The change that came last has failed: `place` and `start` get the order that was here before it. */
-  readonly isGoingBack?: boolean;
+  /** The change that came last has failed: `activate` and `start` get the spec that was here before it. */
+  readonly isRollingBack?: boolean;
   /** Says what happens now, such as `fetching 40 %`. It is shown to the operator. */
   enter(phase: string): void;
 }
@@ -25,12 +25,12 @@ export class StepError extends Error {
 }
 
 /** How the engine checks the service after a change. */
-export interface Health {
+export interface HealthCheck {
   /** How long the service may take until a check succeeds. */
   readonly timeoutMs: number;
   /** How long it must stay healthy then. */
   readonly healthyForMs: number;
-  /** How the service is watched between two changes. Items with the same object here have the same service. */
+  /** How the service is watched between two changes. Resources with the same object here have the same service. */
   readonly watch: Omit<Service, 'check'>;
   /** Checks once. Rejects with the reason when the service is not healthy. */
   check(signal: AbortSignal): Promise<void>;
@@ -40,32 +40,32 @@ export interface Health {
 
 /**
  * What a node can have in different versions: an app, or a file. The engine calls one function at a time, and all of them with exactly the
- * orders that `refuses` accepted. Each may be called again with the same order, after a crash at any point in it. They reject with a
- * reason for the operator, best as `StepError`. "Without an order" means: as it was before the first order.
+ * specs that `refuses` accepted. Each may be called again with the same spec, after a crash at any point in it. They reject with a
+ * reason for the operator, best as `StepError`. "Without a spec" means: as it was before the first spec.
  *
  * Questions, such as `refuses`, come at any time. They must end within seconds, also on a dead network disk: see `fromDisk`.
  */
-export interface Item {
-  /** Why this node does not accept an order; undefined if it does. The content may have any form: it comes from another member. */
-  refuses(order: Order): Promise<string | undefined>;
+export interface Resource {
+  /** Why this node does not accept a spec; undefined if it does. The content may have any form: it comes from another member. */
+  refuses(spec: Spec): Promise<string | undefined>;
   /** Fetches, checks and unpacks the content, if it is not here yet. Nothing that is in use changes. */
-  prepare(order: Order, context: StepContext): Promise<void>;
+  prepare(spec: Spec, context: StepContext): Promise<void>;
   /** Puts the prepared version into its place: switches a link, replaces a file. */
-  place(order: Order | undefined, context: StepContext): Promise<void>;
+  activate(spec: Spec | undefined, context: StepContext): Promise<void>;
   /** Runs the command that starts or reloads the service. After a crash in it, it is repeated once at most. */
-  start(order: Order | undefined, context: StepContext): Promise<void>;
+  start(spec: Spec | undefined, context: StepContext): Promise<void>;
   /** Undefined: the service is not checked. */
-  readonly health: Health | undefined;
+  readonly health: HealthCheck | undefined;
   /** How long the node waits for open requests, with the tag `drain=true`, before it changes. Undefined: it does not drain. */
   readonly drainMs: number | undefined;
-  /** Deletes what is no longer needed. `orders` are the versions that must stay: the current one, the one before, and the wanted one. */
-  tidy(orders: readonly Order[]): Promise<void>;
+  /** Deletes what is no longer needed. `specs` are the versions that must stay: the current one, the one before, and the desired one. */
+  prune(specs: readonly Spec[]): Promise<void>;
   /** Whether nothing of it runs here yet. With `drainMs`, the node then stays out of the load balancers. */
   isEmpty?(): Promise<boolean>;
   /** The content of a version that the operator need not send, because it is kept here or comes from elsewhere. */
-  find(version: string): Promise<Order['content']>;
-  /** Why the resource is not what the order says, though it was placed: such as `changed by hand`. Undefined if all is well. */
-  difference?(order: Order): Promise<string | undefined>;
-  /** Whether the same order has another result now, because members have changed. Then it is prepared, placed and started again. */
-  isStale?(order: Order): Promise<boolean>;
+  find(version: string): Promise<Spec['content']>;
+  /** Why the resource is not what the spec says, though it was placed: such as `changed by hand`. Undefined if all is well. */
+  difference?(spec: Spec): Promise<string | undefined>;
+  /** Whether the same spec has another result now, because members have changed. Then it is prepared, placed and started again. */
+  isStale?(spec: Spec): Promise<boolean>;
 }

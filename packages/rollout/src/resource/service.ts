@@ -8,12 +8,12 @@ import {
   runCommand,
   z,
 } from '@tserf/agent/plugin';
-import { type Health, StepError } from './resource.js';
+import { type HealthCheck, StepError } from './resource.js';
 
 const shownLines = 20;
 const shownCharacters = 4_000;
 
-/** The settings of a service that uses an resource, such as an app or a file. */
+/** The settings of a service that uses a resource, such as an app or a file. */
 export const serviceShape = {
   /** Takes the node out of the load balancers first, with the tag `drain=true`, and waits this long for open requests. */
   drain: duration().optional(),
@@ -43,7 +43,7 @@ export function healthOf(
   settings: ServiceSettings,
   where?: () => Promise<Pick<CommandOptions, 'file' | 'folder' | 'environment'>>,
   printed = '',
-): Health | undefined {
+): HealthCheck | undefined {
   const { health } = settings;
   if (health === undefined) return undefined;
   return {

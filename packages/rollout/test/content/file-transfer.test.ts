@@ -13,17 +13,17 @@ const { signal } = new AbortController();
 // Every question to another member listens.
 setMaxListeners(0, signal);
 
-let folder: string;
+let dir: string;
 let network: FakeNetwork;
 beforeEach(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'tserf-transfer-'));
+  dir = await mkdtemp(join(tmpdir(), 'tserf-transfer-'));
   network = new FakeNetwork();
 });
-afterEach(() => rm(folder, { recursive: true }));
+afterEach(() => rm(dir, { recursive: true }));
 
 async function member(name: string, mayRead = (_: string) => true): Promise<FileTransfer> {
   const files = await FileTransfer.open(network.host(name), {
-    folder: join(folder, name),
+    dir: join(dir, name),
     queryName: 'file',
     limitBytes: 16 * megabyte,
     mayRead: (_, member) => mayRead(member.name),
@@ -61,7 +61,7 @@ test('a part of a file does not keep the disk full', async () => {
 
   await expect(db.fetch(ref, { from: ['web'], signal, onProgress })).rejects.toThrow(full.message);
 
-  expect(await readdir(join(folder, 'db'))).toEqual([]);
+  expect(await readdir(join(dir, 'db'))).toEqual([]);
 });
 
 test('a member that got a file is a source for others', async () => {
@@ -188,18 +188,18 @@ test('a reference that lies about the file ends with an error, and leaves nothin
   const ref = await web.add([randomBytes(100)]);
   const other = await web.add([randomBytes(100)]);
   await writeFile(
-    join(folder, 'web', `${other.sha256}`),
-    await readFile(join(folder, 'web', ref.sha256)),
+    join(dir, 'web', `${other.sha256}`),
+    await readFile(join(dir, 'web', ref.sha256)),
   );
   await writeFile(
-    join(folder, 'web', `${other.sha256}.list`),
-    await readFile(join(folder, 'web', `${ref.sha256}.list`)),
+    join(dir, 'web', `${other.sha256}.list`),
+    await readFile(join(dir, 'web', `${ref.sha256}.list`)),
   );
 
   const lie = { ...ref, sha256: other.sha256 };
 
   await expect(db.fetch(lie, { from: ['web'], signal })).rejects.toThrow('does not match');
-  expect(await readdir(join(folder, 'db'))).toEqual([]);
+  expect(await readdir(join(dir, 'db'))).toEqual([]);
   await expect(db.fetch({ ...ref, sha256: '../../x' }, { from: ['web'], signal })).rejects.toThrow(
     'SHA-256',
   );
@@ -219,7 +219,7 @@ test('refuses files above the limit', async () => {
   const web = await member('web');
 
   await expect(web.add([randomBytes(16 * megabyte), randomBytes(1)])).rejects.toThrow('larger');
-  expect(await readdir(join(folder, 'web'))).toEqual([]);
+  expect(await readdir(join(dir, 'web'))).toEqual([]);
   const ref = await web.add([randomBytes(1)]);
   await expect(web.fetch({ ...ref, sizeBytes: 2 ** 40 }, { from: [], signal })).rejects.toThrow(
     'larger',
@@ -259,7 +259,7 @@ test('a cleaning does not delete a file that is being added', async () => {
     for (let turn = 0; turn < turns; turn += 1) await new Promise(setImmediate);
     await web.keepOnly([]);
     const { sha256 } = await kept;
-    expect(await readdir(join(folder, 'web'))).toEqual([sha256, `${sha256}.list`]);
+    expect(await readdir(join(dir, 'web'))).toEqual([sha256, `${sha256}.list`]);
   }
 });
 
@@ -269,10 +269,10 @@ test('deletes all files except those that are wanted or new', async () => {
   const old = await web.add([randomBytes(9)]);
 
   await web.keepOnly([]);
-  expect(await readdir(join(folder, 'web'))).toHaveLength(4);
+  expect(await readdir(join(dir, 'web'))).toHaveLength(4);
   await web.keepOnly([kept.sha256]);
 
-  expect(await readdir(join(folder, 'web'))).toEqual([kept.sha256, `${kept.sha256}.list`]);
+  expect(await readdir(join(dir, 'web'))).toEqual([kept.sha256, `${kept.sha256}.list`]);
   expect(old.sha256).not.toBe(kept.sha256);
 });
 

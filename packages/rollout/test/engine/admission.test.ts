@@ -8,13 +8,13 @@ test.for([
 ] as const)(
   'a rollback after %s leads to what ran before it',
   async ([, version, content, back]) => {
-    const { rollouts, deploy } = await startVictim({
+    const { engine, deploy } = await startVictim({
       members: () => [{ name: 'web-1', status: 'alive', tags: {} }],
     });
     await deploy(signed(2, { before: { version: '1', content: {} } }));
-    const wish = { resource: 'shop', to: {}, by: 'ada', plan, version };
+    const request = { resource: 'shop', to: {}, by: 'ada', plan, version };
 
-    const { before } = await rollouts.intake.draft({ ...wish, fetchContent: async () => content });
+    const { before } = await engine.admission.draft({ ...request, fetchContent: async () => content });
 
     expect(before).toEqual({ version: back, content: {} });
   },

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { decide, type NodeState } from '../../src/coordinator/plan.js';
-import { type Lock, lockAfter, lockLimitMs } from '../../src/protocol/lease.js';
-import { admit, type Order, ordersLimit, remember, writeOrder } from '../../src/protocol/spec.js';
+import { type Lease, leaseAfter, leaseTtlMs } from '../../src/protocol/lease.js';
+import { admit, type Spec, specsLimit, remember, writeSpec } from '../../src/protocol/spec.js';
 
 const limits = { canary: 1, batch: 2, maxFailures: 0, undoes: true };
 
@@ -10,7 +10,7 @@ const nodes = (...states: readonly NodeState[]) =>
   states.map((state, index) => ({
     name: String.fromCharCode(97 + index),
     state,
-    isOut: false,
+    isUnavailable: false,
     isConfirmed: false,
   }));
 
@@ -32,21 +32,21 @@ test('the canary changes first, and is checked once more before the others follo
   });
 });
 
-test('a node that had the version before is no canary', () => {
+test('a node that had the previous version is no canary', () => {
   expect(decide(limits, nodes('unchanged', 'waiting', 'waiting'))).toEqual({
     type: 'apply',
     nodes: ['b'],
   });
 });
 
-test('nodes that are out of use for another reason count in the batch', () => {
+test('nodes that are unavailable for another reason count in the batch', () => {
   const [a, b, c] = nodes('done', 'waiting', 'waiting');
-  const all = [{ ...a, isConfirmed: true, isOut: true }, b, c] as ReturnType<typeof nodes>;
+  const all = [{ ...a, isConfirmed: true, isUnavailable: true }, b, c] as ReturnType<typeof nodes>;
   expect(decide(limits, all)).toEqual({ type: 'apply', nodes: ['b'] });
 });
 
 test('a node that ends an earlier change holds up only the end', () => {
-  const late = { name: 'z', state: 'preparing', isOut: true, isConfirmed: false } as const;
+  const late = { name: 'z', state: 'preparing', isUnavailable: true, isConfirmed: false } as const;
 
   expect(decide(limits, [...nodes('waiting'), late])).toEqual({ type: 'apply', nodes: ['a'] });
   expect(decide(limits, [...nodes('done'), late])).toEqual({ type: 'apply', nodes: [] });
@@ -59,7 +59,7 @@ test('a failed canary ends the rollout, even if failures are allowed', () => {
   });
 });
 
-test('with too many failures, the changed nodes go back', () => {
+test('with too many failures, the changed nodes roll back', () => {
   expect(decide(limits, nodes('done', 'failed', 'waiting'))).toEqual({
     type: 'undo',
     nodes: ['a'],
@@ -70,38 +70,38 @@ test('with too many failures, the changed nodes go back', () => {
   });
 });
 
-/** Takes the lock, one second after another. */
-function take(lock: Lock, request: object, second = 0) {
+/** Takes the lease, one second after another. */
+function take(lease: Lease, request: object, second = 0) {
   const message = {
     rollout: 'one',
     coordinator: 'ops',
-    isCatchUp: false,
+    isReconcile: false,
     seq: 1,
-    token: 'free',
+    fencingToken: 'free',
     ...request,
   };
-  return lockAfter(lock, message, { nowMs: second * 1_000, newToken: `token ${second}` });
+  return leaseAfter(lease, message, { nowMs: second * 1_000, newToken: `token ${second}` });
 }
 
-test('only the current token takes a lock, so that recorded messages do nothing', () => {
-  const { isMine, lock } = take({ token: 'free' }, {});
-  expect(isMine).toBe(true);
-  expect(take(lock, {}, 1).isMine).toBe(false);
-  expect(take(lock, { seq: 2 }, 1).isMine).toBe(true);
-  expect(take(lock, { rollout: 'two', token: lock.token }, 1).isMine).toBe(false);
-  expect(take(lock, { rollout: 'two' }, 1 + lockLimitMs / 1_000).isMine).toBe(false);
+test('only the current token takes a lease, so that recorded messages do nothing', () => {
+  const { holdsLease, lease } = take({ fencingToken: 'free' }, {});
+  expect(holdsLease).toBe(true);
+  expect(take(lease, {}, 1).holdsLease).toBe(false);
+  expect(take(lease, { seq: 2 }, 1).holdsLease).toBe(true);
+  expect(take(lease, { rollout: 'two', fencingToken: lease.fencingToken }, 1).holdsLease).toBe(false);
+  expect(take(lease, { rollout: 'two' }, 1 + leaseTtlMs / 1_000).holdsLease).toBe(false);
 });
 
-test('an order takes the lock of a catch-up, but no catch-up that of an order', () => {
-  const { lock } = take({ token: 'free' }, { isCatchUp: true });
-  const taken = take(lock, { rollout: 'two', token: lock.token }, 1);
-  expect(taken.isMine).toBe(true);
-  const request = { rollout: 'three', token: taken.lock.token, isCatchUp: true };
-  expect(take(taken.lock, request, 2).isMine).toBe(false);
+test('a spec takes the lease of a reconciliation, but no reconciliation that of a spec', () => {
+  const { lease } = take({ fencingToken: 'free' }, { isReconcile: true });
+  const taken = take(lease, { rollout: 'two', fencingToken: lease.fencingToken }, 1);
+  expect(taken.holdsLease).toBe(true);
+  const request = { rollout: 'three', fencingToken: taken.lease.fencingToken, isReconcile: true };
+  expect(take(taken.lease, request, 2).holdsLease).toBe(false);
 });
 
-const orderOf = (number: number, fields: Partial<Order> = {}) =>
-  writeOrder({
+const specOf = (number: number, fields: Partial<Spec> = {}) =>
+  writeSpec({
     id: `${number}`,
     number,
     atMs: 0,
@@ -113,20 +113,20 @@ const orderOf = (number: number, fields: Partial<Order> = {}) =>
     ...fields,
   });
 
-test('of the orders for the same receivers, the newest is remembered', () => {
-  const old = orderOf(1);
-  const other = orderOf(2, { to: { role: 'db' } });
-  const orders = remember([old, other], orderOf(3));
-  expect(orders.map(({ number }) => number)).toEqual([2, 3]);
-  expect(remember(orders, old)).toBe(orders);
+test('of the specs for the same targets, the newest is remembered', () => {
+  const old = specOf(1);
+  const other = specOf(2, { to: { role: 'db' } });
+  const specs = remember([old, other], specOf(3));
+  expect(specs.map(({ number }) => number)).toEqual([2, 3]);
+  expect(remember(specs, old)).toBe(specs);
 });
 
-test('members that know the same orders remember the same ones, however many there are', () => {
-  const all = Array.from({ length: ordersLimit + 5 }, (_, index) =>
-    orderOf(index + 1, { to: { role: `${index}` } }),
+test('members that know the same specs remember the same ones, however many there are', () => {
+  const all = Array.from({ length: specsLimit + 5 }, (_, index) =>
+    specOf(index + 1, { to: { role: `${index}` } }),
   );
-  const numbers = (orders: readonly Order[]) =>
-    orders.reduce<readonly Order[]>(remember, []).map(({ number }) => number);
+  const numbers = (specs: readonly Spec[]) =>
+    specs.reduce<readonly Spec[]>(remember, []).map(({ number }) => number);
   expect(numbers(all)).toEqual(numbers(all.toReversed()));
 });
 

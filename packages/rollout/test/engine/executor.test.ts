@@ -1,10 +1,10 @@
 import { expect, test, vi } from 'vitest';
-import { Receiver } from '../../src/executor/executor.js';
+import { Executor } from '../../src/executor/executor.js';
 import type { RolloutHost } from '../../src/host/host.js';
-import { writeOrder } from '../../src/protocol/spec.js';
-import type { Health, Item } from '../../src/resource/resource.js';
+import { writeSpec } from '../../src/protocol/spec.js';
+import type { HealthCheck, Resource } from '../../src/resource/resource.js';
 
-const order = writeOrder({
+const spec = writeSpec({
   id: 'id',
   number: 1,
   atMs: 0,
@@ -22,20 +22,20 @@ const message = {
     resource: 'shop',
     rollout: 'r',
     coordinator: 'ops',
-    isCatchUp: false,
+    isReconcile: false,
   } as const),
-  ...({ seq: 1, token: 'token', order: order.text, step: 'apply' } as const),
+  ...({ seq: 1, fencingToken: 'token', spec: spec.text, step: 'apply' } as const),
 };
 
 const log = { debug() {}, info() {}, warn() {}, error() {} };
 
 /** A node after a start of its agent. */
-function start(saved: Map<string, string>, parts: Partial<Item>, agent: Partial<RolloutHost> = {}) {
-  const resource: Partial<Item> = {
+function start(saved: Map<string, string>, parts: Partial<Resource>, agent: Partial<RolloutHost> = {}) {
+  const resource: Partial<Resource> = {
     refuses: async () => undefined,
     prepare: async () => undefined,
-    place: async () => undefined,
-    tidy: async () => undefined,
+    activate: async () => undefined,
+    prune: async () => undefined,
     ...parts,
   };
   const host: Partial<RolloutHost> = {
@@ -44,13 +44,13 @@ function start(saved: Map<string, string>, parts: Partial<Item>, agent: Partial<
     log,
     nowMs: () => 0,
     newId: () => 'token',
-    resource: () => resource as Item,
+    resource: () => resource as Resource,
     failure: () => undefined,
     drain: async () => undefined,
     write: async (name, text = '') => void saved.set(name, text),
     ...agent,
   };
-  return new Receiver('shop', host as RolloutHost, () => order);
+  return new Executor('shop', host as RolloutHost, () => spec);
 }
 
 test('a step that was completed by a restart of the agent is not repeated when the coordinator asks again', async () => {
@@ -58,10 +58,10 @@ test('a step that was completed by a restart of the agent is not repeated when t
   const command = vi.fn(async () => undefined);
 
   for (const _ of ['first start', 'second start']) {
-    const receiver = start(saved, { start: command });
-    expect(receiver.take(message)).toBe(true);
-    await receiver.idle();
-    expect((await receiver.report(order)).step).toMatchObject({ result: 'done' });
+    const executor = start(saved, { start: command });
+    expect(executor.take(message)).toBe(true);
+    await executor.idle();
+    expect((await executor.report(spec)).step).toMatchObject({ result: 'done' });
   }
 
   expect(command).toHaveBeenCalledTimes(1);
@@ -75,7 +75,7 @@ test.each([
   async (_, wasHealthy) => {
     const saved = new Map<string, string>();
     const started: (string | undefined)[] = [];
-    const health: Partial<Health> = {
+    const health: Partial<HealthCheck> = {
       output: async () => 'no such table',
       async check() {
         if (started.at(-1) === '1' || !wasHealthy) throw new Error('it is sick');
@@ -83,40 +83,40 @@ test.each([
     };
     let nowMs = 0;
     let agent = new AbortController();
-    const command: Item['start'] = async (order) => {
-      started.push(order?.version);
+    const command: Resource['start'] = async (spec) => {
+      started.push(spec?.version);
       agent.abort();
       agent.signal.throwIfAborted();
     };
     const startAgent = () => {
       agent = new AbortController();
       const host = { signal: agent.signal, nowMs: () => nowMs };
-      return start(saved, { start: command, health: health as Health }, host);
+      return start(saved, { start: command, health: health as HealthCheck }, host);
     };
-    let receiver = startAgent();
+    let executor = startAgent();
 
     for (const minutes of [1, 2, 4]) {
       const rollout = `rollout-${minutes}`;
       for (let seq = 1; seq < 10; seq += 1) {
-        receiver.take({ ...message, rollout, seq });
-        await receiver.idle();
-        if (agent.signal.aborted) receiver = startAgent();
+        executor.take({ ...message, rollout, seq });
+        await executor.idle();
+        if (agent.signal.aborted) executor = startAgent();
       }
 
       expect(started.splice(0)).toEqual(['1', undefined]);
-      expect((await receiver.report()).step).toMatchObject({
+      expect((await executor.report()).step).toMatchObject({
         key: `${rollout} apply`,
         result: 'failed',
         output: 'no such table',
         reason: expect.stringContaining('it is sick ('),
       });
       nowMs += minutes * 60_000 - 1;
-      expect(receiver.isLater).toBe(true);
-      receiver.take({ ...message, rollout, seq: 10, step: 'prepare' });
-      receiver.take({ ...message, rollout, seq: 11 });
-      await receiver.idle();
+      expect(executor.inBackoff).toBe(true);
+      executor.take({ ...message, rollout, seq: 10, step: 'prepare' });
+      executor.take({ ...message, rollout, seq: 11 });
+      await executor.idle();
       expect(started).toEqual([]);
-      receiver.unlock();
+      executor.unlock();
       nowMs += 1;
     }
   },

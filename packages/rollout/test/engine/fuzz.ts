@@ -1,4 +1,4 @@
-// npm run fuzz:orders -- 10000000
+// npm run fuzz:specs -- 10000000
 import { randomInt } from 'node:crypto';
 import { fileURLToPath } from 'node:url';
 import { readJson } from '@tserf/agent/plugin';
@@ -15,20 +15,20 @@ import { answerSchema, messageSchema } from '../../src/protocol/messages.js';
 import { jsonOf } from '../../src/protocol/spec.js';
 import { plan, startVictim } from './victim.js';
 
-/** A node that has accepted an order, or obeys a rollout, ignores much. So a new one starts after this many inputs. */
+/** A node that has accepted a spec, or obeys a rollout, ignores much. So a new one starts after this many inputs. */
 const nodeInputs = 50;
 
 /**
- * Gives a node all that members and the command line can send about rollouts, with damage in the order or anywhere else. The node must
+ * Gives a node all that members and the command line can send about rollouts, with damage in the spec or anywhere else. The node must
  * not throw, and may only store or carry out what was really signed.
  */
 export const rolloutMessages: FuzzTarget = async (keys, operators) => {
-  const [first = '', ...orders] = signOrders(keys);
-  const good = orders.map((order) => Buffer.from(order));
-  const start = () => startNode(operators as unknown as Operators, [first, ...orders]);
-  for (const order of orders) {
+  const [first = '', ...specs] = signSpecs(keys);
+  const good = specs.map((spec) => Buffer.from(spec));
+  const start = () => startNode(operators as unknown as Operators, [first, ...specs]);
+  for (const spec of specs) {
     const { deploy, started } = await start();
-    await deploy(order);
+    await deploy(spec);
     if (started.length !== 1) throw new Error('an undamaged order was refused');
   }
   let node = await start();
@@ -39,20 +39,20 @@ export const rolloutMessages: FuzzTarget = async (keys, operators) => {
       node = await start();
       if (randomInt(2) === 0) await node.deploy(first);
     }
-    const isInOrder = randomInt(2) === 0;
-    const order = `${isInOrder ? damagedCopy(good) : pick(good)}`;
-    const [way, fields] = pick(inputsWith(order, seq + nodeInputs));
+    const isInSpec = randomInt(2) === 0;
+    const spec = `${isInSpec ? damagedCopy(good) : pick(good)}`;
+    const [way, fields] = pick(inputsWith(spec, seq + nodeInputs));
     const whole = JSON.stringify(fields);
-    const input = isInOrder ? whole : `${damagedCopy([Buffer.from(whole)])}`;
+    const input = isInSpec ? whole : `${damagedCopy([Buffer.from(whole)])}`;
     const isRead = await node.take(way, input).catch((cause) => {
       throw new Error(`harm by this ${way}: ${input}`, { cause });
     });
-    return `${way}: ${isInOrder ? 'order damaged' : isRead ? 'damaged, but read' : 'unreadable'}`;
+    return `${way}: ${isInSpec ? 'order damaged' : isRead ? 'damaged, but read' : 'unreadable'}`;
   };
 };
 
 /** A deploy, a newer one by each key, and a rollback that is based on two of them. */
-function signOrders(keys: readonly TestKey[]): string[] {
+function signSpecs(keys: readonly TestKey[]): string[] {
   const startMs = Date.now() - keys.length - 1;
   const sign = (key: TestKey, index: number, fields = {}) => {
     const atMs = startMs + index;
@@ -66,74 +66,74 @@ function signOrders(keys: readonly TestKey[]): string[] {
 
 type Way = 'message' | 'answer' | 'command';
 
-function inputsWith(order: string, seq: number): [Way, object][] {
+function inputsWith(spec: string, seq: number): [Way, object][] {
   const resource = 'shop';
   const rollout = 'r';
   const version = '1';
-  const isCatchUp = randomInt(3) === 0;
-  const lock = { resource, rollout, coordinator: 'evil', isCatchUp, seq, token: 'token', order };
-  const entry = { ...lock, id: rollout, action: 'update', version, by: 'ada', result: 'succeeded' };
-  const question = pick(['unlock', 'news', 'orders', 'find', 'tried', 'status', 'history']);
+  const isReconcile = randomInt(3) === 0;
+  const lease = { resource, rollout, coordinator: 'evil', isReconcile, seq, fencingToken: 'token', spec };
+  const entry = { ...lease, id: rollout, action: 'update', version, by: 'ada', result: 'succeeded' };
+  const question = pick(['unlock', 'digest', 'specs', 'find', 'tried', 'status', 'history']);
   const about = { resource, rollout, version, from: 'evil', digest: '', offset: 0, sinceMs: 0 };
   const steps = ['prepare', 'apply', 'check', 'undo'];
   return [
-    ...steps.map((step): [Way, object] => ['message', { type: 'work', ...lock, step }]),
-    ['message', { type: 'end', ...lock, entry: { ...entry, beganMs: 1, endedMs: 2, nodes: [] } }],
-    ['message', { type: 'behind', resource, order }],
+    ...steps.map((step): [Way, object] => ['message', { type: 'work', ...lease, step }]),
+    ['message', { type: 'end', ...lease, entry: { ...entry, beganMs: 1, endedMs: 2, nodes: [] } }],
+    ['message', { type: 'behind', resource, spec }],
     ['message', { type: question, ...about }],
-    ['answer', { orders: [order] }],
-    ['command', { orders: [order] }],
+    ['answer', { specs: [spec] }],
+    ['command', { specs: [spec] }],
   ];
 }
 
 async function startNode(operators: Operators, signed: readonly string[]) {
   const harm: string[] = [];
   let pending: string[] = [];
-  const { rollouts, resource, started, deploy, send } = await startVictim({
+  const { engine, resource, started, deploy, send } = await startVictim({
     operators,
     log: { debug() {}, info() {}, warn() {}, error: (text) => void harm.push(text) },
     clockMs: () => Date.now(),
     random: () => 0,
     pause: (ms) => (ms === 0 ? Promise.resolve() : new Promise(() => {})),
-    ask: async () => ({ orders: pending.splice(0) }),
+    ask: async () => ({ specs: pending.splice(0) }),
   });
-  function check(order?: { readonly text: string }): undefined {
-    if (order === undefined) return;
-    const lines = order.text.split('\n');
+  function check(spec?: { readonly text: string }): undefined {
+    if (spec === undefined) return;
+    const lines = spec.text.split('\n');
     const original = signed.find((text) => jsonOf({ text }) === lines[0]);
     if (!original?.split('\n').every((line) => lines.includes(line)))
-      harm.push(`accepted: ${order.text}`);
+      harm.push(`accepted: ${spec.text}`);
   }
   Object.assign(resource, {
-    prepare: async (order: never) => check(order),
+    prepare: async (spec: never) => check(spec),
     find: async () => ({}),
   });
 
   async function deliver(way: Way, input: string): Promise<boolean> {
     if (way === 'message') {
       const message = readJson(messageSchema, input);
-      if (message !== undefined) JSON.stringify(await rollouts.answer(message));
+      if (message !== undefined) JSON.stringify(await engine.answer(message));
       return message !== undefined;
     }
-    const { orders } = readJson(answerSchema, input) ?? {};
+    const { specs } = readJson(answerSchema, input) ?? {};
     if (way === 'answer') {
-      pending = [...(orders ?? [])];
-      await send({ type: 'news', from: 'evil', digest: '' });
+      pending = [...(specs ?? [])];
+      await send({ type: 'digest', from: 'evil', digest: '' });
     } else
-      for (const text of orders ?? [])
-        await rollouts.intake.signed(text).then(
-          (wish) => check(wish.signed),
+      for (const text of specs ?? [])
+        await engine.admission.signed(text).then(
+          (request) => check(request.signed),
           // A refusal is a plain error.
           (error) => error.name === 'Error' || harm.push(error.stack),
         );
-    return orders !== undefined;
+    return specs !== undefined;
   }
 
   /** Resolves to whether the input could be read. */
   async function take(way: Way, input: string): Promise<boolean> {
     const isRead = await deliver(way, input);
     await new Promise(setImmediate);
-    for (const order of rollouts.orders) check(order);
+    for (const spec of engine.specs) check(spec);
     if (harm.length > 0) throw new Error(harm.join('\n'));
     return isRead;
   }

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { answerSchema, messageSchema } from '../../src/protocol/messages.js';
-import { readOrder } from '../../src/protocol/spec.js';
+import { readSpec } from '../../src/protocol/spec.js';
 
-const order =
+const spec =
   '{"id":"o1","number":7,"atMs":5,"resource":"shop","to":{"role":"web"},"version":"1.2","content":{},"by":"ada@ops","plan":{"canary":1,"batch":"25%","maxFailures":0},"before":{"version":"1.1","content":{}}}';
-const lock = { resource: 'shop', rollout: 'r1', coordinator: 'ops', isCatchUp: false };
+const lease = { resource: 'shop', rollout: 'r1', coordinator: 'ops', isReconcile: false };
 const entry = {
   id: 'r1',
   resource: 'shop',
@@ -23,12 +23,12 @@ const entry = {
  * fields are optional, and nothing here ever changes.
  */
 test.each([
-  { type: 'work', ...lock, seq: 1, token: 't1', order, step: 'apply', sources: ['ops'] },
-  { type: 'end', ...lock, seq: 2, token: 't1', order, entry },
+  { type: 'work', ...lease, seq: 1, fencingToken: 't1', spec, step: 'apply', sources: ['ops'] },
+  { type: 'end', ...lease, seq: 2, fencingToken: 't1', spec, entry },
   { type: 'unlock', resource: 'shop' },
-  { type: 'behind', resource: 'shop', order },
-  { type: 'news', from: 'ops', digest: 'd1' },
-  { type: 'orders', offset: 0 },
+  { type: 'behind', resource: 'shop', spec },
+  { type: 'digest', from: 'ops', digest: 'd1' },
+  { type: 'specs', offset: 0 },
   { type: 'find', resource: 'shop', version: '1.2' },
   { type: 'status', resource: 'shop' },
   { type: 'history', sinceMs: 5 },
@@ -36,26 +36,26 @@ test.each([
   expect(messageSchema.parse({ ...message, later: 'unknown' })).toEqual(message);
 });
 
-test('answers and orders of the first version are understood', () => {
-  const { rollout, isCatchUp, coordinator } = lock;
+test('answers and specs of the first version are understood', () => {
+  const { rollout, isReconcile, coordinator } = lease;
   const answer = {
     reports: {
       shop: {
-        owner: { rollout, isCatchUp, coordinator },
-        token: 't1',
-        has: order,
-        wanted: order,
+        owner: { rollout, isReconcile, coordinator },
+        fencingToken: 't1',
+        actual: spec,
+        desired: spec,
         step: { key: 'r1 apply', phase: 'draining', result: 'running' },
-        isOut: true,
-        isLater: false,
+        isUnavailable: true,
+        inBackoff: false,
       },
     },
-    orders: [order],
-    items: [{ resource: 'shop', version: '1.2', wanted: '1.2', isCurrent: true }],
+    specs: [spec],
+    resources: [{ resource: 'shop', version: '1.2', desired: '1.2', isCurrent: true }],
     content: {},
     history: [entry],
   };
 
   expect(answerSchema.parse({ ...answer, later: 'unknown' })).toEqual(answer);
-  expect(readOrder(order)).toMatchObject({ number: 7, text: order });
+  expect(readSpec(spec)).toMatchObject({ number: 7, text: spec });
 });

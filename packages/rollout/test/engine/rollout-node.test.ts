@@ -5,21 +5,21 @@ import type { Report } from '../../src/protocol/messages.js';
 /** A node of the rollout `mine` that has just answered. */
 function nodeWith(report: Partial<Report>): RolloutNode {
   const node = new RolloutNode('web-1', 'mine', 0);
-  const owner = { rollout: 'mine', coordinator: 'ops', isCatchUp: false };
-  const shop = { token: 'x', owner, isOut: false, isLater: false, ...report };
+  const owner = { rollout: 'mine', coordinator: 'ops', isReconcile: false };
+  const shop = { fencingToken: 'x', owner, isUnavailable: false, inBackoff: false, ...report };
   node.hear({ reports: { shop } }, 'shop', 0);
   return node;
 }
 
-test('a node stays out of use when an answer is lost, but not when it has failed', () => {
-  const node = nodeWith({ isOut: true });
+test('a node stays unavailable when an answer is lost, but not when it has failed', () => {
+  const node = nodeWith({ isUnavailable: true });
 
   node.hear(undefined, 'shop', 2_000);
   node.miss(false, 2_000);
-  expect(node.isOut).toBe(true);
+  expect(node.isUnavailable).toBe(true);
 
   node.miss(true, 9_000);
-  expect(node.isOut).toBe(false);
+  expect(node.isUnavailable).toBe(false);
 });
 
 test.each([
@@ -27,8 +27,8 @@ test.each([
   ['other apply', 'done', false],
   ['other prepare', 'running', false],
   ['mine apply', 'running', false],
-] as const)('a node whose step "%s" is %s counts as out of use: %s', (key, result, isOut) => {
-  expect(nodeWith({ step: { key, result, phase: '' } }).isOut).toBe(isOut);
+] as const)('a node whose step "%s" is %s counts as unavailable: %s', (key, result, isUnavailable) => {
+  expect(nodeWith({ step: { key, result, phase: '' } }).isUnavailable).toBe(isUnavailable);
 });
 
 test('nodes that prepare are asked in turn, unless there is news or their last answer is missing', () => {

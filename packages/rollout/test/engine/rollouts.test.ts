@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { Rollout } from '../../src/coordinator/rollout.js';
-import type { Rollouts } from '../../src/engine/engine.js';
-import { type Order, writeOrder } from '../../src/protocol/spec.js';
+import type { Engine } from '../../src/engine/engine.js';
+import { type Spec, writeSpec } from '../../src/protocol/spec.js';
 import { simulate } from './simulate.js';
 import { minute, resource, type SimulatedNode, second, World } from './world.js';
 
@@ -19,13 +19,13 @@ test.each(seeds)(
 const plan = { canary: 1, batch: '1', maxFailures: 0 };
 
 /** Begins a rollout that changes one node after another. */
-function order(
+function spec(
   coordinator: SimulatedNode | undefined,
   version: string,
-  to: Order['to'] = { role: 'web' },
+  to: Spec['to'] = { role: 'web' },
 ) {
   const about = { resource, to, by: 'ada', plan, version };
-  return coordinator?.rollouts?.begin({ ...about, fetchContent: async () => ({}) });
+  return coordinator?.engine?.begin({ ...about, fetchContent: async () => ({}) });
 }
 
 /** Web servers that run version 1, and a coordinator. Nothing goes wrong by chance. */
@@ -35,7 +35,7 @@ async function runningCluster(size: number) {
   clock.chance = () => false;
   for (const node of nodes) node.start();
   await clock.runUntil(minute);
-  order(ops, '1');
+  spec(ops, '1');
   await clock.runUntil(5 * minute);
   const until = async (holds: () => unknown) => {
     const endMs = clock.nowMs + 10 * minute;
@@ -53,17 +53,17 @@ test('a rollout begins without a node that has just died', async () => {
   dying?.crash(60 * minute);
   clock.after(5 * second, () => ops?.sees.delete(dying?.name ?? ''));
 
-  order(ops, '1');
+  spec(ops, '1');
   await clock.runUntil(5 * minute);
 
   expect(first?.running?.version).toBe('1');
 });
 
-test('when half of the nodes die before their turn, the others return to what is wanted', async () => {
+test('when half of the nodes die before their turn, the others return to the desired state', async () => {
   const { clock, nodes, ops } = await runningCluster(2);
   const [first, dying] = nodes;
 
-  const rollout = order(ops, '2');
+  const rollout = spec(ops, '2');
   while (first?.running?.version !== '2') await clock.runUntil(clock.nowMs + second);
   dying?.crash(60 * minute);
   await clock.runUntil(clock.nowMs + 5 * minute);
@@ -78,7 +78,7 @@ test.each([
 ])('after %i s without its coordinator, a rollout ends at version %s', async (seconds, version) => {
   const { clock, nodes, ops } = await runningCluster(3);
 
-  order(ops, '2');
+  spec(ops, '2');
   while (!ops?.disk.has(`rollout ${resource}`)) await clock.runUntil(clock.nowMs + 100);
   ops?.crash(seconds * second);
   await clock.runUntil(clock.nowMs + 10 * minute);
@@ -92,12 +92,12 @@ test.each([
 
 test('a node that is on the way to another version gets the ordered one, and is no canary', async () => {
   const { nodes, ops, until } = await runningCluster(2);
-  const stopped = order(ops, '2');
+  const stopped = spec(ops, '2');
   await until(() => !nodes[0]?.isServing);
   stopped?.stop();
   await until(() => stopped?.progress.end);
 
-  const rollout = order(ops, '1');
+  const rollout = spec(ops, '1');
   await until(() => rollout?.progress.end);
 
   expect(rollout?.progress.nodes).toMatchObject([
@@ -107,33 +107,33 @@ test('a node that is on the way to another version gets the ordered one, and is 
   expect(nodes[0]?.running?.version).toBe('1');
 });
 
-test('agents that restart just before the end store the order all the same', async () => {
+test('agents that restart just before the end store the spec all the same', async () => {
   const { nodes, ops, until } = await runningCluster(3);
   const restarted = nodes.slice(0, 2);
-  const rollout = order(ops, '2');
+  const rollout = spec(ops, '2');
   await until(() => rollout?.progress.nodes[2]?.phase === 'healthy for 9 of 10 s');
 
   for (const node of restarted) node.crash(50);
-  await until(() => restarted.every(({ rollouts }) => rollouts));
+  await until(() => restarted.every(({ engine }) => engine));
   // Only the coordinator's last message may tell them.
-  for (const { rollouts } of nodes) if (rollouts) dropNews(rollouts);
+  for (const { engine } of nodes) if (engine) dropNews(engine);
   await until(() => rollout?.progress.end);
 
-  const wanted = restarted.map(({ name, tags, rollouts }) =>
-    rollouts?.wantedBy({ name, tags, status: 'alive' }, resource),
+  const desired = restarted.map(({ name, tags, engine }) =>
+    engine?.desiredFor({ name, tags, status: 'alive' }, resource),
   );
-  expect(wanted).toMatchObject([{ version: '2' }, { version: '2' }]);
+  expect(desired).toMatchObject([{ version: '2' }, { version: '2' }]);
 });
 
-function dropNews(rollouts: Rollouts): void {
-  const answer = rollouts.answer.bind(rollouts);
-  rollouts.answer = async (message) => (message.type === 'news' ? {} : answer(message));
+function dropNews(engine: Engine): void {
+  const answer = engine.answer.bind(engine);
+  engine.answer = async (message) => (message.type === 'digest' ? {} : answer(message));
 }
 
-test('an order repairs a node whose agent restarts just before its turn', async () => {
+test('a spec repairs a node whose agent restarts just before its turn', async () => {
   const { nodes, ops, until } = await runningCluster(3);
   for (const node of nodes.slice(0, 2)) node.isChangedByHand = true;
-  const rollout = order(ops, '1');
+  const rollout = spec(ops, '1');
   await until(() => rollout?.progress.nodes[0]?.state === 'checking');
 
   nodes[1]?.crash(50);
@@ -145,7 +145,7 @@ test('an order repairs a node whose agent restarts just before its turn', async 
 test('a version that fills the disk is taken back', async () => {
   const { nodes, ops, until } = await runningCluster(2);
   const [canary] = nodes as [SimulatedNode];
-  const rollout = order(ops, '2');
+  const rollout = spec(ops, '2');
   await until(() => canary.running?.version === '2');
 
   canary.isDiskFull = true;
@@ -155,16 +155,16 @@ test('a version that fills the disk is taken back', async () => {
   expect(canary).toMatchObject({ running: { version: '1' }, isServing: true });
 });
 
-test('a node with a full disk can coordinate, and fails without a change as a receiver', async () => {
+test('a node with a full disk can coordinate, and fails without a change as a target', async () => {
   const { nodes, ops, until } = await runningCluster(2);
   const [canary] = nodes as [SimulatedNode];
   Object.assign(ops ?? {}, { isDiskFull: true });
-  const second = order(ops, '2');
+  const second = spec(ops, '2');
   await until(() => second?.progress.end);
   expect(second?.progress.end?.result).toBe('succeeded');
 
   canary.isDiskFull = true;
-  const third = order(ops, '3');
+  const third = spec(ops, '3');
   await until(() => third?.progress.end || !canary.isServing);
 
   expect(third?.progress.end?.reason).toBe('no space left');
@@ -173,35 +173,35 @@ test('a node with a full disk can coordinate, and fails without a change as a re
 test.each([
   [1, 'succeeded', '2'],
   [2, 'failed', '1'],
-])('an order that is in the future for %i of 3 nodes has %s', async (count, result, version) => {
+])('a spec that is in the future for %i of 3 nodes has %s', async (count, result, version) => {
   const { nodes, ops, until } = await runningCluster(3);
   for (const node of nodes.slice(0, count))
     node.refusal =
       'the command is 1h0m0s in the future (is the clock of this node or of the signer wrong?)';
 
-  const rollout = order(ops, '2');
+  const rollout = spec(ops, '2');
   await until(() => rollout?.progress.end);
 
   expect([rollout?.progress.end?.result, nodes[2]?.running?.version]).toEqual([result, version]);
 });
 
-test('a restarted coordinator still names the signer, not the user that the order claims', async () => {
+test('a restarted coordinator still names the signer, not the user that the spec claims', async () => {
   const { ops, until } = await runningCluster(2);
   const about = { resource, to: { role: 'web' }, plan, version: '2' };
-  const signed = writeOrder({ ...about, id: 'id', number: 2, atMs: 0, content: {}, by: 'root' });
-  ops?.rollouts?.begin({ ...about, by: 'ada', signed });
+  const signed = writeSpec({ ...about, id: 'id', number: 2, atMs: 0, content: {}, by: 'root' });
+  ops?.engine?.begin({ ...about, by: 'ada', signed });
   await until(() => ops?.disk.has(`rollout ${resource}`));
 
   ops?.crash(second);
-  await until(() => ops?.rollouts?.last(resource));
+  await until(() => ops?.engine?.last(resource));
 
-  expect(ops?.rollouts?.last(resource)?.progress.by).toBe('ada');
+  expect(ops?.engine?.last(resource)?.progress.by).toBe('ada');
 });
 
 test('a node that dies during its step has failed as soon as the cluster knows', async () => {
   const { clock, nodes, ops, until } = await runningCluster(3);
   const [dying] = nodes as [SimulatedNode];
-  const rollout = order(ops, '2');
+  const rollout = spec(ops, '2');
   await until(() => !dying.isServing);
 
   dying.crash(60 * minute);
@@ -213,7 +213,7 @@ test('a node that dies during its step has failed as soon as the cluster knows',
   expect(rollout?.progress.nodes[0]?.state).toBe('failed');
 });
 
-test('a rollback undoes the last order, also if an earlier one came from a clock that is an hour ahead', async () => {
+test('a rollback undoes the last spec, also if an earlier one came from a clock that is an hour ahead', async () => {
   const { nodes, ops, until } = await runningCluster(3);
   const ahead = nodes[3] as SimulatedNode;
   const versionsAfter = async (rollout: Rollout | undefined) => {
@@ -221,11 +221,11 @@ test('a rollback undoes the last order, also if an earlier one came from a clock
     return nodes.slice(0, 3).map(({ running }) => running?.version);
   };
   ahead.clockErrorMs = 60 * minute;
-  await versionsAfter(order(ahead, '2'));
-  expect(await versionsAfter(order(ops, '3', { zone: 'b' }))).toEqual(['2', '3', '3']);
+  await versionsAfter(spec(ahead, '2'));
+  expect(await versionsAfter(spec(ops, '3', { zone: 'b' }))).toEqual(['2', '3', '3']);
 
-  const rollback = ops?.rollouts?.begin(
-    ops.rollouts.intake.rollback({ resource, by: 'ada', plan }),
+  const rollback = ops?.engine?.begin(
+    ops.engine.admission.rollback({ resource, by: 'ada', plan }),
   );
 
   expect(await versionsAfter(rollback)).toEqual(['2', '2', '2']);

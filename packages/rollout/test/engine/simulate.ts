@@ -1,8 +1,8 @@
-import type { Intake } from '../../src/coordinator/admission.js';
-import type { Rollout, Wish } from '../../src/coordinator/rollout.js';
-import { lockLimitMs } from '../../src/protocol/lease.js';
+import type { Admission } from '../../src/coordinator/admission.js';
+import type { Rollout, RolloutRequest } from '../../src/coordinator/rollout.js';
+import { leaseTtlMs } from '../../src/protocol/lease.js';
 import type { Report } from '../../src/protocol/messages.js';
-import { type Order, readOrder, remember, writeOrder } from '../../src/protocol/spec.js';
+import { type Spec, readSpec, remember, writeSpec } from '../../src/protocol/spec.js';
 import { signed } from './victim.js';
 import { minute, resource, type SimulatedNode, second, World } from './world.js';
 
@@ -37,8 +37,8 @@ class Simulation {
   readonly #running = new Set<Rollout>();
   /** By rollout. */
   readonly #endedMs = new Map<string, number>();
-  /** The orders whose success was reported to the operator. */
-  readonly #promised: Order[] = [];
+  /** The specs whose success was reported to the operator. */
+  readonly #promised: Spec[] = [];
   #networkChangedMs = 0;
 
   readonly #busyMs: number;
@@ -52,7 +52,7 @@ class Simulation {
   async run(): Promise<ReadonlyMap<string, number>> {
     const { clock, nodes } = this.#world;
     for (const node of nodes) clock.after(clock.between(0, 5) * second, () => node.start());
-    this.#often(60, 600, (node) => this.#giveOrders(node));
+    this.#often(60, 600, (node) => this.#giveSpecs(node));
     this.#often(30, 400, (node) =>
       node.crash((clock.chance(0.5) ? clock.between(1, 10) : clock.between(10, 1_200)) * second),
     );
@@ -113,47 +113,47 @@ class Simulation {
   }
 
   /** Sometimes two people do it at the same time. */
-  #giveOrders(node: SimulatedNode): void {
+  #giveSpecs(node: SimulatedNode): void {
     const { clock, nodes } = this.#world;
-    void this.#giveOrder(node);
-    if (clock.chance(0.3)) void this.#giveOrder(clock.pick(nodes));
+    void this.#giveSpec(node);
+    if (clock.chance(0.3)) void this.#giveSpec(clock.pick(nodes));
   }
 
-  async #giveOrder(node: SimulatedNode): Promise<void> {
+  async #giveSpec(node: SimulatedNode): Promise<void> {
     const { clock, badVersions } = this.#world;
-    const to: Order['to'] = clock.chance(0.8) ? { role: 'web' } : { role: 'web', zone: 'a' };
-    const wish = { resource, by: 'ada', plan };
+    const to: Spec['to'] = clock.chance(0.8) ? { role: 'web' } : { role: 'web', zone: 'a' };
+    const request = { resource, by: 'ada', plan };
     const version = clock.newId();
     const isRollback = clock.chance(0.2);
     const isBad = clock.chance(0.25);
-    if (node.rollouts === undefined || isRunning(node.rollouts.last(resource))) return;
+    if (node.engine === undefined || isRunning(node.engine.last(resource))) return;
     if (isBad && !isRollback) badVersions.set(version, undefined);
     try {
-      const { rollouts } = node;
+      const { engine } = node;
       const whole = isRollback
-        ? rollouts.intake.rollback(wish)
-        : { ...wish, to, version, fetchContent: async () => ({ version }) };
-      const given = this.#world.isSigned ? await this.#sign(rollouts.intake, whole) : whole;
-      this.#running.add(rollouts.begin(given));
+        ? engine.admission.rollback(request)
+        : { ...request, to, version, fetchContent: async () => ({ version }) };
+      const given = this.#world.isSigned ? await this.#sign(engine.admission, whole) : whole;
+      this.#running.add(engine.begin(given));
     } catch {
-      // There is nothing to which it could go back.
+      // There is nothing to which it could roll back.
     }
   }
 
   /** Does what the command line does. */
-  async #sign(intake: Intake, wish: Wish): Promise<Wish> {
+  async #sign(admission: Admission, request: RolloutRequest): Promise<RolloutRequest> {
     const { clock } = this.#world;
-    const { basis, number, ...draft } = await intake.draft(wish);
-    const { isRollback } = wish;
+    const { basis, number, ...draft } = await admission.draft(request);
+    const { isRollback } = request;
     const fields = { ...draft, id: clock.newId(), isRollback, isKept: isRollback };
     const text = signed(Math.max(number, Math.floor(clock.nowMs)), { ...fields, plan });
-    return intake.signed([text, ...(isRollback ? basis : [])].join('\n'));
+    return admission.signed([text, ...(isRollback ? basis : [])].join('\n'));
   }
 
-  /** Somebody who wants to do harm gives an order with a number that nobody can exceed. */
+  /** Somebody who wants to do harm gives a spec with a number that nobody can exceed. */
   #tellImpossible(node: SimulatedNode): void {
     const number = this.#world.clock.pick([Number.MAX_SAFE_INTEGER, 1e12, 1e9]);
-    const order = writeOrder({
+    const spec = writeSpec({
       id: 'impossible',
       number,
       atMs: 0,
@@ -163,7 +163,7 @@ class Simulation {
       by: '',
       plan,
     });
-    void node.rollouts?.answer({ type: 'behind', resource, order: order.text });
+    void node.engine?.answer({ type: 'behind', resource, spec: spec.text });
   }
 
   /** Checks the promises that must hold at any time. */
@@ -180,7 +180,7 @@ class Simulation {
       if (report !== undefined) reports.set(node, report);
       const [rollout = ''] = report?.step?.key.split(' ') ?? [];
       const endedMs = this.#endedMs.get(rollout) ?? Number.POSITIVE_INFINITY;
-      if (report?.step?.result === 'running' && clock.nowMs - endedMs > 4 * lockLimitMs)
+      if (report?.step?.result === 'running' && clock.nowMs - endedMs > 4 * leaseTtlMs)
         this.#world.count('BROKEN an old message changes a node', node.name);
     }
     for (const side of [0, 1]) {
@@ -195,7 +195,7 @@ class Simulation {
         there.filter((node) => reports.get(node)?.owner?.rollout === rollout.progress.id).length;
       const active = [...this.#running].filter(
         (each) =>
-          each.progress.order !== undefined && obeying(each) > each.progress.nodes.length / 2,
+          each.progress.spec !== undefined && obeying(each) > each.progress.nodes.length / 2,
       );
       const names = active.flatMap(({ progress }) =>
         progress.nodes.filter(({ state }) => state !== 'absent').map(({ name }) => name),
@@ -206,11 +206,11 @@ class Simulation {
 
   #takeEnd(rollout: Rollout): void {
     const { progress } = rollout;
-    const { id, action, end, order } = progress;
+    const { id, action, end, spec } = progress;
     this.#running.delete(rollout);
     this.#endedMs.set(id, this.#world.clock.nowMs);
     this.#world.count(`${action} ${end?.result}`, end?.reason);
-    if (end?.result === 'succeeded' && order !== undefined) this.#promised.push(order);
+    if (end?.result === 'succeeded' && spec !== undefined) this.#promised.push(spec);
   }
 
   /** Checks what must hold after the quiet minutes. */
@@ -218,27 +218,27 @@ class Simulation {
     const { nodes, badVersions } = this.#world;
     const known = new Set<string>();
     for (const node of nodes) {
-      const answer = await node.rollouts?.answer({ type: 'orders', offset: 0 });
-      const orders = (answer?.orders ?? []).flatMap((text) => readOrder(text) ?? []);
+      const answer = await node.engine?.answer({ type: 'specs', offset: 0 });
+      const specs = (answer?.specs ?? []).flatMap((text) => readSpec(text) ?? []);
       known.add(
-        orders
+        specs
           .map(({ id }) => id)
           .sort()
           .join(),
       );
-      if (orders.some(({ id }) => id === 'impossible'))
+      if (specs.some(({ id }) => id === 'impossible'))
         this.#world.count('BROKEN an impossible number counts', node.name);
-      if (!this.#promised.every((order) => remember(orders, order) === orders))
+      if (!this.#promised.every((spec) => remember(specs, spec) === specs))
         this.#world.count('BROKEN a reported success is forgotten', node.name);
       const report = await reportOf(node);
-      const wanted = readOrder(report?.wanted);
-      const hasIt = node.running?.version === wanted?.version;
-      // A node that nobody wants to have a version may keep one whose order has failed.
-      const isGood = wanted === undefined || hasIt || report?.problem !== undefined;
+      const desired = readSpec(report?.desired);
+      const hasIt = node.running?.version === desired?.version;
+      // A node that nobody wants to have a version may keep one whose spec has failed.
+      const isGood = desired === undefined || hasIt || report?.problem !== undefined;
       if (node.tags['role'] === 'web' && !isGood)
         this.#world.count(
           'BROKEN behind',
-          `${node.name} has ${node.running?.version}, not ${wanted?.version}`,
+          `${node.name} has ${node.running?.version}, not ${desired?.version}`,
         );
       if (badVersions.has(node.running?.version ?? ''))
         this.#world.count('BROKEN a bad version stays', node.name);
@@ -247,10 +247,10 @@ class Simulation {
   }
 }
 
-/** The question takes no lock, because its token is wrong. */
-async function reportOf({ rollouts }: SimulatedNode): Promise<Report | undefined> {
-  const lock = { rollout: 'none', coordinator: '', isCatchUp: true, seq: 0, token: '' };
-  return (await rollouts?.answer({ type: 'work', resource, ...lock }))?.reports?.[resource];
+/** The question takes no lease, because its token is wrong. */
+async function reportOf({ engine }: SimulatedNode): Promise<Report | undefined> {
+  const lease = { rollout: 'none', coordinator: '', isReconcile: true, seq: 0, fencingToken: '' };
+  return (await engine?.answer({ type: 'work', resource, ...lease }))?.reports?.[resource];
 }
 
 function isRunning(rollout: Rollout | undefined): boolean {

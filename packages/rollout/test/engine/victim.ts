@@ -1,13 +1,13 @@
 import type { AuditEntry, Operators, SigningPolicy } from '@tserf/signing';
-import { Rollouts } from '../../src/engine/engine.js';
+import { Engine } from '../../src/engine/engine.js';
 import type { RolloutHost } from '../../src/host/host.js';
 import type { Message, StepName } from '../../src/protocol/messages.js';
 import { jsonOf } from '../../src/protocol/spec.js';
-import type { Item } from '../../src/resource/resource.js';
+import type { Resource } from '../../src/resource/resource.js';
 
 export const plan = { canary: 0, batch: '1', maxFailures: 0 };
 
-/** An order whose version is its number. The signature is only a word: the tests of the agent check real ones. */
+/** A spec whose version is its number. The signature is only a word: the tests of the agent check real ones. */
 export function signed(number: number, fields: object = {}): string {
   const about = {
     id: `id-${number}`,
@@ -19,7 +19,7 @@ export function signed(number: number, fields: object = {}): string {
   return `${JSON.stringify({ ...about, to: {}, by: 'ada', content: {}, plan, ...fields })}\nada`;
 }
 
-/** Takes each order of `signed`, once. */
+/** Takes each spec of `signed`, once. */
 export function fakeOperators(audit: AuditEntry[], used = new Set<string>()): Operators {
   const operators: Pick<Operators, keyof Operators> = {
     policy: { signatures: 'require' } as SigningPolicy,
@@ -40,12 +40,12 @@ export function fakeOperators(audit: AuditEntry[], used = new Set<string>()): Op
 export async function startVictim(parts: Partial<RolloutHost> = {}) {
   const audit: AuditEntry[] = [];
   const started: number[] = [];
-  const resource: Partial<Item> = {
+  const resource: Partial<Resource> = {
     refuses: async () => undefined,
     prepare: async () => undefined,
-    place: async () => undefined,
-    tidy: async () => undefined,
-    start: async (order) => void started.push(order?.number ?? 0),
+    activate: async () => undefined,
+    prune: async () => undefined,
+    start: async (spec) => void started.push(spec?.number ?? 0),
   };
   const host: Partial<RolloutHost> = {
     self: { name: 'web-1', status: 'alive', tags: {} },
@@ -58,30 +58,30 @@ export async function startVictim(parts: Partial<RolloutHost> = {}) {
     clockMs: () => 0,
     newId: () => 'token',
     action: () => 'deploy',
-    resource: () => resource as Item,
-    items: () => [],
+    resource: () => resource as Resource,
+    resources: () => [],
     failure: () => undefined,
     pause: () => new Promise(() => {}),
     drain: async () => undefined,
     write: async () => undefined,
     ...parts,
   };
-  const rollouts = await Rollouts.open(host as RolloutHost);
+  const engine = await Engine.open(host as RolloutHost);
   let seq = 0;
   async function send(fields: object) {
     seq += 1;
-    const lock = { resource: 'shop', rollout: 'r', coordinator: 'evil', isCatchUp: false, seq };
-    const message = { type: 'work', token: 'token', ...lock, ...fields };
-    const answer = await rollouts.answer(message as Message);
+    const lease = { resource: 'shop', rollout: 'r', coordinator: 'evil', isReconcile: false, seq };
+    const message = { type: 'work', fencingToken: 'token', ...lease, ...fields };
+    const answer = await engine.answer(message as Message);
     await new Promise(setImmediate);
     return answer;
   }
-  async function steps(order: string, names: readonly StepName[], fields: object = {}) {
-    for (const step of names) await send({ order, step, ...fields });
+  async function steps(spec: string, names: readonly StepName[], fields: object = {}) {
+    for (const step of names) await send({ spec, step, ...fields });
   }
-  async function deploy(order: string) {
-    await steps(order, ['prepare', 'apply']);
-    await send({ type: 'end', order });
+  async function deploy(spec: string) {
+    await steps(spec, ['prepare', 'apply']);
+    await send({ type: 'end', spec });
   }
-  return { rollouts, audit, started, resource, send, steps, deploy };
+  return { engine, audit, started, resource, send, steps, deploy };
 }

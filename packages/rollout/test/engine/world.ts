@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
-import { Rollouts } from '../../src/engine/engine.js';
+import { Engine } from '../../src/engine/engine.js';
 import type { Member, RolloutHost } from '../../src/host/host.js';
 import type { Answer, Message } from '../../src/protocol/messages.js';
-import type { Order } from '../../src/protocol/spec.js';
-import { type Item, StepError } from '../../src/resource/resource.js';
+import type { Spec } from '../../src/protocol/spec.js';
+import { type Resource, StepError } from '../../src/resource/resource.js';
 import { fakeOperators } from './victim.js';
 
 export const second = 1_000;
@@ -77,7 +77,7 @@ interface Recorded {
 /** A network of nodes that loses, delays and repeats messages, and falls into two parts. */
 export class World {
   readonly clock: Clock;
-  /** Whether the nodes take signed orders only. */
+  /** Whether the nodes take signed specs only. */
   readonly isSigned: boolean;
   readonly nodes: readonly SimulatedNode[];
   readonly recorded: Recorded[] = [];
@@ -121,7 +121,7 @@ export class World {
           if (!one.isUp || one.sees.has(other.name) === isAlive || reaches(one, other) !== isAlive)
             return;
           one.sees[isAlive ? 'add' : 'delete'](other.name);
-          if (isAlive) one.rollouts?.membersJoined();
+          if (isAlive) one.engine?.membersJoined();
         });
       }
   }
@@ -146,7 +146,7 @@ const answerMs = 2 * second;
 export class SimulatedNode {
   readonly name: string;
   tags: Readonly<Record<string, string>>;
-  rollouts: Rollouts | undefined;
+  engine: Engine | undefined;
   isUp = false;
   /** The part of the network in which it is. */
   side = 0;
@@ -155,17 +155,17 @@ export class SimulatedNode {
   /** Survives a crash. */
   disk = new Map<string, string>();
   /** The version that runs, and whether its service answers. */
-  running: Order | undefined;
+  running: Spec | undefined;
   isServing = true;
   /** It has failed by itself or crashed in the middle of a change, and has not been healthy since. */
   isExcused = false;
   isChangedByHand = false;
   isDiskFull = false;
   clockErrorMs: number;
-  /** Why it refuses all orders. */
+  /** Why it refuses all specs. */
   refusal: string | undefined;
   readonly #world: World;
-  readonly #usedOrders = new Set<string>();
+  readonly #usedSpecs = new Set<string>();
   /** What belongs to an earlier life never goes on. */
   #life = 0;
 
@@ -174,7 +174,7 @@ export class SimulatedNode {
     this.name = name;
     this.tags = tags;
     const { clock } = world;
-    // Signed orders need clocks that agree within five minutes.
+    // Signed specs need clocks that agree within five minutes.
     const limitMs = (world.isSigned ? 2 : 60) * minute;
     this.clockErrorMs = clock.chance(0.2) ? clock.between(-1, 1) * limitMs : 0;
   }
@@ -185,10 +185,10 @@ export class SimulatedNode {
     this.#life += 1;
     this.sees.clear();
     const life = this.#life;
-    void Rollouts.open(this.#host()).then((rollouts) => {
+    void Engine.open(this.#host()).then((engine) => {
       if (this.#life !== life) return;
-      this.rollouts = rollouts;
-      rollouts.start();
+      this.engine = engine;
+      engine.start();
     });
     this.#world.membersChange();
   }
@@ -199,7 +199,7 @@ export class SimulatedNode {
     this.isUp = false;
     this.isExcused ||= !this.isServing;
     this.#life += 1;
-    this.rollouts = undefined;
+    this.engine = undefined;
     this.#world.membersChange();
   }
 
@@ -224,9 +224,9 @@ export class SimulatedNode {
       },
       log: { debug: log, info: log, warn: log, error: log },
       members: () => world.nodes.map(member),
-      operators: world.isSigned ? fakeOperators([], this.#usedOrders) : undefined,
+      operators: world.isSigned ? fakeOperators([], this.#usedSpecs) : undefined,
       action: () => 'deploy',
-      items: () => [],
+      resources: () => [],
       resource: () => (this.tags['role'] === 'web' ? shop : 'no such app here'),
       ask: (name, message) => this.#ask(name, message, isAlive),
       tellAll: (message) => this.#tellAll(message),
@@ -257,7 +257,7 @@ export class SimulatedNode {
       world.clock.after(answerMs, () => isAlive() && resolve(undefined));
       if (to === undefined || (to !== this && !this.sees.has(name))) return;
       world.send(this, to, () => {
-        void to.rollouts
+        void to.engine
           ?.answer(message)
           .then((answer) => world.send(to, this, () => isAlive() && resolve(answer)));
       });
@@ -266,32 +266,32 @@ export class SimulatedNode {
 
   #tellAll(message: Message): void {
     for (const node of this.#world.nodes)
-      if (node !== this) this.#world.send(this, node, () => void node.rollouts?.answer(message));
+      if (node !== this) this.#world.send(this, node, () => void node.engine?.answer(message));
   }
 
   /** An app whose bad versions never become healthy, or only for a moment. */
-  #resource(pause: (ms: number) => Promise<void>): Item {
+  #resource(pause: (ms: number) => Promise<void>): Resource {
     const world = this.#world;
     const { clock, badVersions } = world;
     let sickMs = 0;
     return {
       refuses: async () => this.refusal,
       prepare: () => pause(clock.between(100, 3_000)),
-      place: async (order) => {
+      activate: async (spec) => {
         this.isServing = false;
         await pause(clock.between(100, 2_000));
-        this.running = order;
+        this.running = spec;
         this.isChangedByHand = false;
       },
       difference: async () => (this.isChangedByHand ? 'changed by hand' : undefined),
-      start: async (order) => {
-        const { version = '' } = order ?? {};
+      start: async (spec) => {
+        const { version = '' } = spec ?? {};
         const first = badVersions.get(version) ?? this.name;
         if (badVersions.has(version)) badVersions.set(version, first);
         if (first !== this.name)
           world.count('BROKEN a bad version on a second node', `${this.name} ${version}`);
         await pause((clock.chance(0.05) ? clock.between(30, 90) : clock.between(1, 12)) * second);
-        const isBad = badVersions.has(version) || (order !== undefined && clock.chance(0.005));
+        const isBad = badVersions.has(version) || (spec !== undefined && clock.chance(0.005));
         sickMs = isBad
           ? clock.nowMs + (clock.chance(0.5) ? 0 : clock.between(1, 8) * second)
           : Number.POSITIVE_INFINITY;
@@ -309,7 +309,7 @@ export class SimulatedNode {
         output: async () => '',
       },
       drainMs: undefined,
-      tidy: async () => {},
+      prune: async () => {},
       find: async () => undefined,
     };
   }

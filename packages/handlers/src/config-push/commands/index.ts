@@ -12,9 +12,9 @@ import {
   text,
 } from '@tserf/command';
 import type { Request } from '@tserf/rollout';
-import { orderFlags, orderOf, pushKind, rolloutCommands, startRollout } from '@tserf/rollout';
+import { specFlags, specOf, pushKind, rolloutCommands, startRollout } from '@tserf/rollout';
 import type { PushCommand } from '../index.js';
-import { receiversFlags } from './secrets/choose-recipients.js';
+import { recipientsFlags } from './secrets/choose-recipients.js';
 import { encrypt, refuseKnownSecret } from './secrets/encrypt.js';
 
 const fileLimitBytes = 16 * 1_024 * 1_024;
@@ -27,7 +27,7 @@ const send = defineAgentCommand({
   ],
   flags: {
     path: text('PATH', 'Where the nodes put the file: an absolute path.'),
-    ...orderFlags,
+    ...specFlags,
     mode: text('MODE', 'Mode of the file, such as 640. Default: that of the old file, or 644.'),
     owner: text('USER:GROUP', 'Owner of the file. Default: that of the old file.'),
     validate: text(
@@ -43,7 +43,7 @@ const send = defineAgentCommand({
     secret: bool(
       'Encrypt the file for its recipients, whose keys you confirm once. Its default mode is 600.',
     ),
-    ...receiversFlags,
+    ...recipientsFlags,
   },
   argument: 'file',
   examples: [
@@ -73,9 +73,9 @@ const send = defineAgentCommand({
       const sha256 = createHash('sha256').update(bytes).digest('hex');
       const version = sha256.slice(0, 8);
       const isPlain = secret === false;
-      const order = { ...orderOf(flags, path), version, file, isPlain } satisfies PushCommand;
+      const spec = { ...specOf(flags, path), version, file, isPlain } satisfies PushCommand;
       return {
-        command: order,
+        command: spec,
         bytes,
         content: (offered) => ({ ...file, file: { ...(offered['file'] as object), sha256 } }),
       };

@@ -1,5 +1,5 @@
 import { type HandlerContext, memberSelector, onlyTserf } from '@tserf/agent/plugin';
-import type { Order } from '@tserf/rollout';
+import type { Spec } from '@tserf/rollout';
 
 /** The payload is a path. The answer is `-` if the node does not accept it, or its public key and the `proof`, with spaces between. */
 export const keyQuery = '_serf_tserf_config-push-key';
@@ -21,10 +21,10 @@ export interface ClaimedKeys {
   }[];
 }
 
-/** Asks the living members that `to` selects. */
+/** Asks the live members that `to` selects. */
 export async function askForKeys(
   { members, operators, query }: HandlerContext,
-  { resource, to }: Pick<Order, 'resource' | 'to'>,
+  { resource, to }: Pick<Spec, 'resource' | 'to'>,
 ): Promise<ClaimedKeys> {
   const isSelected = await memberSelector(to);
   const filterNodes = members()

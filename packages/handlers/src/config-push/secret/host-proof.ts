@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fromDisk, replaceFile } from '@tserf/agent/plugin';
 
-/** No order has this role, and SSH itself signs in another format. */
+/** No spec has this role, and SSH itself signs in another format. */
 export const keyNamespace = 'receiver-key@tserf';
 
 /** What a machine signs with its SSH host keys. */
@@ -33,7 +33,7 @@ export async function signAsHost(statement: string, root = '/'): Promise<string[
 
 const savedIn = (folder: string) => join(folder, 'secret.key.signed');
 
-/** For an agent that cannot read the host keys. `folder` is that of its plugin. */
+/** For an agent that cannot read the host keys. `directory` is that of its plugin. */
 export function saveSignatures(folder: string, statement: string, signatures: readonly string[]) {
   return replaceFile(savedIn(folder), [statement, ...signatures].join('\n'), 0o600);
 }

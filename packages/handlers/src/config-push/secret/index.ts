@@ -1,12 +1,12 @@
-/** The entry point `@tserf/handlers/config-push/secret`: the format of secrets, for the command line and for their receivers. */
+/** The entry point `@tserf/handlers/config-push/secret`: the format of secrets, for the command line and for their recipients. */
 
 import { createHash } from 'node:crypto';
 
 export { keyNamespace, keyStatement, saveSignatures, signAsHost } from './host-proof.js';
 export { nodeKeyIn } from './node-key.js';
 
-/** Each receiver adds a hint to the order, and the order of a rollback contains five lists of hints. */
-export const receiversLimit = 1_000;
+/** Each recipient adds a hint to the spec, and the spec of a rollback contains five lists of hints. */
+export const recipientsLimit = 1_000;
 
 /** A node decrypts in its main thread. */
 const secretLimitBytes = 1_024 ** 2;
@@ -17,15 +17,15 @@ const hintOf = (key: string) => createHash('sha256').update(key).digest('base64u
 const firstLine = (path: string) => Buffer.from(`tserf secret for ${path}\n`);
 
 /**
- * Encrypts the content for a path in the `age` format, for public keys such as `age1…`. The `hints` go into the order.
+ * Encrypts the content for a path in the `age` format, for public keys such as `age1…`. The `hints` go into the spec.
  *
  * @throws {Error} for an invalid key, more than 1,000 keys, or more than 1 MiB
  */
 export async function encryptSecret(path: string, content: Uint8Array, keys: readonly string[]) {
   if (content.length > secretLimitBytes) throw new Error('a secret may have 1 MiB at most');
-  if (keys.length > receiversLimit)
+  if (keys.length > recipientsLimit)
     throw new Error(
-      `a secret may have ${receiversLimit} recipients at most (divide them with -to)`,
+      `a secret may have ${recipientsLimit} recipients at most (divide them with -to)`,
     );
   const { Encrypter } = await import('age-encryption');
   const encrypter = new Encrypter();
@@ -34,7 +34,7 @@ export async function encryptSecret(path: string, content: Uint8Array, keys: rea
   return { bytes, hints: keys.map(hintOf).join('') };
 }
 
-/** Whether a secret is probably encrypted for this key. So other nodes can refuse the order at once, and do not fail its rollout. */
+/** Whether a secret is probably encrypted for this key. So other nodes can refuse the spec at once, and do not fail its rollout. */
 export function hasHint(hints: string, key: string): boolean {
   return hints.match(/.{4}/g)?.includes(hintOf(key)) ?? false;
 }

@@ -10,7 +10,7 @@ import {
   defineCommandGroup,
   text,
 } from '@tserf/command';
-import { deployKind, orderFlags, orderOf, rolloutCommands, startRollout } from '@tserf/rollout';
+import { deployKind, specFlags, specOf, rolloutCommands, startRollout } from '@tserf/rollout';
 import type { DeployCommand } from '../index.js';
 
 const start = defineAgentCommand({
@@ -25,7 +25,7 @@ const start = defineAgentCommand({
       'sha256:HEX',
       'The SHA-256 that the artifact must have, or the digest of the image.',
     ),
-    ...orderFlags,
+    ...specFlags,
   },
   examples: [
     [
@@ -48,12 +48,12 @@ const start = defineAgentCommand({
         const from = await source(client, artifact, { sha256: hashIn(checksum), isSigned });
         if (isSigned && artifact !== undefined && from.sha256 === undefined)
           throw new CommandError('to sign an artifact at an address, give its -checksum');
-        const order = {
-          ...orderOf(context.flags, resource),
+        const spec = {
+          ...specOf(context.flags, resource),
           version,
           ...from,
         } satisfies DeployCommand;
-        return { command: order, content: ({ file }) => knownContent(file, from.sha256) };
+        return { command: spec, content: ({ file }) => knownContent(file, from.sha256) };
       },
     });
   },

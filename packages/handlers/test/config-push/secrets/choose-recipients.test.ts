@@ -4,15 +4,15 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { recordIo } from '../../../../cli/test/support/terminal.js';
 import {
-  chooseReceivers,
-  type ReceiversContext,
+  chooseRecipients,
+  type RecipientsContext,
 } from '../../../src/config-push/commands/secrets/choose-recipients.js';
 import {
-  addReceivers,
-  type Receiver,
+  addRecipients,
+  type Recipient,
 } from '../../../src/config-push/commands/secrets/recipients-file.js';
 
-const db: Receiver = {
+const db: Recipient = {
   node: 'db-1',
   key: 'age1db',
   path: '/env',
@@ -23,15 +23,15 @@ const db: Receiver = {
 let recipients: string;
 beforeEach(async () => {
   recipients = join(await mkdtemp(join(tmpdir(), 'tserf-recipients-')), 'recipients');
-  await addReceivers(recipients, [db]);
+  await addRecipients(recipients, [db]);
 });
 afterEach(() => rm(join(recipients, '..'), { recursive: true }));
 
 function choose(
-  changes: Partial<Receiver>,
-  given: Partial<ReceiversContext['flags']> = {},
+  changes: Partial<Recipient>,
+  given: Partial<RecipientsContext['flags']> = {},
   { io } = recordIo(),
-  others: readonly Receiver[] = [],
+  others: readonly Recipient[] = [],
 ) {
   const claim = { ...db, ...changes, proof: [] };
   const flags = {
@@ -42,7 +42,7 @@ function choose(
     ...given,
   } as const;
   const claims = [claim, ...others.map((other) => ({ ...other, proof: [] }))];
-  return chooseReceivers({ flags, io }, claim, { cluster: claim.cluster, claims });
+  return chooseRecipients({ flags, io }, claim, { cluster: claim.cluster, claims });
 }
 
 test('a confirmation holds for one path, one selection of nodes and one cluster', async () => {
@@ -53,7 +53,7 @@ test('a confirmation holds for one path, one selection of nodes and one cluster'
 });
 
 test('the agent cannot choose between the clusters of the user', async () => {
-  await addReceivers(recipients, [{ ...db, cluster: 'test' }]);
+  await addRecipients(recipients, [{ ...db, cluster: 'test' }]);
   await expect(choose({ cluster: 'test' })).rejects.toThrow('-trust-domain');
 });
 
@@ -63,7 +63,7 @@ test('no flag accepts a changed key', async () => {
   expect(await choose({ key }, { 'new-recipients': 'skip' })).toEqual({ known: [db], added: [] });
 });
 
-test.each(['y', 'n'])('shows a new receiver, and obeys the answer %s', async (answer) => {
+test.each(['y', 'n'])('shows a new recipient, and obeys the answer %s', async (answer) => {
   const terminal = recordIo({ size: { columns: 80, rows: 24 } });
   const chosen = choose({ node: 'db-2\x1b[2K x', key: 'age1new' }, {}, terminal);
   await vi.waitFor(() => expect(terminal.stderr()).toContain('[y/N]'), 10_000);

@@ -6,7 +6,7 @@ import { keyStatement, signAsHost } from '@tserf/handlers/config-push/secret';
 import { afterAll, beforeEach, expect, test } from 'vitest';
 import { recordIo } from '../../../../cli/test/support/terminal.js';
 import { TestKey } from '../../../../signing/test/keys.js';
-import { chooseReceivers } from '../../../src/config-push/commands/secrets/choose-recipients.js';
+import { chooseRecipients } from '../../../src/config-push/commands/secrets/choose-recipients.js';
 import { checkHost } from '../../../src/config-push/commands/secrets/known-hosts.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'tserf-hosts-'));
@@ -141,7 +141,7 @@ test('a signed key needs a confirmation, and no flag accepts a false signature',
     };
     // The agent names the cluster for which the signature is.
     const claimed = { cluster: claims[0]?.cluster ?? '', claims };
-    return chooseReceivers({ flags, io: { ...io, env } }, { path: '/env', to: {} }, claimed);
+    return chooseRecipients({ flags, io: { ...io, env } }, { path: '/env', to: {} }, claimed);
   };
 
   await expect(choose('ask', { ...claim, proof })).rejects.toThrow('nothing was sent');

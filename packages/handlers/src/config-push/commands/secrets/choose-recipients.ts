@@ -15,9 +15,9 @@ import {
 import { countNodes } from '@tserf/rollout';
 import type { ClaimedKeys } from '../../index.js';
 import { checkHost } from './known-hosts.js';
-import { type Receiver, readReceivers, receiversFile } from './recipients-file.js';
+import { type Recipient, readRecipients, recipientsFile } from './recipients-file.js';
 
-export const receiversFlags = {
+export const recipientsFlags = {
   recipients: text(
     'FILE',
     'The keys that you have confirmed for secrets. Default: $TSERF_RECIPIENTS, else ~/.config/tserf/recipients.',
@@ -33,34 +33,34 @@ export const receiversFlags = {
   ),
 } satisfies FlagTable;
 
-export interface ReceiversContext {
-  readonly flags: FlagValues<typeof receiversFlags> & {
+export interface RecipientsContext {
+  readonly flags: FlagValues<typeof recipientsFlags> & {
     readonly 'trust-domain': string | undefined;
   };
   readonly io: Io;
 }
 
 /**
- * Decides who can read a secret: those in the receivers file, and those that the user adds now. The agent and the members only propose keys.
+ * Decides who can read a secret: those in the recipients file, and those that the user adds now. The agent and the members only propose keys.
  *
- * @throws {CommandError} when a key has changed or has a false signature, the user does not confirm, or there is no receiver
+ * @throws {CommandError} when a key has changed or has a false signature, the user does not confirm, or there is no recipient
  */
-export async function chooseReceivers(
-  context: ReceiversContext,
-  { path, to }: Pick<Receiver, 'path' | 'to'>,
+export async function chooseRecipients(
+  context: RecipientsContext,
+  { path, to }: Pick<Recipient, 'path' | 'to'>,
   claimed: ClaimedKeys,
-): Promise<{ readonly known: readonly Receiver[]; readonly added: readonly Receiver[] }> {
+): Promise<{ readonly known: readonly Recipient[]; readonly added: readonly Recipient[] }> {
   const { flags, io } = context;
   const tell = (line: string) => printLine(io.stderr, showValue(line));
-  const { receiversLimit } = await import('../../secret/index.js');
-  if (claimed.claims.length > receiversLimit)
+  const { recipientsLimit } = await import('../../secret/index.js');
+  if (claimed.claims.length > recipientsLimit)
     throw new CommandError(
-      `more than ${receiversLimit} nodes have these tags (divide them with -to)`,
+      `more than ${recipientsLimit} nodes have these tags (divide them with -to)`,
     );
   if (new Set(claimed.claims.map(({ node }) => node)).size < claimed.claims.length)
     throw new CommandError('the agent names two keys for one node: do not trust this agent');
-  const file = receiversFile(flags.recipients, io);
-  const all = await readReceivers(file);
+  const file = recipientsFile(flags.recipients, io);
+  const all = await readRecipients(file);
   const cluster = clusterOf(context, all, claimed);
   // Roles may have different secrets at the same path.
   const known = all.filter(
@@ -112,7 +112,7 @@ function word(text: string): string {
 
 /** For each claim, the known host that has signed it, or undefined. */
 async function checkHosts(
-  { flags: { 'known-hosts': file }, io }: ReceiversContext,
+  { flags: { 'known-hosts': file }, io }: RecipientsContext,
   cluster: string,
   claims: ClaimedKeys['claims'],
 ): Promise<(string | undefined)[]> {
@@ -136,8 +136,8 @@ async function checkHosts(
 
 /** An agent that could choose between the clusters in the file would get the secret of one encrypted for the nodes of another. */
 function clusterOf(
-  { flags, io }: ReceiversContext,
-  all: readonly Receiver[],
+  { flags, io }: RecipientsContext,
+  all: readonly Recipient[],
   { cluster }: ClaimedKeys,
 ) {
   const named = flags['trust-domain'] || io.env['TSERF_TRUST_DOMAIN'];

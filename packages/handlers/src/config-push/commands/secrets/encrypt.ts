@@ -2,35 +2,35 @@ import { errorText } from '@tserf/agent/plugin';
 import type { RpcClient } from '@tserf/command';
 import { askPlugin, CommandError } from '@tserf/command';
 import type { ClaimedKeys, PushCommand } from '../../index.js';
-import { chooseReceivers, type ReceiversContext } from './choose-recipients.js';
-import { addReceivers, type Receiver, readReceivers, receiversFile } from './recipients-file.js';
+import { chooseRecipients, type RecipientsContext } from './choose-recipients.js';
+import { addRecipients, type Recipient, readRecipients, recipientsFile } from './recipients-file.js';
 
 const claimedSample = { cluster: '', claims: [{ node: '', key: '', proof: [''] }] };
 
-/** Encrypts a file for its confirmed receivers, and saves the new ones. */
+/** Encrypts a file for its confirmed recipients, and saves the new ones. */
 export async function encrypt(
-  context: ReceiversContext,
+  context: RecipientsContext,
   client: RpcClient,
-  { path, to }: Pick<Receiver, 'path' | 'to'>,
+  { path, to }: Pick<Recipient, 'path' | 'to'>,
   content: Uint8Array,
 ) {
   const request: PushCommand = { type: 'keys', resource: path, to };
   const claimed = await askPlugin<ClaimedKeys>(client, 'config-push', request, claimedSample);
-  const { known, added } = await chooseReceivers(context, { path, to }, claimed);
+  const { known, added } = await chooseRecipients(context, { path, to }, claimed);
   const keys = [...known, ...added].map(({ key }) => key);
   const { encryptSecret } = await import('../../secret/index.js');
   const secret = await encryptSecret(path, content, keys).catch((error) => {
     throw new CommandError(`cannot encrypt: ${errorText(error)}`);
   });
   // Only now, so that an invalid key is not saved.
-  await addReceivers(receiversFile(context.flags.recipients, context.io), added);
+  await addRecipients(recipientsFile(context.flags.recipients, context.io), added);
   return secret;
 }
 
 /** Rejects if the user has probably forgotten `-secret`. */
-export async function refuseKnownSecret({ flags, io }: ReceiversContext, path: string) {
-  // Plain files can be pushed without a readable home folder.
-  const receivers = await readReceivers(receiversFile(flags.recipients, io)).catch(() => []);
-  if (receivers.some((each) => each.path === path))
+export async function refuseKnownSecret({ flags, io }: RecipientsContext, path: string) {
+  // Plain files can be pushed without a readable home directory.
+  const recipients = await readRecipients(recipientsFile(flags.recipients, io)).catch(() => []);
+  if (recipients.some((each) => each.path === path))
     throw new CommandError(`${path} was a secret before: give -secret, or -secret=false`);
 }

@@ -5,8 +5,8 @@ import { errorCode, errorText } from '@tserf/agent/plugin';
 import type { Io, Patterns } from '@tserf/command';
 import { CommandError } from '@tserf/command';
 
-/** A line of the receivers file: a person has confirmed that this key may read the secrets for a path, a `-to` and a cluster. */
-export interface Receiver {
+/** A line of the recipients file: a person has confirmed that this key may read the secrets for a path, a `-to` and a cluster. */
+export interface Recipient {
   readonly node: string;
   readonly key: string;
   readonly path: string;
@@ -15,17 +15,17 @@ export interface Receiver {
 }
 
 /** `given` is the value of the flag `-recipients`. */
-export function receiversFile(given: string | undefined, { env }: Pick<Io, 'env'>): string {
+export function recipientsFile(given: string | undefined, { env }: Pick<Io, 'env'>): string {
   const folder = env['XDG_CONFIG_HOME'] || join(env['HOME'] || homedir(), '.config');
   return given || env['TSERF_RECIPIENTS'] || join(folder, 'tserf', 'recipients');
 }
 
 /** A missing file is empty. */
-export async function readReceivers(file: string): Promise<Receiver[]> {
+export async function readRecipients(file: string): Promise<Recipient[]> {
   return (await textOf(file)).split('\n').flatMap((line, index) => {
     if (/^\s*(#|$)/.test(line)) return [];
     try {
-      const { node, key, path, to, cluster }: Receiver = JSON.parse(line);
+      const { node, key, path, to, cluster }: Recipient = JSON.parse(line);
       const texts = [node, key, path, cluster, ...Object.values(to)];
       if (texts.every((text) => typeof text === 'string')) return { node, key, path, to, cluster };
     } catch {}
@@ -34,9 +34,9 @@ export async function readReceivers(file: string): Promise<Receiver[]> {
   });
 }
 
-export async function addReceivers(file: string, receivers: readonly Receiver[]): Promise<void> {
-  if (receivers.length === 0) return;
-  const lines = receivers.map((receiver) => `${JSON.stringify(receiver)}\n`);
+export async function addRecipients(file: string, recipients: readonly Recipient[]): Promise<void> {
+  if (recipients.length === 0) return;
+  const lines = recipients.map((recipient) => `${JSON.stringify(recipient)}\n`);
   if (/[^\n]$/.test(await textOf(file))) lines.unshift('\n');
   try {
     await mkdir(dirname(file), { recursive: true, mode: 0o700 });
