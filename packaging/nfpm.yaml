@@ -1,4 +1,4 @@
-# The .deb and the .rpm. tools/package.mjs runs nfpm in a folder with these files and the program in tserf/.
+# The .deb and the .rpm. tools/package.mjs runs nfpm in a directory with these files and the program in tserf/.
 name: tserf
 version: ${VERSION}
 arch: ${ARCH}
@@ -11,7 +11,7 @@ license: Apache-2.0
 section: net
 # For the official Node.js.
 depends: [libc6 (>= 2.28), libstdc++6 (>= 8)]
-# To sign orders.
+# To sign commands.
 recommends: [openssh-client]
 overrides: { rpm: { depends: [glibc >= 2.28, libstdc++ >= 8], recommends: [openssh-clients] } }
 contents:

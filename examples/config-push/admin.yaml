@@ -3,4 +3,4 @@ node_name: admin
 handlers:
   - use: "@tserf/handlers/config-push"
     with:
-      unsigned: true # only for trying it out: every member may give orders
+      unsigned: true # only for trying it out: every member may send commands

@@ -4,7 +4,7 @@ start_join: [10.0.0.5]
 handlers:
   - use: "@tserf/handlers/config-push"
     with:
-      unsigned: true # only for trying it out: every member may give orders
+      unsigned: true # only for trying it out: every member may send commands
       files: # what this node accepts; by default nothing
         - path: /etc/nginx/conf.d/*.conf
           reload: nginx -t && nginx -s reload # if it fails, the old file comes back

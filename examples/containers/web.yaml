@@ -3,7 +3,7 @@ tags: { role: web }
 handlers:
   - use: "@tserf/handlers/deploy"
     with:
-      unsigned: true # only for trying it out: every member may give orders
+      unsigned: true # only for trying it out: every member may send commands
       apps:
         example-shop: # also the name of the container
           image: 10.0.0.5:5000/shop # the version is the tag

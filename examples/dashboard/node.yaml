@@ -10,7 +10,7 @@ handlers:
         ROLE: tcp://127.0.0.1:9000
   - use: "@tserf/handlers/deploy"
     with:
-      unsigned: true # only for trying it out: every member may give orders
+      unsigned: true # only for trying it out: every member may send commands
       apps:
         shop:
           dir: /srv/shop

@@ -3,7 +3,7 @@ node_name: balancer
 handlers:
   - use: "@tserf/handlers/deploy"
     with:
-      unsigned: true # only for trying it out: every member may give orders
+      unsigned: true # only for trying it out: every member may send commands
   - use: "@tserf/handlers/load-balancer"
     with:
       select: { role: web }

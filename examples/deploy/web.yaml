@@ -4,7 +4,7 @@ start_join: [10.0.0.5]
 handlers:
   - use: "@tserf/handlers/deploy"
     with:
-      unsigned: true # only for trying it out: every member may give orders
+      unsigned: true # only for trying it out: every member may send commands
       apps:
         shop:
           dir: /srv/shop # /srv/shop/current is the release that runs

@@ -10,7 +10,7 @@ import {
 } from '@tserf/command';
 
 const permissionsFlag = list(
-  'RIGHTS',
+  'PERMISSIONS',
   'What the token allows, separated by commas: read (the default), monitor, event[:NAME], query[:NAME], respond[:NAME], tags[:NAME], plugin[:NAME], join, leave, force-leave, keys or all.',
 );
 
