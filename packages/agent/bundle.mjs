@@ -55,6 +55,7 @@ await build({
     'piscina',
     '@tserf/agent',
     '@tserf/aws-tools',
+    '@tserf/dashboard',
     '@tserf/docker-tools',
     '@tserf/handlers',
     '@tserf/rollout',

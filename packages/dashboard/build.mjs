@@ -1,25 +1,30 @@
-// Builds the files that the agent serves. Each also gets a compressed copy, so that the agent compresses nothing.
+// Bundles the page into dist/page. Each file also gets a gzipped copy, so that the server compresses nothing.
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import { build } from 'esbuild';
 
-rmSync('dist', { recursive: true, force: true });
+rmSync('dist/page', { recursive: true, force: true });
 await build({
-  entryPoints: ['src/index.html', 'src/icon.svg', 'src/page.tsx', 'src/page.css'],
+  entryPoints: [
+    'src/page/index.html',
+    'src/page/icon.svg',
+    'src/page/page.tsx',
+    'src/page/page.css',
+  ],
   loader: { '.html': 'copy', '.svg': 'copy' },
-  outdir: 'dist',
+  outdir: 'dist/page',
   bundle: true,
   minify: true,
   target: 'es2023',
   logLevel: 'warning',
 });
-for (const name of readdirSync('dist')) {
-  writeFileSync(`dist/${name}.gz`, gzipSync(readFileSync(`dist/${name}`), { level: 9 }));
+for (const name of readdirSync('dist/page')) {
+  writeFileSync(`dist/page/${name}.gz`, gzipSync(readFileSync(`dist/page/${name}`), { level: 9 }));
 }
 
-// The page contains these libraries, so it ships their licences.
-const licences = ['preact', '@preact/signals'].map((name) => {
+// The page contains these libraries, so it ships their licenses.
+const licenses = ['preact', '@preact/signals'].map((name) => {
   const file = new URL('../LICENSE', import.meta.resolve(name));
   return `${name}\n\n${readFileSync(file, 'utf8')}`;
 });
-writeFileSync('dist/LICENSES.txt', licences.join('\n'));
+writeFileSync('dist/page/LICENSES.txt', licenses.join('\n'));

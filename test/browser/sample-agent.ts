@@ -3,12 +3,12 @@ import { readFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
-import type { Change, Run } from '@tserf/client/http';
+import type { Change, Run } from '@tserf/dashboard/api';
 import type { Page } from 'playwright-core';
 import { onTestFinished } from 'vitest';
 import { type Sample, sampleCluster, sampleTime } from './sample-cluster.ts';
 
-export const builtPage = new URL('../../packages/dashboard/dist/', import.meta.url);
+export const builtPage = new URL('../../packages/dashboard/dist/page/', import.meta.url);
 
 export const pageFiles: Readonly<Record<string, string>> = {
   'index.html': 'text/html',

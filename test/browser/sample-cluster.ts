@@ -1,4 +1,4 @@
-import type { App, Detail, Entry, Node, Rollout, Run, State } from '@tserf/client/http';
+import type { App, Detail, Entry, Node, Rollout, Run, State } from '@tserf/dashboard/api';
 
 /** Everything that an agent can tell the page. */
 export interface Sample {

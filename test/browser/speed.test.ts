@@ -1,5 +1,5 @@
 import { statSync } from 'node:fs';
-import type { Entry } from '@tserf/client/http';
+import type { Entry } from '@tserf/dashboard/api';
 import type { Browser, Page } from 'playwright-core';
 import { expect, test } from 'vitest';
 import { builtPage, pageFiles, SampleAgent } from './sample-agent.ts';

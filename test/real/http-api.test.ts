@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { type App, detailSchema, historySchema, stateSchema } from '@tserf/client/http';
+import { type App, detailSchema, historySchema, stateSchema } from '@tserf/dashboard/api';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { eventually } from '../harness/eventually.ts';
 import { root } from '../harness/pages.ts';

@@ -62,4 +62,3 @@ export { diskUsage, fromDisk, removeFolder } from './system/disk.js';
 export { isDiskFull, writingTo } from './system/disk-full.js';
 export { CommandError, type CommandOptions, runCommand } from './system/processes/run-command.js';
 export { type JobOptions, runJob } from './system/processes/run-job.js';
-export type { RolloutReport } from './view/rollout-report.js';

@@ -50,6 +50,9 @@ export const refusals = {
  */
 export const handlersQuery = '_serf_tserf_handlers';
 
+/** Asks an agent for its problems, or for its log if the payload is `log`. */
+export const nodeQuery = '_serf_tserf_node';
+
 /** Asks agents with the setting `operators` who may give them orders. They answer with an `OperatorsReport` as JSON. */
 export const operatorsQuery = '_serf_tserf_operators';
 

@@ -3,6 +3,7 @@ import {
   eventResultsQuery,
   execQuery,
   handlersQuery,
+  nodeQuery,
   operatorsQuery,
 } from '@tserf/client/protocol';
 import type { Payload } from '@tserf/core';
@@ -12,9 +13,9 @@ import { scriptTokens } from '../auth/script-tokens.js';
 import type { Agent } from '../node/agent.js';
 import type { Service } from '../node/service.js';
 import { dataFolder } from '../system/data-dir.js';
-import { answerNodeQueries, nodeQuery } from '../view/node-report.js';
 import { collectServices } from './collect-services.js';
 import { Handlers, type HandlersConfig } from './handlers.js';
+import { answerNodeQueries } from './node-report.js';
 
 /** Runs the handlers of an agent. */
 export async function startHandlers(agent: Agent): Promise<Service> {

@@ -1,6 +1,6 @@
-import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { ServerResponse } from 'node:http';
 
-/** A request that cannot be carried out. The message is for the client. */
+/** A request that cannot be served. The client gets `status` and the body `{ "error": message }`. */
 export class HttpError extends Error {
   override readonly name = 'HttpError';
   readonly status: number;
@@ -11,52 +11,28 @@ export class HttpError extends Error {
   }
 }
 
-const bodyLimitBytes = 64 * 1_024;
-
-/** A client that has not read this much of a stream loses its connection. The state of 5,000 nodes fits in. */
-const unreadLimitBytes = 4 * 1_024 * 1_024;
-
-/** Forms of other websites cannot send this type of content. */
-export async function readBody(request: IncomingMessage): Promise<unknown> {
-  if (!/^application\/json\s*(;|$)/i.test(request.headers['content-type'] ?? ''))
-    throw new HttpError(415, 'send the header "Content-Type: application/json"');
-  let body = Buffer.alloc(0);
-  for await (const chunk of request.iterator({ destroyOnReturn: false })) {
-    body = Buffer.concat([body, chunk]);
-    if (body.length > bodyLimitBytes)
-      throw new HttpError(413, `the request has more than ${bodyLimitBytes} bytes`);
-  }
-  try {
-    return JSON.parse(body.toString());
-  } catch {
-    throw new HttpError(400, 'the request is not valid JSON');
-  }
+/** The status for an error. An app may have its own copy of `HttpError`, so `instanceof` would not work. */
+export function statusOf(error: unknown): number {
+  const isHttpError = error instanceof Error && error.name === 'HttpError';
+  return isHttpError ? (error as HttpError).status : 503;
 }
 
+/** Sends `value` as the whole response. */
 export function sendJson(response: ServerResponse, value: unknown, status = 200): void {
   response.writeHead(status, { 'content-type': 'application/json' });
   response.end(`${JSON.stringify(value)}\n`);
 }
 
-/** Sends a server-sent event. The first one begins the stream. */
-export function sendEvent(response: ServerResponse, event: string, data: unknown): void {
-  // Without the second header, nginx holds events back.
-  if (!response.headersSent)
-    response.writeHead(200, { 'content-type': 'text/event-stream', 'x-accel-buffering': 'no' });
-  if (response.writableLength > unreadLimitBytes) response.destroy();
-  else response.write(`event: ${event}\ndata: ${JSON.stringify(data)}\n\n`);
-}
-
-/** Resolves when the connection has ended. */
+/** Resolves when the connection is closed. */
 export function closed({ req: { socket } }: ServerResponse): Promise<void> {
   return new Promise((resolve) =>
     socket.destroyed ? resolve() : socket.once('close', () => resolve()),
   );
 }
 
-/** The same as a signal. */
-export function closing(response: ServerResponse): AbortSignal {
-  const ending = new AbortController();
-  void closed(response).then(() => ending.abort());
-  return ending.signal;
+/** A signal that is aborted when the connection is closed. */
+export function closeSignal(response: ServerResponse): AbortSignal {
+  const controller = new AbortController();
+  void closed(response).then(() => controller.abort());
+  return controller.signal;
 }

@@ -3,25 +3,27 @@ import { createServer } from 'node:http';
 import { type AddressInfo, createServer as createListener } from 'node:net';
 import {
   errorCode,
+  errorText,
   isLoopback,
   joinHostPort,
   parsePort,
   splitHostPort,
   systemErrorText,
 } from '@tserf/core/internal';
-import { Recorder } from '../history/recorder.js';
+import { logOf } from '../handlers/node-report.js';
 import type { Agent } from '../node/agent.js';
 import type { Service } from '../node/service.js';
 import { dataFolder } from '../system/data-dir.js';
 import { AgentStartError } from '../system/start-error.js';
+import type { HttpHost, StartHttpApp } from './app.js';
 import { Connections } from './connections.js';
-import { Site } from './site.js';
+import type { Site } from './site.js';
 
 /** Browsers try both addresses for `localhost` and its subdomains, so another user must not get the second one. */
 const otherLoopback: Readonly<Record<string, string>> = { '127.0.0.1': '::1', '::1': '127.0.0.1' };
 
-/** The dashboard, its interface, and the metrics. */
-export async function startHttp(agent: Agent): Promise<Service> {
+/** Opens the HTTP listener and mounts the app. The code that answers is loaded by the first request. */
+export async function startHttp(agent: Agent, startApp?: StartHttpApp): Promise<Service> {
   const { httpAddr } = agent.config;
   const server = createServer({ requestTimeout: 10_000, connectionsCheckingInterval: 10_000 });
   const connections = new Connections();
@@ -44,24 +46,58 @@ export async function startHttp(agent: Agent): Promise<Service> {
       throw startError(joinHostPort(other, port), cause);
     });
   const address = joinHostPort(host, port);
-  const recorder = new Recorder(dataFolder(agent.config), agent.local, agent.log);
-  agent.subscribe((event) => recorder.take(event));
-  const site = new Site(agent, recorder, connections, isLoopback(host));
-  server.on('request', async (request, response) => {
-    // Each connection has one request. The answers to further ones would never be sent.
+  const close = () => {
+    second.close();
+    server.close();
+    server.closeAllConnections();
+  };
+  const startingApp = (async () => startApp?.(hostOf(agent)))();
+  const loadSite = async () => {
+    const { Site } = await import('./site.js');
+    const app = await startingApp;
+    return new Site({ agent, app, connections, isOnLoopback: isLoopback(host) });
+  };
+  let site: Promise<Site> | undefined;
+  server.on('request', (request, response) => {
+    // Each connection has one request. The responses to pipelined ones would never be sent.
     if (response.socket === null) return;
-    await site.answer(request, response);
+    site ??= loadSite();
+    site.then(
+      (loaded) => loaded.answer(request, response),
+      () => response.destroy(),
+    );
+  });
+  const app = await startingApp.catch((cause) => {
+    close();
+    throw new AgentStartError('HTTP_FAILED', `Error starting the HTTP app: ${errorText(cause)}`, {
+      cause,
+    });
   });
   agent.log('INFO', `agent: HTTP at http://${address}`);
   return {
     stats: () => ({ http: { address } }),
     async stop() {
-      second.close();
-      server.close();
-      server.closeAllConnections();
-      site.stop();
-      await recorder.stop();
+      close();
+      await app?.stop?.();
     },
+  };
+}
+
+function hostOf(agent: Agent): HttpHost {
+  return {
+    dataDir: dataFolder(agent.config),
+    get local() {
+      return agent.local;
+    },
+    leaving: agent.leaving,
+    log: agent.log,
+    recentLog: () => logOf(agent),
+    members: () => agent.members(),
+    coordinate: (node) => agent.coordinate(node),
+    subscribe: (listener) => agent.subscribe(listener),
+    query: (name, payload, options) => agent.query(name, payload, options),
+    askAgents: (name, payload, options) => agent.askAgents(name, payload, options),
+    request: (handler, payload) => agent.request(handler, payload),
   };
 }
 

@@ -1,30 +1,37 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { errorText } from '@tserf/core/internal';
+import { queryAction } from '../auth/actions.js';
 import { Budget } from '../auth/budget.js';
-import type { Recorder } from '../history/recorder.js';
+import type { Rights } from '../auth/rights.js';
 import type { Agent } from '../node/agent.js';
-import { Api } from './api/api.js';
+import type { HttpApp, HttpClient } from './app.js';
 import type { Connections } from './connections.js';
-import { closing, HttpError, sendJson } from './exchange.js';
+import { closeSignal, HttpError, sendJson, statusOf } from './exchange.js';
 import { demand, hasLocalHost, refuseOtherSites, rightsOf, securityHeaders } from './guard.js';
-import { pageFiles, sendPageFile } from './page-files.js';
 
-/** A client that stops reading an answer loses its connection after this time. */
-const readingMs = 30_000;
+/** A client that stops reading a response is disconnected after this time. */
+const readTimeoutMs = 30_000;
 
-/** Checks each request, and passes it on by its path. */
+/** The paths that the agent serves itself. */
+const ownPaths = new Map([
+  ['/healthz', sendHealth],
+  ['/metrics', sendMetrics],
+]);
+
+interface SiteParts {
+  readonly agent: Agent;
+  readonly app: HttpApp | undefined;
+  readonly connections: Connections;
+  readonly isOnLoopback: boolean;
+}
+
+/** Guards and authenticates each request, and routes it by its path. */
 export class Site {
-  readonly #agent: Agent;
-  readonly #connections: Connections;
+  readonly #parts: SiteParts;
   readonly #budget = new Budget();
-  readonly #isOnLoopback: boolean;
-  readonly #api: Api;
 
-  constructor(agent: Agent, recorder: Recorder, connections: Connections, isOnLoopback: boolean) {
-    this.#agent = agent;
-    this.#api = new Api(agent, recorder, this.#budget);
-    this.#connections = connections;
-    this.#isOnLoopback = isOnLoopback;
+  constructor(parts: SiteParts) {
+    this.#parts = parts;
   }
 
   /** Never rejects. */
@@ -35,45 +42,54 @@ export class Site {
       await this.#route(request, response);
     } catch (error) {
       if (response.headersSent) return void response.destroy();
-      const status = error instanceof HttpError ? error.status : 503;
+      const status = statusOf(error);
       if (status === 401) response.setHeader('www-authenticate', 'Bearer');
       sendJson(response, { error: errorText(error) }, status);
     }
-    response.setTimeout(readingMs);
-  }
-
-  stop(): void {
-    this.#api.stop();
+    response.setTimeout(readTimeoutMs);
   }
 
   async #route(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const agent = this.#agent;
+    const { agent, app, connections, isOnLoopback } = this.#parts;
     const { headers, method, url = '' } = request;
-    const isLocal = this.#isOnLoopback && hasLocalHost(headers);
+    const isLocal = isOnLoopback && hasLocalHost(headers);
     if (!isLocal && agent.config.tokens.length === 0 && agent.config.rpcAuth === '')
       throw new HttpError(403, 'this agent has no tokens: use the address 127.0.0.1 or localhost');
     const [path = ''] = url.split('?');
-    const isApi = path.startsWith('/api/');
-    if (!isApi && method !== 'GET' && method !== 'HEAD') throw new HttpError(405, 'use GET');
-    const file = pageFiles.get(path);
-    if (file !== undefined) return sendPageFile(file, request, response);
+    const exchange = { path, request, response };
+    const serveOwn = ownPaths.get(path);
+    const isGet = method === 'GET' || method === 'HEAD';
+    if (serveOwn && !isGet) throw new HttpError(405, 'use GET');
+    if (!serveOwn && isGet && (await app?.servePublic?.(exchange))) return;
 
     refuseOtherSites(headers);
     const rights = rightsOf(agent.access, headers, isLocal);
-    this.#connections.assign(request.socket, rights.holder);
-    // Most requests make other members work.
-    const isReading = rights.isReadOnly || (method !== 'POST' && !rights.may('all'));
-    if (isReading && path !== '/healthz')
-      await this.#budget.clusterWide(rights.holder, closing(response));
-    if (isApi) return this.#api.answer(path, request, response, rights);
+    connections.assign(request.socket, rights.holder);
+    // Most requests cause work on other members.
+    const isRateLimited = rights.isReadOnly || (method !== 'POST' && !rights.may('all'));
+    if (isRateLimited && path !== '/healthz')
+      await this.#budget.clusterWide(rights.holder, closeSignal(response));
+    if (app && !serveOwn) return app.serve(exchange, this.#clientOf(rights, response));
     demand(rights, 'read');
-    if (path === '/healthz') return sendHealth(agent, response);
-    if (path === '/metrics') return sendMetrics(agent, response);
-    throw new HttpError(404, 'no such page: try /, /metrics, /healthz or /api/openapi.json');
+    if (!serveOwn) throw new HttpError(404, 'no such page: try /metrics or /healthz');
+    await serveOwn(agent, response);
+  }
+
+  #clientOf(rights: Rights, response: ServerResponse): HttpClient {
+    return {
+      name: rights.name,
+      hasPermission: (permission) => rights.may(permission),
+      hasPermissionForAnyName: (permission) => rights.maySome(permission),
+      denial: (permission) => rights.refusal(permission),
+      requirePermission: (permission) => demand(rights, permission),
+      requireQueryPermission: (name, options) =>
+        demand(rights, queryAction(name, undefined, options)),
+      withinBudget: (work) => this.#budget.local(rights.holder, closeSignal(response), work),
+    };
   }
 }
 
-function sendHealth({ local, leaving }: Agent, response: ServerResponse): void {
+async function sendHealth({ local, leaving }: Agent, response: ServerResponse): Promise<void> {
   response.writeHead(leaving.aborted ? 503 : 200, { 'content-type': 'text/plain; charset=utf-8' });
   response.end(leaving.aborted ? `${local.name} is leaving the cluster\n` : 'ok\n');
 }

@@ -6,6 +6,7 @@ import type { Layer } from '../config/origin.js';
 import { joinListed } from '../discovery/providers/join-listed.js';
 import { hasEnded, retryJoin } from '../discovery/retry-join.js';
 import { isPlugin } from '../handlers/handler-config.js';
+import type { StartHttpApp } from '../http/app.js';
 import type { Agent } from '../node/agent.js';
 import { guardProcess } from '../plugins/process-guard.js';
 import { RpcListener } from '../rpc/rpc-listener.js';
@@ -38,6 +39,7 @@ export interface AgentProcessParts {
   readonly stdout: TextSink;
   readonly stderr: TextSink;
   readonly signals: SignalQueue;
+  readonly httpApp?: StartHttpApp | undefined;
   /** The RPC port, if it is open already. */
   readonly rpcListener: RpcListener | undefined;
   /** Whether plugins may be kept from ending the process. */
@@ -49,6 +51,7 @@ export class AgentProcess {
   readonly #flags: AgentFlags;
   readonly #console: Console;
   readonly #signals: SignalQueue;
+  readonly #httpApp: StartHttpApp | undefined;
   readonly #stopRetrying = new AbortController();
   /** Aborted when a signal ends the start. Nothing more is written about the start then. */
   readonly #abandoned = new AbortController();
@@ -60,10 +63,19 @@ export class AgentProcess {
   readonly #ownsProcess: boolean;
   #endGuard: (() => void) | undefined;
 
-  constructor({ flags, stdout, stderr, signals, rpcListener, ownsProcess }: AgentProcessParts) {
+  constructor({
+    flags,
+    stdout,
+    stderr,
+    signals,
+    httpApp,
+    rpcListener,
+    ownsProcess,
+  }: AgentProcessParts) {
     this.#flags = flags;
     this.#console = new Console(stdout);
     this.#signals = signals;
+    this.#httpApp = httpApp;
     this.#rpcListener = rpcListener;
     this.#ownsProcess = ownsProcess;
     signals.onMetricsRequest = () => {
@@ -111,6 +123,7 @@ export class AgentProcess {
       this.#console.output('Starting Serf agent...');
       this.#starting = startAgent(config, {
         onLog: (record) => this.#log(record),
+        httpApp: this.#httpApp,
         rpcListener,
       });
       const agent = await this.#starting;

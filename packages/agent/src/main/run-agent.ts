@@ -1,3 +1,4 @@
+import type { StartHttpApp } from '../http/app.js';
 import { RpcListener } from '../rpc/rpc-listener.js';
 import type { AgentFlags } from './config/flags.js';
 import { settings } from './config/settings.js';
@@ -10,6 +11,8 @@ export interface RunOptions {
   readonly stdout: TextSink;
   /** The metrics that SIGUSR1 asks for. */
   readonly stderr: TextSink;
+  /** Serves the HTTP paths other than `/metrics` and `/healthz`, for example `startDashboard` of `@tserf/dashboard`. */
+  readonly httpApp?: StartHttpApp | undefined;
   /**
    * Default: the signals of this process. The process then belongs to the agent: it is called `tserf`, and its signals
    * stay handled until it exits, so that a late one cannot change the exit code.

@@ -1,12 +1,18 @@
+import type { StartHttpApp } from '../http/app.js';
 import type { Agent } from '../node/agent.js';
 import { isProviderAddress } from '../node/provider-address.js';
 import type { Service } from '../node/service.js';
 import type { AgentConfig } from './config/agent-config.js';
 
+/** What the caller of `startAgent` contributes to the services. */
+interface ServiceParts {
+  readonly httpApp: StartHttpApp | undefined;
+}
+
 interface ServiceEntry {
   readonly isEnabled: (config: AgentConfig) => boolean;
   /** Loads the code of the service and returns the function that starts it. */
-  readonly load: () => Promise<(agent: Agent) => Service | Promise<Service>>;
+  readonly load: (parts: ServiceParts) => Promise<(agent: Agent) => Service | Promise<Service>>;
 }
 
 /**
@@ -29,7 +35,10 @@ export const services: readonly ServiceEntry[] = [
   },
   {
     isEnabled: ({ httpAddr }) => httpAddr !== '',
-    load: async () => (await import('../http/http-service.js')).startHttp,
+    async load({ httpApp }) {
+      const { startHttp } = await import('../http/http-service.js');
+      return (agent) => startHttp(agent, httpApp);
+    },
   },
   {
     isEnabled: () => true,

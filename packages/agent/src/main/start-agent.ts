@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import type { Logger } from '@tserf/core';
 import { KeyringFileError, readKeyringFile } from '@tserf/core/internal';
+import type { StartHttpApp } from '../http/app.js';
 import { Agent } from '../node/agent.js';
 import { EventLoop } from '../node/events/event-loop.js';
 import { LocalTags } from '../node/tags/local-tags.js';
@@ -22,6 +23,8 @@ export interface AgentOptions extends Partial<AgentConfig> {
 export interface StartOptions {
   /** Called for every log record of every level. */
   readonly onLog?: ((record: LogRecord) => void) | undefined;
+  /** Serves the HTTP paths other than `/metrics` and `/healthz`, for example `startDashboard` of `@tserf/dashboard`. */
+  readonly httpApp?: StartHttpApp | undefined;
   /** The RPC port, if it is open already. */
   readonly rpcListener?: RpcListener | undefined;
 }
@@ -41,6 +44,7 @@ export async function startAgent(
   options: AgentOptions,
   {
     onLog,
+    httpApp,
     rpcListener = new RpcListener(options.rpcAddr ?? defaultConfig.rpcAddr),
   }: StartOptions = {},
 ): Promise<Agent> {
@@ -66,7 +70,7 @@ export async function startAgent(
         { onEvent: (event) => events.take(event), logger: engineLogger(log) },
       ),
       // The code of the services is loaded while the engine's thread starts.
-      ...services.filter(({ isEnabled }) => isEnabled(config)).map(({ load }) => load()),
+      ...services.filter(({ isEnabled }) => isEnabled(config)).map(({ load }) => load({ httpApp })),
     ]);
     agent = new Agent({ config, logs, log, events, tags, cluster, rpcListener });
     for (const start of starts) agent.addService(await start(agent));

@@ -4,7 +4,6 @@ import { get } from 'node:http';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { Recorder } from '../../src/history/recorder.js';
 import { httpProblems } from '../../src/http/check-settings.js';
 import type { Settings } from '../../src/main/config/agent-config.js';
 import { follow, serve, tokens } from './served-agent.js';
@@ -76,19 +75,18 @@ test('only programs with the token get an answer', async () => {
   expect((await ask('/metrics', { authorization: 'Bearer reader' })).status).toBe(200);
 });
 
-test('other websites and proxies cannot send an event', async () => {
+test('other websites and proxies do not reach the app', async () => {
   const { request } = await serve();
   const cases: [Record<string, string>, number][] = [
     [{ origin: 'https://evil.example' }, 403],
     [{ origin: 'http://127.0.0.1:1' }, 403],
     [{ origin: 'null' }, 403],
     [{ 'sec-fetch-site': 'cross-site' }, 403],
-    [{ 'content-type': 'text/plain;application/json' }, 415],
     [{ 'x-forwarded-for': '203.0.113.7' }, 401],
   ];
 
   for (const [headers, status] of cases) {
-    const response = await request('/api/event', { name: 'restart' }, headers);
+    const response = await request('/private', {}, headers);
 
     expect(response.status, JSON.stringify(headers)).toBe(status);
     expect(response.headers.get('content-security-policy')).toContain("default-src 'none'");
@@ -96,25 +94,43 @@ test('other websites and proxies cannot send an event', async () => {
   }
 });
 
-test('searches of the history are short, and run one at a time for each token', async () => {
-  const { ask } = await serve();
-  const steps: string[] = [];
-  using _ = vi.spyOn(Recorder.prototype, 'lines').mockImplementation(async () => {
-    steps.push('begin');
-    await new Promise((resolve) => setTimeout(resolve, 100));
-    steps.push('end');
-    return [];
+test('an app gets only authenticated requests, except for its public files', async () => {
+  const { ask } = await serve({ tokens });
+
+  expect(await ask('/public')).toEqual({ status: 200, text: 'public' });
+  expect((await ask('/private')).status).toBe(401);
+  expect(await ask('/private', { authorization: 'Bearer reader' })).toMatchObject({
+    status: 403,
+    text: expect.stringContaining('monitor'),
   });
+  expect((await ask('/private', { authorization: 'Bearer ci' })).text).toContain("token 'ci'");
+});
 
-  await Promise.all([ask('/api/history?kind=node'), ask('/api/history?kind=event')]);
+test("the status of an app's error is kept, whichever copy of HttpError it uses", async () => {
+  const error = Object.assign(new Error('gone'), { name: 'HttpError', status: 410 });
+  const { ask } = await serve({}, () => ({ serve: () => Promise.reject(error) }));
 
-  expect(steps).toEqual(['begin', 'end', 'begin', 'end']);
-  expect((await ask(`/api/history?text=${'e+'.repeat(1_000)}`)).status).toBe(400);
+  expect(await ask('/')).toEqual({ status: 410, text: '{"error":"gone"}\n' });
+});
+
+test('an agent without http_addr does not start its app', async () => {
+  const startApp = vi.fn();
+
+  await serve({ httpAddr: '' }, startApp);
+
+  expect(startApp).not.toHaveBeenCalled();
+});
+
+test('an agent whose app cannot start does not start', async () => {
+  await expect(serve({}, () => Promise.reject(new Error('no disk')))).rejects.toMatchObject({
+    code: 'HTTP_FAILED',
+    message: 'Error starting the HTTP app: no disk',
+  });
 });
 
 test('idle connections of strangers keep no client out, and end no stream of another', async () => {
   const { address, ask, request } = await serve({ tokens });
-  const stream = follow(await request('/api/changes', undefined, { authorization: 'Bearer ci' }));
+  const stream = follow(await request('/stream', undefined, { authorization: 'Bearer ci' }));
 
   for (let count = 0; count < 150; count += 1)
     await once(
@@ -133,7 +149,7 @@ test.each([
 ])('a client that sends many %s loses its connection', async (_, header, piece) => {
   const { address } = await serve();
   const socket = connect(Number(new URL(address).port), '127.0.0.1');
-  socket.write(`GET /api/changes HTTP/1.1\r\nHost: localhost\r\n${header}\r\n`);
+  socket.write(`GET /stream HTTP/1.1\r\nHost: localhost\r\n${header}\r\n`);
   expect(String(await once(socket, 'data'))).toContain('200 OK');
 
   socket.write(piece.repeat(200) + (header && '0\r\n\r\n'));

@@ -6,6 +6,7 @@ import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
 import { onTestFinished } from 'vitest';
 import type { TokenSettings } from '../../src/auth/token-schema.js';
+import { closed, type HttpApp, type StartHttpApp, sendJson } from '../../src/http.js';
 import { type AgentOptions, startAgent } from '../../src/main/start-agent.js';
 
 /** Each token is its own name. */
@@ -20,17 +21,37 @@ export function temporaryFolder(): string {
   return folder;
 }
 
-/** Starts an agent with HTTP, until the end of the test. */
-export async function serve(options: Partial<AgentOptions> = {}) {
-  const agent = await startAgent({
-    node: 'web-1',
-    profile: 'local',
-    dataDir: temporaryFolder(),
-    bind: { host: '127.0.0.1', port: 0 },
-    rpcAddr: '127.0.0.1:0',
-    httpAddr: '127.0.0.1:0',
-    ...options,
-  });
+const testApp: HttpApp = {
+  async servePublic({ path, response }) {
+    if (path === '/public') response.end('public');
+    return path === '/public';
+  },
+  async serve({ path, response }, client) {
+    client.requirePermission('monitor');
+    if (path !== '/stream') return sendJson(response, client.name);
+    const timer = setInterval(() => response.write('data: {}\n\n'), 100);
+    await closed(response);
+    clearInterval(timer);
+  },
+};
+
+/** Starts an agent with HTTP. It stops when the test finishes. */
+export async function serve(
+  options: Partial<AgentOptions> = {},
+  httpApp: StartHttpApp = () => testApp,
+) {
+  const agent = await startAgent(
+    {
+      node: 'web-1',
+      profile: 'local',
+      dataDir: temporaryFolder(),
+      bind: { host: '127.0.0.1', port: 0 },
+      rpcAddr: '127.0.0.1:0',
+      httpAddr: '127.0.0.1:0',
+      ...options,
+    },
+    { httpApp },
+  );
   onTestFinished(() => agent.shutdown());
   const address = `http://127.0.0.1:${(await agent.stats())['http']?.['address']?.split(':')[1]}`;
   const request = (path: string, body?: object, headers: Record<string, string> = {}) =>
@@ -42,9 +63,7 @@ export async function serve(options: Partial<AgentOptions> = {}) {
     const response = await request(path, undefined, headers);
     return { status: response.status, text: await response.text() };
   };
-  const json = async (path: string, headers: Record<string, string> = {}) =>
-    JSON.parse((await ask(path, headers)).text);
-  return { agent, address, request, ask, json };
+  return { agent, address, request, ask };
 }
 
 /** Collects the data of server-sent events. */

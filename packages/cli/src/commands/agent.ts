@@ -31,6 +31,11 @@ export const command = defineCommand({
     const { runAgent } = await import('@tserf/agent/run');
     const { stdout, stderr } = context.io;
     context.io.outliveOutput();
-    return runAgent({ flags: agentFlags(context), stdout, stderr });
+    return runAgent({
+      flags: agentFlags(context),
+      stdout,
+      stderr,
+      httpApp: async (host) => (await import('@tserf/dashboard')).startDashboard(host),
+    });
   },
 });

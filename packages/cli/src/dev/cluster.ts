@@ -169,6 +169,7 @@ export function startInProcess(use: string | undefined): StartDevAgent {
         httpAddr: httpPort === undefined ? '' : `${HOST}:${httpPort}`,
       },
       {
+        httpApp: async (host) => (await import('@tserf/dashboard')).startDashboard(host),
         onLog({ level, text }) {
           if (level !== 'DEBUG' && isOfPlugin(text)) onLog(text.replace('agent: ', ''));
         },

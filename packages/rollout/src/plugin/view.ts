@@ -1,9 +1,9 @@
-import type { RolloutReport } from '@tserf/agent/plugin';
 import { nodeCount } from '../coordinator/plan.js';
 import type { Progress } from '../coordinator/rollout.js';
 import type { Engine } from '../engine/engine.js';
 import type { ResourceState } from '../protocol/messages.js';
 import type { Spec } from '../protocol/spec.js';
+import type { RolloutReport } from '../protocol/view.js';
 
 type Resource = RolloutReport['items'][number];
 
@@ -14,14 +14,16 @@ const limits = { outputs: 3, reasonCharacters: 500 };
 export async function viewOf(engine: Engine): Promise<RolloutReport> {
   const { resources: states = [] } = await engine.answer({ type: 'status' });
   const { history } = await engine.answer({ type: 'history', sinceMs: 0 });
-  const resources = engine.overview.map(async ({ resource, newest, progress }): Promise<Resource[]> => {
-    const isForgotten = newest !== undefined && newest.content === undefined;
-    if (isForgotten && (progress?.beganMs ?? 0) < newest.atMs) return [];
-    const state = states.find((each) => each.resource === resource);
-    const spec = newest && !isForgotten ? await specOf(newest, engine) : undefined;
-    const rollout = progress && rolloutOf(progress);
-    return [{ name: resource, here: state && hereOf(state), spec: spec, rollout }];
-  });
+  const resources = engine.overview.map(
+    async ({ resource, newest, progress }): Promise<Resource[]> => {
+      const isForgotten = newest !== undefined && newest.content === undefined;
+      if (isForgotten && (progress?.beganMs ?? 0) < newest.atMs) return [];
+      const state = states.find((each) => each.resource === resource);
+      const spec = newest && !isForgotten ? await specOf(newest, engine) : undefined;
+      const rollout = progress && rolloutOf(progress);
+      return [{ name: resource, here: state && hereOf(state), spec: spec, rollout }];
+    },
+  );
   return { items: (await Promise.all(resources)).flat(), lastEnded: history?.at(-1)?.id };
 }
 

@@ -1,0 +1,79 @@
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { ClusterEvent, Coordinate, Query, QueryOptions, SerfMember } from '@tserf/core';
+import type { Action } from '../auth/rights.js';
+import type { Log } from '../system/log/log-record.js';
+
+/**
+ * Creates the app of an agent. The agent calls it once, when its HTTP listener is open and before it joins a cluster. An agent
+ * without `http_addr` never calls it. If it rejects, the agent does not start.
+ */
+export type StartHttpApp = (host: HttpHost) => HttpApp | Promise<HttpApp>;
+
+/**
+ * Serves the HTTP paths other than `/metrics` and `/healthz`.
+ *
+ * The agent sets the security headers, limits connections, rejects requests from other websites, authenticates the client and
+ * enforces its rate limit. The app checks permissions. If one of its functions throws an `HttpError`, the client gets that
+ * status; any other error becomes status 503.
+ */
+export interface HttpApp {
+  /**
+   * Called for each `GET` or `HEAD` before authentication, so it must serve nothing but static files. Resolves to false if the
+   * path is not public.
+   */
+  servePublic?(exchange: HttpExchange): Promise<boolean>;
+  /** Serves a request from an authenticated client. Resolves when the response is complete. */
+  serve(exchange: HttpExchange, client: HttpClient): Promise<void>;
+  /** Called when the agent shuts down, after all connections were closed. */
+  stop?(): Promise<void>;
+}
+
+export interface HttpExchange {
+  /** The URL without its query string, not decoded. */
+  readonly path: string;
+  readonly request: IncomingMessage;
+  readonly response: ServerResponse;
+}
+
+/** The sender of a request. Its permissions are live: they shrink when its token expires or the configuration is reloaded. */
+export interface HttpClient {
+  /** Names the client in messages, for example `token 'ci'`. */
+  readonly name: string;
+  hasPermission(permission: Action): boolean;
+  /** Whether the client has a permission such as `event` for at least one name. */
+  hasPermissionForAnyName(permission: Action): boolean;
+  /** The message for a client that lacks the permission. */
+  denial(permission: Action): string;
+  /** @throws {HttpError} With status 403 if the client lacks the permission. */
+  requirePermission(permission: Action): void;
+  /** @throws {HttpError} With status 403 if an RPC client with the same token could not send this query. */
+  requireQueryPermission(name: string, options: Pick<QueryOptions, 'filterTags'>): void;
+  /** Runs CPU-heavy work within the token's share of the main thread. Rejects if the client disconnects while it waits. */
+  withinBudget<Result>(work: () => Promise<Result>): Promise<Result>;
+}
+
+/** What an app can use of its agent. None of these functions checks permissions. */
+export interface HttpHost {
+  /** This node's directory below `data_dir`. It may not exist yet. */
+  readonly dataDir: string;
+  /** This node, as the other members see it now. */
+  readonly local: SerfMember;
+  /** Aborted when this node starts to leave the cluster or shuts down. */
+  readonly leaving: AbortSignal;
+  /** Writes to the agent's log. */
+  readonly log: Log;
+  /** The last 100 lines of the agent's log at level INFO and above, oldest first. */
+  recentLog(): string[];
+  /** All members of any status, this node included. */
+  members(): readonly SerfMember[];
+  /** A member's network coordinate, if it is known. Rejects if coordinates are disabled. */
+  coordinate(node: string): Promise<Coordinate | undefined>;
+  /** Calls `listener` for every event, until the returned function is called. */
+  subscribe(listener: (event: ClusterEvent) => void): () => void;
+  /** Sends a query as `tserf query` does. */
+  query(name: string, payload: Uint8Array | undefined, options: QueryOptions): Promise<Query>;
+  /** Sends an internal query, which is not logged. */
+  askAgents(name: string, payload: string | undefined, options: QueryOptions): Promise<Query>;
+  /** Sends a request to a plugin of this agent. */
+  request(handler: string, payload: Uint8Array | undefined): Promise<Uint8Array | undefined>;
+}

@@ -1,0 +1,42 @@
+import { signal } from '@preact/signals';
+import type { App, Change, Node, Run, State } from '../../api/schemas.js';
+import { naturalOrder } from '../model/words.js';
+
+// Each part of the agent's state is a signal of its own, so that a change draws only what depends on it.
+
+/** The name of the agent's node. Empty until the agent has answered. */
+export const ownName = signal('');
+/** Sorted by name. */
+export const nodes = signal<readonly Node[]>([]);
+export const apps = signal<readonly App[]>([]);
+export const lastRun = signal<Run | undefined>(undefined);
+export const refusals = signal<State['refusals']>({});
+export const isComplete = signal(false);
+/** The time by the agent's clock: ages are right even if the browser's clock is wrong. */
+export const now = signal(0);
+/** When the agent sent its last message. */
+export const heardAt = signal(0);
+export const connection = signal<'connecting' | 'live' | 'lost' | 'needs token'>('connecting');
+
+/** Takes the whole state, with which each connection begins, or a change. */
+export function update(message: State | Change): void {
+  if ('self' in message) {
+    ownName.value = message.self;
+    refusals.value = message.refusals;
+    nodes.value = sorted(message.nodes);
+  } else if (message.nodes || message.removed) {
+    const all = [...nodes.value, ...(message.nodes ?? [])];
+    const byName = new Map(all.map((node) => [node.name, node]));
+    const hasNewNames = byName.size > nodes.value.length;
+    for (const name of message.removed ?? []) byName.delete(name);
+    nodes.value = hasNewNames ? sorted([...byName.values()]) : [...byName.values()];
+  }
+  if (message.apps) apps.value = message.apps;
+  if (message.runs) lastRun.value = message.runs[0];
+  isComplete.value = message.isComplete;
+  heardAt.value = message.at;
+  now.value = message.at;
+  connection.value = 'live';
+}
+
+const sorted = (all: readonly Node[]) => all.toSorted((a, b) => naturalOrder(a.name, b.name));

@@ -1,0 +1,105 @@
+import { useEffect, useRef, useState } from 'preact/hooks';
+import type { Run } from '../../api/schemas.js';
+import { hasTwoColumns } from '../browser/media.js';
+import { failed, namesOf } from '../model/members.js';
+import { capital, latency, share } from '../model/words.js';
+import { Button } from '../parts/controls.js';
+import { Marked } from '../parts/marks.js';
+import { NodeLink, NodeLinks, Output } from '../parts/text.js';
+
+const pageSize = 50;
+
+/** The answers to a query, or the confirmations of an event, in the order of their arrival. */
+export function Answers({ run, onClose }: { run: Run; onClose: () => void }) {
+  const [limit, setLimit] = useState(pageSize);
+  const section = useRef<HTMLElement>(null);
+  const isQuery = run.kind === 'query';
+  const rows = isQuery ? run.answers : run.confirmed.map((each) => ({ ...each, text: 'received' }));
+  const total = Math.max(run.targets.length, rows.length);
+  useEffect(() => {
+    if (!hasTwoColumns.value) section.current?.scrollIntoView();
+  }, [run.id, rows.length > 0]);
+  return (
+    <section class="stack answers" ref={section} aria-label="Answers">
+      <p class="large" role="status">
+        {capital(share(rows.length, total))} {isQuery ? 'answered' : 'received it'}
+        {rows.length > 0 && ` within ${latency(rows.at(-1)?.ms)}`}.
+      </p>
+      <div class="meter">
+        <i class="updating" style={{ width: `${(100 * rows.length) / (total || 1)}%` }} />
+      </div>
+      <Missing run={run} heard={new Set(rows.map(({ node }) => node))} />
+      <p class="quiet">
+        {failed.value.length > 0 && Object.keys(run.to).length === 0 && (
+          <>
+            Failed nodes are left out: <NodeLinks names={namesOf(failed.value)} />.{' '}
+          </>
+        )}
+        <Button look="link" onClick={onClose}>
+          {isQuery ? 'Other questions' : 'Other events'}
+        </Button>
+      </p>
+      {rows.length > 0 && (
+        <table class="table">
+          <thead>
+            <tr>
+              <th>Node</th>
+              <th>Answer</th>
+              <th class="number">After</th>
+            </tr>
+          </thead>
+          <tbody>
+            {rows.slice(0, limit).map(({ node, text, ms }) => (
+              <tr key={node}>
+                <td>
+                  <NodeLink name={node} />
+                </td>
+                <td class="answer">{text}</td>
+                <td class="number quiet">{latency(ms)}</td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      )}
+      {rows.length > limit && (
+        <Button onClick={() => setLimit(limit + 2 * pageSize)}>Show more</Button>
+      )}
+    </section>
+  );
+}
+
+/** The targets that have not been heard, and the likely reason. */
+function Missing({ run, heard }: { run: Run; heard: ReadonlySet<string> }) {
+  const missing = run.targets.filter((name) => !heard.has(name));
+  if (missing.length === 0) return null;
+  if (!run.isOver)
+    return (
+      <Marked mark="updating">
+        Waiting for <NodeLinks names={missing} />…
+      </Marked>
+    );
+  const confirmed = new Set(run.confirmed.map(({ node }) => node));
+  const { silent, unreached } = Object.groupBy(missing, (name) =>
+    confirmed.has(name) ? 'silent' : 'unreached',
+  );
+  return (
+    <>
+      {unreached && (
+        <Marked mark="problem">
+          <NodeLinks names={unreached} /> did not confirm it.
+        </Marked>
+      )}
+      {silent && (
+        <Marked mark="hollow">
+          <NodeLinks names={silent} /> received the question, but no handler answered.
+        </Marked>
+      )}
+      {silent && heard.size === 0 && (
+        <>
+          <p>To answer it, add a handler to the configuration of a node:</p>
+          <Output>{`event_handlers:\n  - query:${run.name}=./answer.sh`}</Output>
+        </>
+      )}
+    </>
+  );
+}

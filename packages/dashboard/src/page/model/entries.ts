@@ -1,0 +1,65 @@
+import type { Entry } from '../../api/schemas.js';
+import type { MarkName } from './marks.js';
+import { releaseName } from './rollouts.js';
+import { capital, count, listed } from './words.js';
+
+/** The mark of an entry, and the parts of its sentence: texts, and lists of nodes. */
+type Story = readonly [MarkName, ...(string | readonly string[])[]];
+
+export function storyOf(entry: Entry): Story {
+  const { kind, type, name, nodes } = entry;
+  if (type === 'dropped') return ['hollow', 'Too much happened to record all of it'];
+  if (kind === 'release') return releaseStory(entry);
+  if (kind !== 'node') return [kind, `${capital(kind)} “${name}” ${type}`];
+  switch (type) {
+    case 'started':
+      return ['up', 'The agent on ', nodes, ' started'];
+    case 'returned':
+      return ['up', nodes, ' came back'];
+    case 'failed':
+      return ['failed', nodes, ' failed'];
+    case 'left':
+      return ['hollow', nodes, ' left'];
+    case 'removed':
+      return ['hollow', nodes, ` ${nodes.length === 1 ? 'was' : 'were'} removed from the list`];
+    case 'tags':
+      return ['up', nodes, ' got new tags'];
+    case 'down':
+      return ['problem', `${name} went down on `, nodes];
+    case 'up':
+      return ['up', `${name} is up again on `, nodes];
+    default:
+      return ['up', nodes, ` ${type}`];
+  }
+}
+
+function releaseStory({ type, name = '', version, action = 'update', nodes }: Entry): Story {
+  const update = name.startsWith('/') ? 'Push of' : 'Deploy of';
+  const actions = { update, rollback: 'Rollback to', reconcile: 'Reconciliation to' };
+  const what = `${actions[action]} ${releaseName(name, version)}`;
+  if (type === 'started') return ['updating', `${what} started`];
+  if (type === 'interrupted') return ['problem', `${what} was interrupted`];
+  if (type === 'failed') return ['problem', `${what} failed`];
+  return ['done', `${what} succeeded`, nodes.length > 0 ? ` on ${count(nodes.length)}` : ''];
+}
+
+export const markOf = (entry: Entry) => storyOf(entry)[0];
+
+/** The sentence of an entry, without links. */
+export function entryText(entry: Entry): string {
+  const [, ...parts] = storyOf(entry);
+  return parts.flatMap((part) => (typeof part === 'string' ? part : listed(part))).join('');
+}
+
+const searchTexts = new WeakMap<Entry, string>();
+
+/** Whether a word in lower case occurs anywhere in an entry. */
+export function entryHas(entry: Entry, word: string): boolean {
+  const text =
+    searchTexts.get(entry) ??
+    [entryText(entry), entry.by, ...entry.nodes, ...Object.values(entry.facts)]
+      .join('\n')
+      .toLowerCase();
+  searchTexts.set(entry, text);
+  return text.includes(word);
+}

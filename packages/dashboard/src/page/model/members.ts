@@ -1,0 +1,90 @@
+import { computed } from '@preact/signals';
+import type { App, AppNode, Node, Problem } from '../../api/schemas.js';
+import { apps, nodes } from '../agent/state.js';
+import type { MarkName } from './marks.js';
+import { failuresOf, releaseName, runningRollout } from './rollouts.js';
+
+/** A node, together with what the apps say about it. */
+export interface Member extends Node {
+  readonly mark: MarkName;
+  /** Its problems, in a few words each. */
+  readonly troubles: readonly string[];
+  readonly releases: readonly { readonly app: App; readonly here: AppNode }[];
+}
+
+/** The word for each mark that a node can have. */
+export const stateWord = (mark: MarkName) => (mark === 'hollow' ? 'left' : mark);
+
+const releasesByNode = computed(() => {
+  const all = apps.value.flatMap((app) => app.nodes.map((here) => ({ app, here })));
+  return Map.groupBy(all, ({ here }) => here.name);
+});
+
+const failuresByNode = computed(() => {
+  const all = apps.value.flatMap((app) => {
+    const rollout = runningRollout(app);
+    if (!rollout) return [];
+    const text = `${releaseName(app.name, rollout.version)} failed`;
+    return failuresOf(rollout).map(({ name }) => ({ name, text }));
+  });
+  return Map.groupBy(all, ({ name }) => name);
+});
+
+/** Sorted by name. */
+export const members = computed(() => nodes.value.map(memberOf));
+export const membersByName = computed(
+  () => new Map(members.value.map((each) => [each.name, each])),
+);
+export const living = computed(() => members.value.filter(({ status }) => status === 'alive'));
+/** The last one to fail comes first. */
+export const failed = computed(() =>
+  members.value
+    .filter(({ status }) => status === 'failed')
+    .sort((a, b) => (b.since ?? 0) - (a.since ?? 0)),
+);
+
+export const namesOf = (all: readonly { readonly name: string }[]) => all.map(({ name }) => name);
+
+function memberOf(node: Node): Member {
+  const releases = releasesByNode.value.get(node.name) ?? [];
+  const failures = failuresByNode.value.get(node.name) ?? [];
+  const troubles = [...failures.map(({ text }) => text), ...node.problems.map(problemText)];
+  let mark: MarkName = 'up';
+  if (node.status !== 'alive') mark = node.status === 'failed' ? 'failed' : 'hollow';
+  else if (troubles.length > 0) mark = 'problem';
+  else if (releases.some(({ here }) => here.state === 'changing')) mark = 'updating';
+  return { mark, troubles, releases, ...node };
+}
+
+export function problemText({ kind, name }: Problem): string {
+  if (kind === 'service') return `${name} is down`;
+  return kind === 'handler' ? `handler ${name} fails` : `${name} is out of sync`;
+}
+
+/** `shop 2.8.0, haproxy.cfg 41` */
+export const releasesText = ({ releases }: Member) =>
+  releases
+    .flatMap(({ app, here }) => (here.version ? releaseName(app.name, here.version) : []))
+    .join(', ');
+
+/** The estimate that `tserf rtt` prints (protocol/coordinates §5). Unknown until both nodes have been measured. */
+export function roundTripMs(from: Node | undefined, to: Node): number | undefined {
+  const a = from?.coordinate;
+  const b = to.coordinate;
+  if (!a || !b) return undefined;
+  const squares = a.vec.reduce((sum, part, index) => sum + (part - (b.vec[index] ?? 0)) ** 2, 0);
+  const raw = Math.sqrt(squares) + a.height + b.height;
+  const adjusted = raw + a.adjustment + b.adjustment;
+  const ms = 1_000 * (adjusted > 0 ? adjusted : raw);
+  return ms > 0 && Number.isFinite(ms) ? ms : undefined;
+}
+
+/** Those of `others` whose distance is known. */
+export const distancesFrom = (from: Member, others: readonly Member[]) =>
+  others.flatMap((member) => {
+    const ms = roundTripMs(from, member);
+    return ms === undefined || member === from ? [] : { member, ms };
+  });
+
+export const hostAndPort = ({ address, port }: Pick<Node, 'address' | 'port'>) =>
+  `${address.includes(':') ? `[${address}]` : address}:${port}`;

@@ -1,0 +1,122 @@
+import type { ComponentChildren } from 'preact';
+import { useState } from 'preact/hooks';
+import type { App } from '../../api/schemas.js';
+import { apps, now } from '../agent/state.js';
+import { isPhone } from '../browser/media.js';
+import { linkTo } from '../browser/route.js';
+import { type MarkName, urgentFirst } from '../model/marks.js';
+import { failed, living, namesOf, problemText } from '../model/members.js';
+import {
+  activityText,
+  brokenRollout,
+  failuresOf,
+  progressText,
+  releaseName,
+  resultWords,
+  runningRollout,
+} from '../model/rollouts.js';
+import { commonTag } from '../model/tags.js';
+import { dayMs, figure } from '../model/words.js';
+import { Button } from '../parts/controls.js';
+import { Marked } from '../parts/marks.js';
+import { Ago, NodeLinks, TagLink } from '../parts/text.js';
+
+interface Alert {
+  readonly key: string;
+  readonly mark: MarkName;
+  readonly text: ComponentChildren;
+  readonly at: number | undefined;
+}
+
+/** What needs a look, one line for each cause. */
+export function Alerts() {
+  const [limit, setLimit] = useState(6);
+  const all = [
+    ...commonCause(),
+    ...apps.value.flatMap((app) => [...ofRollout(app)]),
+    ...ofNodes(),
+  ].sort(urgentFirst);
+  if (all.length === 0) return null;
+  return (
+    <ul class="alerts" aria-label="Alerts">
+      {all.slice(0, limit).map(({ key, mark, text, at }) => (
+        <li key={key}>
+          <Marked mark={mark}>{text}</Marked>
+          <span class="quiet">
+            <Ago at={at} isShort={isPhone.value} />
+          </span>
+        </li>
+      ))}
+      {all.length > limit && (
+        <li>
+          <Button look="link" onClick={() => setLimit(all.length)}>
+            Show {figure(all.length - limit)} more
+          </Button>
+        </li>
+      )}
+    </ul>
+  );
+}
+
+function* commonCause(): Generator<Alert> {
+  const tag = commonTag(failed.value);
+  if (tag === undefined) return;
+  const text = (
+    <>
+      All failed nodes have the tag <TagLink tag={tag} />:{' '}
+      <NodeLinks names={namesOf(failed.value)} />.
+    </>
+  );
+  yield { key: 'cause', mark: 'failed', text, at: failed.value[0]?.since };
+}
+
+function* ofRollout(app: App): Generator<Alert> {
+  const rollout = runningRollout(app) ?? brokenRollout(app);
+  // After a day, only the view of the releases shows a failure.
+  if (!rollout || (rollout.end && now.value - rollout.end.at > dayMs)) return;
+  const { id, end, at } = rollout;
+  const release = releaseName(app.name, rollout.version);
+  const link = linkTo('releases', { app: app.name });
+  const names = namesOf(failuresOf(rollout));
+  if (end || names.length > 0) {
+    const result =
+      names.length > 0 ? (
+        <>
+          failed on <NodeLinks names={names} />
+        </>
+      ) : (
+        end && resultWords[end.result]
+      );
+    const text = (
+      <>
+        {release} {result}. <a href={link}>See why</a>
+      </>
+    );
+    yield { key: `${id} failed`, mark: 'problem', text, at: end?.at };
+  }
+  if (!end) {
+    const text = (
+      <>
+        {release} {activityText(rollout)}: <a href={link}>{progressText(rollout)}</a>.
+      </>
+    );
+    yield { key: id, mark: 'updating', text, at };
+  }
+}
+
+function* ofNodes(): Generator<Alert> {
+  const all = living.value.flatMap(({ name, problems }) =>
+    problems.map((problem) => ({ name, problem })),
+  );
+  for (const [key, cases] of Map.groupBy(all, ({ problem }) => problemText(problem))) {
+    const [reason, ...others] = new Set(cases.map(({ problem }) => problem.reason?.split('\n')[0]));
+    const times = cases.flatMap(({ problem }) => problem.since ?? []);
+    const text = (
+      <>
+        {key} on <NodeLinks names={namesOf(cases)} />
+        {reason && others.length === 0 ? `: ${reason}` : '.'}
+      </>
+    );
+    yield { key, mark: 'problem', text, at: times.length > 0 ? Math.min(...times) : undefined };
+  }
+}

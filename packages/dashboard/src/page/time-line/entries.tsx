@@ -1,0 +1,71 @@
+import type { Entry } from '../../api/schemas.js';
+import { entries, useHistory } from '../agent/history.js';
+import { now } from '../agent/state.js';
+import { storyOf } from '../model/entries.js';
+import { clock, date, exactTime } from '../model/words.js';
+import { Marked } from '../parts/marks.js';
+import { Ago, Fact, NodeLinks, Output } from '../parts/text.js';
+
+/** The mark and the sentence of an entry, with links to its nodes. */
+export function Story({ entry }: { entry: Entry }) {
+  const [mark, ...parts] = storyOf(entry);
+  return (
+    <Marked mark={mark}>
+      {parts.map((part) =>
+        typeof part === 'string' ? part : <NodeLinks key="nodes" names={part} />,
+      )}
+    </Marked>
+  );
+}
+
+export function Details({ entry: { at, by, nodes, facts, output } }: { entry: Entry }) {
+  return (
+    <div class="stack details">
+      <dl>
+        <Fact name="When">
+          {exactTime(at)},<Ago at={at} />
+        </Fact>
+        {by && <Fact name="By">{by}</Fact>}
+        {nodes.length > 0 && (
+          <Fact name={nodes.length === 1 ? 'Node' : 'Nodes'}>
+            <NodeLinks names={nodes} />
+          </Fact>
+        )}
+        {Object.entries(facts).map(([name, text]) => (
+          <Fact key={name} name={name}>
+            {text || <span class="quiet">empty</span>}
+          </Fact>
+        ))}
+
+        {output && (
+          <Fact name="Payload">
+            <Output>{output}</Output>
+          </Fact>
+        )}
+      </dl>
+    </div>
+  );
+}
+
+const latestCount = 6;
+
+/** The last few entries of the cluster, or of one node. */
+export function Latest({ node }: { node?: string }) {
+  const missing = useHistory({ limit: String(latestCount), ...(node && { node }) });
+  const shown = entries.value
+    .filter(({ nodes }) => !node || nodes.includes(node))
+    .slice(0, latestCount);
+  if (shown.length === 0) return <p class="quiet">{missing ?? 'Nothing has been recorded.'}</p>;
+  return (
+    <ul class="latest">
+      {shown.map((entry) => (
+        <li key={entry.id}>
+          <span class="quiet">
+            {date(entry.at) === date(now.value) ? clock(entry.at) : date(entry.at).slice(4)}
+          </span>
+          <Story entry={entry} />
+        </li>
+      ))}
+    </ul>
+  );
+}

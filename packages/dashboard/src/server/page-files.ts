@@ -1,0 +1,27 @@
+import { readFile } from 'node:fs/promises';
+import type { HttpExchange } from '@tserf/agent/http';
+
+/** The same directory, whether this module runs from `src` or from `dist`. */
+const pageDir = new URL('../../dist/page/', import.meta.url);
+
+/** The files of the page by path. They contain no data, so they need no token. */
+const pageFiles = new Map([
+  ['/', { name: 'index.html', type: 'text/html' }],
+  ['/page.js', { name: 'page.js', type: 'text/javascript' }],
+  ['/page.css', { name: 'page.css', type: 'text/css' }],
+  ['/icon.svg', { name: 'icon.svg', type: 'image/svg+xml' }],
+]);
+
+/** Resolves to false if the path is not a file of the page. */
+export async function servePageFile({ path, request, response }: HttpExchange): Promise<boolean> {
+  const file = pageFiles.get(path);
+  if (file === undefined) return false;
+  const acceptsGzip = /\bgzip\b/.test(String(request.headers['accept-encoding']));
+  const content = await readFile(new URL(acceptsGzip ? `${file.name}.gz` : file.name, pageDir));
+  response.writeHead(200, {
+    'content-type': `${file.type}; charset=utf-8`,
+    ...(acceptsGzip && { 'content-encoding': 'gzip' }),
+  });
+  response.end(content);
+  return true;
+}

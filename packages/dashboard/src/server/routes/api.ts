@@ -1,0 +1,71 @@
+import type { IncomingMessage } from 'node:http';
+import { unescape as decode } from 'node:querystring';
+import type { HttpClient, HttpExchange, HttpHost } from '@tserf/agent/http';
+import { HttpError, sendJson } from '@tserf/agent/http';
+import { oneAtATime } from '@tserf/core/internal';
+import type { Recorder } from '../timeline/recorder.js';
+import { Runs } from '../view/runs.js';
+import { Viewers } from '../view/viewers.js';
+import { readBody } from './bodies.js';
+import { openApiDocument } from './openapi.js';
+import { readRoutes } from './read-routes.js';
+import { rolloutRoutes } from './rollout-routes.js';
+import type { Call, Route } from './route.js';
+import { sendRoutes } from './send-routes.js';
+
+const routes: Readonly<Record<string, Route>> = {
+  ...readRoutes,
+  ...sendRoutes,
+  ...rolloutRoutes,
+  openapi: {
+    method: 'GET',
+    path: '/api/openapi.json',
+    summary: 'This document.',
+    run: async () => openApiDocument(routes),
+  },
+};
+
+/** Everything below `/api/`. */
+export class Api {
+  readonly #parts: Omit<Call, 'client' | 'by' | 'response'>;
+
+  constructor(host: HttpHost, recorder: Recorder) {
+    const runs = new Runs(host, recorder);
+    const viewers = new Viewers(host, recorder, runs);
+    this.#parts = { host, recorder, runs, viewers, inTurn: oneAtATime() };
+  }
+
+  /** @throws {HttpError} */
+  async answer({ path, request, response }: HttpExchange, client: HttpClient): Promise<void> {
+    const pattern = path.replace(/[^/]+$/, '{name}');
+    const route = Object.values(routes).find((each) => [path, pattern].includes(each.path));
+    if (route === undefined) throw new HttpError(404, 'no such path: see /api/openapi.json');
+    if (request.method !== route.method) throw new HttpError(405, `use ${route.method}`);
+    if (route.method === 'GET') client.requirePermission('read');
+    const input = await inputOf(route, path, request);
+    const call = { ...this.#parts, client, by: this.#nameOf(client), response };
+    const output = await route.run(call, input);
+    if (route.events) response.end();
+    else sendJson(response, output);
+  }
+
+  stop(): void {
+    this.#parts.viewers.close();
+  }
+
+  /** Such as `ci@web-1` for the token `ci`. */
+  #nameOf({ name }: HttpClient): string {
+    const [, token = 'dashboard'] = /'(.{1,100})'/.exec(name) ?? [];
+    return `${token}@${this.#parts.host.local.name}`;
+  }
+}
+
+async function inputOf(route: Route, path: string, request: IncomingMessage): Promise<unknown> {
+  const parameters = Object.fromEntries(new URLSearchParams(request.url?.slice(path.length)));
+  if (route.path.endsWith('{name}')) parameters['name'] = decode(path.replace(/.*\//, ''));
+  const given = route.method === 'POST' ? await readBody(request) : parameters;
+  const { data, error } = route.input?.safeParse(given) ?? {};
+  if (error === undefined) return data;
+  const problems = error.issues.map(({ path, message }) => [...path, message].join(': '));
+  throw new HttpError(400, problems.join('; '));
+}

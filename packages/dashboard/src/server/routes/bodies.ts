@@ -1,0 +1,33 @@
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { HttpError } from '@tserf/agent/http';
+
+const bodyLimitBytes = 64 * 1_024;
+
+/** A client that has not read this much of a stream loses its connection. The state of 5,000 nodes fits in. */
+const unreadLimitBytes = 4 * 1_024 * 1_024;
+
+/** Forms of other websites cannot send this type of content. */
+export async function readBody(request: IncomingMessage): Promise<unknown> {
+  if (!/^application\/json\s*(;|$)/i.test(request.headers['content-type'] ?? ''))
+    throw new HttpError(415, 'send the header "Content-Type: application/json"');
+  let body = Buffer.alloc(0);
+  for await (const chunk of request.iterator({ destroyOnReturn: false })) {
+    body = Buffer.concat([body, chunk]);
+    if (body.length > bodyLimitBytes)
+      throw new HttpError(413, `the request has more than ${bodyLimitBytes} bytes`);
+  }
+  try {
+    return JSON.parse(body.toString());
+  } catch {
+    throw new HttpError(400, 'the request is not valid JSON');
+  }
+}
+
+/** Sends a server-sent event. The first one begins the stream. */
+export function sendEvent(response: ServerResponse, event: string, data: unknown): void {
+  // Without the second header, nginx holds events back.
+  if (!response.headersSent)
+    response.writeHead(200, { 'content-type': 'text/event-stream', 'x-accel-buffering': 'no' });
+  if (response.writableLength > unreadLimitBytes) response.destroy();
+  else response.write(`event: ${event}\ndata: ${JSON.stringify(data)}\n\n`);
+}

@@ -1,0 +1,70 @@
+import { z } from '@tserf/agent/plugin';
+import * as schemas from '../../api/schemas.js';
+import type { Route } from './route.js';
+
+const uri = (id: string) => `#/components/schemas/${id}`;
+
+/** `nodeSchema` is called `Node`. */
+const idOf = (name: string) => name.replace(/Schema$/, '').replace(/^./, (c) => c.toUpperCase());
+
+/** Describes the routes in the format OpenAPI 3.1. */
+export function openApiDocument(routes: Readonly<Record<string, Route>>): object {
+  const registry = z.registry<{ id: string }>();
+  for (const [name, schema] of Object.entries(schemas)) registry.add(schema, { id: idOf(name) });
+  const named = Object.entries(z.toJSONSchema(registry, { uri, io: 'input' }).schemas);
+  const paths = Object.entries(routes).map(([operationId, route]) => [
+    route.path,
+    { [route.method.toLowerCase()]: { operationId, ...operationOf(route) } },
+  ]);
+  return {
+    openapi: '3.1.0',
+    info: { title: 'tserf host', version: '1' },
+    security: [{ token: [] }, {}],
+    paths: {
+      ...Object.fromEntries(paths),
+      '/healthz': textPage('health', 'Status 200 while the agent is a member, 503 when it leaves.'),
+      '/metrics': textPage('metrics', 'The metrics in the format of Prometheus.'),
+    },
+    components: {
+      securitySchemes: { token: { type: 'http', scheme: 'bearer' } },
+      schemas: Object.fromEntries(
+        named.map(([id, { $id: _, $schema: __, ...rest }]) => [id, rest]),
+      ),
+    },
+  };
+}
+
+function operationOf({ method, path, summary, input, output, events }: Route): object {
+  const answer = events
+    ? {
+        description: `Server-sent events with JSON as their data: ${Object.keys(events).join(', ')}.`,
+        content: {
+          'text/event-stream': { schema: { anyOf: Object.values(events).map(schemaOf) } },
+        },
+      }
+    : { description: 'The answer.', content: json(output ?? z.looseObject({})) };
+  const failure = { description: 'What went wrong.', content: json(schemas.failureSchema) };
+  const operation = { summary, responses: { 200: answer, default: failure } };
+  if (input === undefined) return operation;
+  if (method === 'POST')
+    return { ...operation, requestBody: { required: true, content: json(input) } };
+  const parameters = Object.entries(z.toJSONSchema(input).properties ?? {}).map(
+    ([name, schema]) => {
+      const required = path.includes(`{${name}}`);
+      return { name, in: required ? 'path' : 'query', required, schema };
+    },
+  );
+  return { ...operation, parameters };
+}
+
+const json = (schema: z.ZodType) => ({ 'application/json': { schema: schemaOf(schema) } });
+
+function schemaOf(schema: z.ZodType): object {
+  const [name] = Object.entries(schemas).find(([, each]) => each === schema) ?? [];
+  return name ? { $ref: uri(idOf(name)) } : z.toJSONSchema(schema, { io: 'input' });
+}
+
+function textPage(operationId: string, summary: string): object {
+  const answer = { description: 'Text.', content: { 'text/plain': {} } };
+  return { get: { operationId, summary, responses: { 200: answer } } };
+}

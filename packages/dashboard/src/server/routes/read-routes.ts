@@ -1,0 +1,112 @@
+import type { HttpClient } from '@tserf/agent/http';
+import { closed, HttpError } from '@tserf/agent/http';
+import { readJson } from '@tserf/core/internal';
+import {
+  type App,
+  changeSchema,
+  detailSchema,
+  type Entry,
+  entrySchema,
+  historyRequestSchema,
+  historySchema,
+  nodeSchema,
+  type State,
+  stateSchema,
+} from '../../api/schemas.js';
+import { searchHistory } from '../timeline/search.js';
+import { nodeDetail } from '../view/node-detail.js';
+import { rolloutPlugins } from '../view/questions.js';
+import { sendEvent } from './bodies.js';
+import { refusalsOf } from './refusals.js';
+import { type Call, defineRoute } from './route.js';
+
+export const readRoutes = {
+  state: defineRoute({
+    method: 'GET',
+    path: '/api/state',
+    summary: 'All nodes and apps. The first request takes a second, because the nodes are asked.',
+    output: stateSchema,
+    async run(call) {
+      await call.viewers.completeView();
+      return stateFor(call, await refusalsOf(call));
+    },
+  }),
+
+  changes: defineRoute({
+    method: 'GET',
+    path: '/api/changes',
+    summary: 'The state at once, and then each change. An event comes at least every 5 seconds.',
+    events: { state: stateSchema, change: changeSchema },
+    async run(call) {
+      const { viewers, client, response } = call;
+      const refusals = await refusalsOf(call);
+      const stop = viewers.listen((change) => {
+        if (!client.hasPermission('read')) return void response.destroy();
+        const entries = change.entries && visible(change.entries, client);
+        const apps = change.apps?.map((app) => visibleApp(app, client));
+        sendEvent(response, 'change', { ...change, entries, apps });
+      });
+      sendEvent(response, 'state', stateFor(call, refusals));
+      await closed(response);
+      stop();
+    },
+  }),
+
+  history: defineRoute({
+    method: 'GET',
+    path: '/api/history',
+    summary: 'What has happened. Payloads need the permission `monitor`.',
+    input: historyRequestSchema,
+    output: historySchema,
+    async run({ viewers, recorder, client }, request) {
+      const hasReleases = !request.kind || request.kind.includes('release');
+      const releases = hasReleases ? (await viewers.completeView()).entries : [];
+      // Reading a full history takes a fifth of a second.
+      return client.withinBudget(async () => {
+        const recorded = (await recorder.lines()).flatMap(
+          (line) => readJson(entrySchema, line) ?? [],
+        );
+        return searchHistory(visible([...recorded, ...releases], client), request);
+      });
+    },
+  }),
+
+  node: defineRoute({
+    method: 'GET',
+    path: '/api/nodes/{name}',
+    summary: 'The checks, handlers and log of any node. The log needs the permission `monitor`.',
+    input: nodeSchema.pick({ name: true }),
+    output: detailSchema,
+    async run({ host, client }, { name }) {
+      const member = host.members().find((each) => each.name === name);
+      if (member === undefined) throw new HttpError(404, `there is no node "${name}"`);
+      return nodeDetail(host, member, client.hasPermission('monitor'));
+    },
+  }),
+};
+
+function stateFor({ viewers, client }: Call, refusals: State['refusals']): State {
+  const state = viewers.state();
+  return { ...state, apps: state.apps.map((app) => visibleApp(app, client)), refusals };
+}
+
+/** A failed step may quote a file that the client cannot read. */
+function visibleApp(app: App, client: HttpClient): App {
+  const { rollout, kind } = app;
+  if (
+    !rollout ||
+    client.hasPermission('monitor') ||
+    client.hasPermission(`plugin:${rolloutPlugins[kind]}`)
+  )
+    return app;
+  const hidden = `The output is hidden: ${client.name} lacks the permission 'monitor'.`;
+  const nodes = rollout.nodes.map((node) => (node.output ? { ...node, output: hidden } : node));
+  return { ...app, rollout: { ...rollout, nodes } };
+}
+
+/** Payloads can be secrets. */
+function visible(entries: Entry[], client: HttpClient): Entry[] {
+  return client.hasPermission('monitor')
+    ? entries
+    : entries.map(({ output: _, ...entry }) => entry);
+}

@@ -1,0 +1,38 @@
+import type { ServerResponse } from 'node:http';
+import type { HttpClient, HttpHost } from '@tserf/agent/http';
+import type { z } from '@tserf/agent/plugin';
+import type { InTurn } from '@tserf/core/internal';
+import type { Recorder } from '../timeline/recorder.js';
+import type { Runs } from '../view/runs.js';
+import type { Viewers } from '../view/viewers.js';
+
+/** What a route works with. */
+export interface Call {
+  readonly host: HttpHost;
+  readonly recorder: Recorder;
+  readonly runs: Runs;
+  readonly viewers: Viewers;
+  readonly client: HttpClient;
+  /** The client, for the history. */
+  readonly by: string;
+  readonly response: ServerResponse;
+  /** All calls share it. */
+  readonly inTurn: InTurn;
+}
+
+/** An operation of the interface. The checks of requests and the OpenAPI document follow from it. */
+export interface Route<Input = unknown, Output = unknown> {
+  /** `GET` needs the right `read`. Other routes check the rights themselves. */
+  readonly method: 'GET' | 'POST';
+  /** It may end with `{name}`. */
+  readonly path: string;
+  readonly summary: string;
+  /** The body, or the parameters of a `GET`. */
+  readonly input?: z.ZodType<Input>;
+  readonly output?: z.ZodType<Output>;
+  /** Instead of `output`: the server-sent events that `run` sends before it resolves. */
+  readonly events?: Readonly<Record<string, z.ZodType>>;
+  run(call: Call, input: Input): Promise<NoInfer<Output>>;
+}
+
+export const defineRoute = <Input, Output>(route: Route<Input, Output>): Route => route;

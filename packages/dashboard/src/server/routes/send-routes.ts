@@ -1,0 +1,60 @@
+import { closed, HttpError } from '@tserf/agent/http';
+import { errorText, within } from '@tserf/core/internal';
+import { type Run, runSchema, type SendRequest, sendRequestSchema } from '../../api/schemas.js';
+import { carrierOf } from '../view/runs.js';
+import { sendEvent } from './bodies.js';
+import { type Call, defineRoute } from './route.js';
+
+/** Between two events. The times in them are exact nevertheless. */
+const reportMs = 100;
+
+const stream = { method: 'POST', events: { run: runSchema } } as const;
+
+export const sendRoutes = {
+  query: defineRoute({
+    ...stream,
+    path: '/api/query',
+    summary: 'Sends a query. Each event has all confirmations and answers so far.',
+    input: sendRequestSchema,
+    async run(call, request) {
+      if (/^_t?serf_/.test(request.name))
+        throw new HttpError(400, 'names that begin with _serf_ or _tserf_ are reserved');
+      await send(call, 'query', request);
+    },
+  }),
+
+  event: defineRoute({
+    ...stream,
+    path: '/api/event',
+    summary: 'Sends an event, as `tserf event -to` does. Members that run Serf do not get it.',
+    input: sendRequestSchema,
+    run: (call, request) => send(call, 'event', request),
+  }),
+
+  ping: defineRoute({
+    ...stream,
+    path: '/api/ping',
+    summary: 'Measures how fast a message reaches all nodes. It starts no handler.',
+    input: sendRequestSchema.pick({}),
+    run: (call) => send(call, 'ping', { name: 'ping' }),
+  }),
+};
+
+async function send(call: Call, kind: Run['kind'], request: SendRequest) {
+  const { runs, client, by, response } = call;
+  const carrier = carrierOf(kind, request.name);
+  client.requireQueryPermission(carrier.name, carrier);
+  const starting = client.withinBudget(() => runs.start(kind, request, by));
+  const { run, over, stop } = await starting.catch((error) => {
+    throw new HttpError(400, errorText(error));
+  });
+  void closed(response).then(stop);
+  for (let reported = -1; !run.isOver; await within(reportMs, over, undefined)) {
+    const arrived = run.confirmed.length + run.answers.length;
+    // A slow client gets fewer events: each one replaces those before it.
+    if (arrived === reported || response.writableNeedDrain) continue;
+    sendEvent(response, 'run', run);
+    reported = arrived;
+  }
+  sendEvent(response, 'run', run);
+}

@@ -1,0 +1,101 @@
+import { randomUUID } from 'node:crypto';
+import type { HttpHost } from '@tserf/agent/http';
+import type { Query } from '@tserf/core';
+import { selectReceivers, targetedEvent } from '@tserf/core/internal';
+import type { Run, SendRequest } from '../../api/schemas.js';
+import type { Recorder } from '../timeline/recorder.js';
+
+const limits = { kept: 3, answerCharacters: 16_000, allCharacters: 2_000_000 };
+
+/** The name and the filter of the query that carries a run. Events travel as queries, so that their targets confirm them. */
+export function carrierOf(kind: Run['kind'], name: string) {
+  if (kind === 'event') return targetedEvent(name);
+  return { name: kind === 'ping' ? '_serf_ping' : name, filterTags: {} };
+}
+
+/** Sends queries and events, and measures when each confirmation and each answer arrives. */
+export class Runs {
+  readonly #host: HttpHost;
+  readonly #recorder: Recorder;
+  /** Those that are over, the newest first. Their answers were only for the client that asked. */
+  latest: Run[] = [];
+
+  constructor(host: HttpHost, recorder: Recorder) {
+    this.#host = host;
+    this.#recorder = recorder;
+  }
+
+  /**
+   * Resolves when the message was sent. `run` then grows until `over` resolves; `stop` ends it early.
+   *
+   * @throws {Error} with a message for the client, for example when no node is selected
+   */
+  async start(kind: Run['kind'], request: SendRequest, by: string) {
+    const { name, payload, to = {}, timeoutMs = 0 } = request;
+    const { names: targets, filters } = await selectReceivers(this.#host.members(), to);
+    const carrier = carrierOf(kind, name);
+    const filterTags = { ...filters.filterTags, ...carrier.filterTags };
+    const run: Run = {
+      id: randomUUID(),
+      kind,
+      name,
+      from: this.#host.local.name,
+      at: Date.now(),
+      to,
+      targets,
+      confirmed: [],
+      answers: [],
+      isOver: false,
+    };
+    const bytes = payload ? Buffer.from(payload) : undefined;
+    const options = { ...filters, filterTags, timeoutMs, requestAck: true };
+    this.#recorder.sending.add(run);
+    const sentMs = performance.now();
+    const sending = this.#host.query(carrier.name, bytes, options);
+    const over = sending
+      .then(async (query) => {
+        await collect(run, query, sentMs);
+        this.#remember(run, payload, by);
+      })
+      // The caller learns of a failure to send. Later ones mean that the agent ends.
+      .catch(() => {})
+      .finally(() => {
+        run.isOver = true;
+        this.#recorder.sending.delete(run);
+      });
+    const query = await sending;
+    return { run, over, stop: () => query.close() };
+  }
+
+  #remember(run: Run, output: string | undefined, by: string): void {
+    this.latest = [{ ...run, answers: [], isOver: true }, ...this.latest].slice(0, limits.kept);
+    const { kind, name, at, to, targets, confirmed, answers } = run;
+    if (kind === 'ping') return;
+    const share = ({ length }: readonly unknown[]) => `${length} of ${targets.length}`;
+    const facts = {
+      To:
+        Object.entries(to)
+          .map((pair) => pair.join('='))
+          .join(' ') || 'all nodes',
+      'Confirmed by': share(confirmed),
+      ...(kind === 'query' && { Answers: share(answers) }),
+    };
+    this.#recorder.add({ at, kind, type: 'sent', name, by, facts, output });
+  }
+}
+
+async function collect(run: Run, query: Query, sentMs: number): Promise<void> {
+  const unconfirmed = new Set(run.targets);
+  const unanswered = new Set(run.kind === 'query' ? run.targets : []);
+  const room = Math.min(limits.answerCharacters, limits.allCharacters / run.targets.length);
+  for await (const update of query) {
+    const arrival = { node: update.from, ms: Number((performance.now() - sentMs).toFixed(2)) };
+    // An answer confirms the query, too: the packet with the confirmation may be lost.
+    if (unconfirmed.delete(update.from)) run.confirmed.push(arrival);
+    if (update.type === 'response' && unanswered.delete(update.from)) {
+      const { text } = update;
+      run.answers.push({ ...arrival, text: text.length > room ? `${text.slice(0, room)}…` : text });
+    }
+    if (unconfirmed.size + unanswered.size === 0) query.close();
+  }
+}

@@ -1,0 +1,121 @@
+import type { HttpHost } from '@tserf/agent/http';
+import type { Change, Entry, State } from '../../api/schemas.js';
+import type { Recorder } from '../timeline/recorder.js';
+import { newestFirst } from '../timeline/search.js';
+import { ClusterView } from './cluster-view.js';
+import type { Runs } from './runs.js';
+
+/** The view stays for this long after its last use, so that a page that is loaded again is complete at once. */
+const lingerMs = 10_000;
+
+/** A change is sent at least this often, so that clients notice a dead connection. */
+const heartbeatMs = 4_000;
+
+/** Older ones are only in the history. */
+const entriesLimit = 200;
+
+/** What the listeners know, as JSON, and the entries that they lack. */
+function nothingSent() {
+  const nodes = new Map<string, string>();
+  const releases = new Set<string>();
+  return {
+    nodes,
+    releases,
+    apps: '',
+    runs: '',
+    entries: [] as Entry[],
+    atMs: 0,
+    isComplete: false,
+  };
+}
+
+/** Keeps one view of the cluster for all clients while there are any, and tells them what changes. */
+export class Viewers {
+  readonly #host: HttpHost;
+  readonly #recorder: Recorder;
+  readonly #runs: Runs;
+  readonly #listeners = new Set<(change: Change) => void>();
+  #open: { readonly view: ClusterView; readonly ending: AbortController } | undefined;
+  #usedMs = 0;
+  #sent = nothingSent();
+
+  constructor(host: HttpHost, recorder: Recorder, runs: Runs) {
+    this.#host = host;
+    this.#recorder = recorder;
+    this.#runs = runs;
+  }
+
+  /** Resolves when the nodes have had the time to answer. */
+  async completeView(): Promise<ClusterView> {
+    const view = this.#view();
+    await view.complete;
+    return view;
+  }
+
+  state(): Omit<State, 'refusals'> {
+    const { isComplete, nodes, apps } = this.#view();
+    const self = this.#host.local.name;
+    const runs = this.#runs.latest;
+    return { self, at: Date.now(), isComplete, nodes, apps, runs };
+  }
+
+  /** Calls `listener` with all changes from the present `state()` on, until the returned function is called. */
+  listen(listener: (change: Change) => void): () => void {
+    this.#publish();
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  close(): void {
+    this.#open?.ending.abort();
+    this.#open = undefined;
+    this.#recorder.onEntry = undefined;
+    this.#sent = nothingSent();
+  }
+
+  #view(): ClusterView {
+    this.#usedMs = performance.now();
+    if (this.#open !== undefined) return this.#open.view;
+    const ending = new AbortController();
+    const onUpdate = () => {
+      if (ending.signal.aborted) return;
+      if (this.#listeners.size > 0) this.#publish();
+      else if (performance.now() - this.#usedMs > lingerMs) this.close();
+    };
+    const view = new ClusterView(this.#host, this.#recorder, onUpdate, ending.signal);
+    this.#recorder.onEntry = (entry) => {
+      if (this.#sent.entries.push(entry) > entriesLimit) this.#sent.entries.shift();
+    };
+    this.#open = { view, ending };
+    return view;
+  }
+
+  #publish(): void {
+    const { at, isComplete, nodes, apps, runs } = this.state();
+    const releases = this.#view().entries;
+    const old = this.#sent;
+    const now = {
+      nodes: new Map(nodes.map((node) => [node.name, JSON.stringify(node)])),
+      releases: new Set(releases.map(({ id }) => id)),
+      apps: JSON.stringify(apps),
+      runs: JSON.stringify(runs),
+      entries: [],
+      atMs: performance.now(),
+      isComplete,
+    };
+    const entries = [...old.entries, ...releases.filter(({ id }) => !old.releases.has(id))];
+    const parts = {
+      nodes: ifAny(nodes.filter(({ name }) => old.nodes.get(name) !== now.nodes.get(name))),
+      removed: ifAny([...old.nodes.keys()].filter((name) => !now.nodes.has(name))),
+      apps: old.apps === now.apps ? undefined : apps,
+      runs: old.runs === now.runs ? undefined : runs,
+      entries: ifAny(newestFirst(entries).slice(0, entriesLimit)),
+    };
+    const isNews = isComplete !== old.isComplete || Object.values(parts).some(Boolean);
+    if (!isNews && now.atMs - old.atMs < heartbeatMs) return;
+    this.#sent = now;
+    for (const listener of this.#listeners) listener({ at, isComplete, ...parts });
+  }
+}
+
+const ifAny = <T>(list: T[]) => (list.length > 0 ? list : undefined);

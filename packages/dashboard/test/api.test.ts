@@ -1,0 +1,269 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { type AddressInfo, connect } from 'node:net';
+import { pause } from '@tserf/core/internal';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { type Change, detailSchema, type Run, stateSchema } from '../src/api/schemas.js';
+import { sendEvent } from '../src/server/routes/bodies.js';
+import { Recorder } from '../src/server/timeline/recorder.js';
+import { follow, serve, temporaryFolder, tokens } from './served-agent.js';
+
+vi.setConfig({ testTimeout: 90_000 });
+
+const patient = { timeout: 60_000 };
+const as = (token: string) => ({ authorization: `Bearer ${token}` });
+const like = (part: object) => expect.objectContaining(part);
+
+/** The second agent serves no HTTP. */
+async function pair() {
+  const [web, { agent: db }] = await Promise.all([
+    serve(),
+    serve({ node: 'db/1', httpAddr: '', tags: { role: 'db' } }),
+  ]);
+  await web.agent.join([`127.0.0.1:${db.bindAddress.port}`]);
+  return { ...web, db };
+}
+
+test('a stream has the state, and then what changes', async () => {
+  const { request, db } = await pair();
+  const { events } = follow<Change>(await request('/api/changes'));
+  const all = (part: 'nodes' | 'entries') =>
+    events.slice(1).flatMap((change): object[] => change[part] ?? []);
+
+  await db.updateTags({ set: { down: 'postgres' } });
+  await vi.waitFor(
+    () => expect(all('entries')).toContainEqual(like({ type: 'down', name: 'postgres' })),
+    patient,
+  );
+  await db.leave();
+  await vi.waitFor(
+    () => expect(all('nodes')).toContainEqual(like({ status: 'left', since: expect.any(Number) })),
+    patient,
+  );
+
+  expect(stateSchema.parse(events[0]).nodes).toHaveLength(2);
+  expect(all('nodes')).toContainEqual(like({ problems: [{ kind: 'service', name: 'postgres' }] }));
+});
+
+test('a query shows when each confirmation and each answer arrived', async () => {
+  const { request, json, db } = await pair();
+  db.onQuery('echo', ({ text }) => pause(300).then(() => text));
+
+  const response = await request('/api/query', {
+    name: 'echo',
+    payload: 'hi',
+    to: { role: 'db' },
+    timeoutMs: 600_000,
+  });
+  const run = (await follow<Run>(response).ended).at(-1);
+
+  expect(run).toMatchObject({
+    isOver: true,
+    confirmed: [{ node: 'db/1' }],
+    answers: [{ node: 'db/1', text: 'hi' }],
+  });
+  expect(run?.answers[0]?.ms).toBeGreaterThan(290);
+  expect((await json('/api/state')).runs).toEqual([{ ...run, answers: [] }]);
+});
+
+test("with 'disable_log_sharing', only the node itself shows its log", async () => {
+  const [web, db] = await Promise.all([serve(), serve({ node: 'db', disableLogSharing: true })]);
+  await web.agent.join([`127.0.0.1:${db.agent.bindAddress.port}`]);
+  db.agent.log('ERR', 'agent: a secret');
+
+  expect((await web.json('/api/nodes/db')).log).toEqual([expect.stringContaining('not share')]);
+  expect((await db.json('/api/nodes/db')).log.join()).toContain('a secret');
+});
+
+test('shows the details of another node, and ignores what it cannot read', async () => {
+  const { json, db } = await pair();
+  db.log('WARN', 'agent: disk is slow');
+  db.log('DEBUG', 'agent: a secret');
+  for (const name of ['machine', 'deploy'])
+    db.onQuery(`_serf_tserf_${name}`, () => ({ load: '<b>', items: 7 }));
+
+  const { log, checks } = detailSchema.parse(await json('/api/nodes/db%2F1'));
+
+  expect(log.join()).toContain('[WARN] agent: disk is slow');
+  expect(log.join()).not.toContain('secret');
+  expect(checks).toEqual([]);
+  expect(stateSchema.parse(await json('/api/state')).apps).toEqual([]);
+});
+
+test('an agent without the plugin shows a rollout whose coordinator is gone', async () => {
+  const { json, request, db } = await pair();
+  const name = '/etc/motd';
+  const by = 'ada@laptop';
+  const spec = { id: 'o', number: 1, version: '1', to: { name: '.*' }, by, at: 1 };
+  const report = {
+    items: [{ name, spec, here: { version: '1', state: 'current' } }],
+    lastEnded: 'r',
+  };
+  const ended = {
+    id: 'r',
+    resource: name,
+    action: 'update',
+    version: '2',
+    by,
+    coordinator: 'laptop',
+    beganMs: 2,
+    endedMs: 3,
+    result: 'failed',
+    reason: 'disk is full',
+    nodes: ['db/1'],
+  };
+  db.onQuery('_serf_tserf_config-push', ({ text }) =>
+    text === 'view' ? report : { history: [ended] },
+  );
+
+  const app = {
+    kind: 'file',
+    nodes: [{ name: 'web-1', desired: '1', state: 'unknown' }, { state: 'current' }],
+    rollout: { version: '2', nodes: [{ name: 'db/1', reason: 'disk is full' }] },
+  };
+  await vi.waitFor(
+    async () => expect((await json('/api/state')).apps).toMatchObject([app]),
+    patient,
+  );
+
+  const refusal = await request('/api/rollback', { app: name, spec: 'o' });
+  expect(await refusal.text()).toContain('use an agent that has this plugin');
+});
+
+test('a reader does not see the output of a failed step', async () => {
+  const { agent, json, request } = await serve({ tokens });
+  const node = { name: 'web-1', state: 'failed', phase: '', output: 'password=secret' };
+  const rollout = {
+    id: 'r',
+    action: 'update',
+    version: '2',
+    by: 'ada',
+    coordinator: 'web-1',
+    at: 1,
+    away: [],
+    nodes: [node],
+    end: { at: 2, result: 'failed' },
+  };
+  agent.onQuery('_serf_tserf_config-push', () => ({ items: [{ name: '/etc/a', rollout }] }));
+  const { events } = follow(await request('/api/changes'));
+
+  await vi.waitFor(() => expect(JSON.stringify(events)).toContain('output is hidden'), patient);
+
+  expect(JSON.stringify([events, await json('/api/state')])).not.toContain('secret');
+  expect(JSON.stringify(await json('/api/state', as('ci')))).toContain('secret');
+});
+
+test('a token allows what it allows over RPC, also for the history from before a restart', async () => {
+  const options = { tokens, dataDir: temporaryFolder() };
+  const { agent, request } = await serve(options);
+  const event = { name: 'deploy', payload: 'secret' };
+  expect((await request('/api/event', event)).status).toBe(403);
+  expect((await request('/api/event', event, as('reader'))).status).toBe(403);
+  expect((await request('/api/query', event, as('ci'))).status).toBe(403);
+  await (await request('/api/event', event, as('ci'))).text();
+  await agent.shutdown();
+
+  const { json } = await serve(options);
+
+  const search = '/api/history?kind=event&text=SECRET';
+  expect((await json(search, as('ci'))).entries).toMatchObject([
+    { type: 'sent', by: 'ci@web-1', output: 'secret' },
+  ]);
+  expect((await json(search, as('reader'))).entries).toEqual([]);
+  expect((await json('/api/nodes/web-1', as('reader'))).log).toEqual([]);
+});
+
+test('a stream ends with its token, and then the agent stops asking the others', async () => {
+  const { agent, request } = await serve();
+  const asking = vi.spyOn(agent, 'askAgents');
+  const { token, revoke } = agent.access.grant('test', ['read']);
+  const { ended } = follow(await request('/api/changes', undefined, as(token)));
+  expect(asking).toHaveBeenCalled();
+
+  revoke();
+  await ended;
+  // Time passes a hundred times as fast, so a view that is still open asks whenever it runs.
+  const now = performance.now.bind(performance);
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => now() * 100);
+  onTestFinished(() => clock.mockRestore());
+
+  await vi.waitFor(async () => {
+    asking.mockClear();
+    await new Promise((resolve) => setTimeout(resolve, 1_200));
+    expect(asking).not.toHaveBeenCalled();
+  }, patient);
+});
+
+test('a client that does not read its stream loses the connection', async () => {
+  const server = createServer().listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const client = connect((server.address() as AddressInfo).port, '127.0.0.1').on('error', () => {});
+  onTestFinished(() => void server.close(() => client.destroy()));
+  client.write('GET / HTTP/1.1\r\nHost: x\r\n\r\n');
+  const [, response] = await once(server, 'request');
+
+  for (let megabytes = 0; megabytes < 50 && !response.destroyed; megabytes += 1) {
+    sendEvent(response, 'change', 'x'.repeat(1e6));
+    await pause(1);
+  }
+
+  expect(response.destroyed).toBe(true);
+});
+
+test('says what is wrong with a request', async () => {
+  const { request } = await serve();
+  const cases: [string, object | undefined, number, string][] = [
+    ['/api/query', { name: 'a', too: {} }, 400, '"too"'],
+    ['/api/query', { name: '_serf_list-keys' }, 400, 'reserved'],
+    ['/api/query', { name: 'a', to: { role: 'x' } }, 400, 'no live member matches role=x'],
+    ['/api/query', { name: 'a', to: { role: '(' } }, 400, 'invalid pattern'],
+    ['/api/event', { name: 'a', payload: 'x'.repeat(19_000) }, 400, 'bytes'],
+    ['/api/event', { name: 'x'.repeat(66_000) }, 413, 'bytes'],
+    ['/api/event', undefined, 405, 'POST'],
+    ['/api/history?limit=x', undefined, 400, 'limit'],
+    ['/api/nodes/%zz', undefined, 404, 'no node'],
+    ['/api/rollback', { app: 'shop', spec: '1' }, 404, 'no app'],
+  ];
+
+  for (const [path, body, status, text] of cases) {
+    const response = await request(path, body);
+    expect([response.status, await response.json()]).toEqual([
+      status,
+      { error: expect.stringContaining(text) },
+    ]);
+  }
+});
+
+test('the OpenAPI document contains all schemas that it refers to', async () => {
+  const { text } = await (await serve()).ask('/api/openapi.json');
+
+  const names = [...text.matchAll(/"\$ref":"(.*?)"/g)].map(([, path]) =>
+    path?.replace('#/components/schemas/', ''),
+  );
+
+  expect(names).toContain('State');
+  expect(Object.keys(JSON.parse(text).components.schemas)).toEqual(expect.arrayContaining(names));
+});
+
+test('searches of the history are short, and run one at a time for each token', async () => {
+  const { ask } = await serve();
+  const steps: string[] = [];
+  using _ = vi.spyOn(Recorder.prototype, 'lines').mockImplementation(async () => {
+    steps.push('begin');
+    await new Promise((resolve) => setTimeout(resolve, 100));
+    steps.push('end');
+    return [];
+  });
+
+  await Promise.all([ask('/api/history?kind=node'), ask('/api/history?kind=event')]);
+
+  expect(steps).toEqual(['begin', 'end', 'begin', 'end']);
+  expect((await ask(`/api/history?text=${'e+'.repeat(1_000)}`)).status).toBe(400);
+});
+
+test('a form of another website cannot send an event', async () => {
+  const { request } = await serve();
+  const headers = { 'content-type': 'text/plain;application/json' };
+
+  expect((await request('/api/event', { name: 'restart' }, headers)).status).toBe(415);
+});

@@ -1,0 +1,76 @@
+import { appendFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type SerfMember, UserEvent } from '@tserf/core';
+import { readJson } from '@tserf/core/internal';
+import { expect, test, vi } from 'vitest';
+import { entrySchema } from '../src/api/schemas.js';
+import { Recorder } from '../src/server/timeline/recorder.js';
+import { newestFirst, searchHistory } from '../src/server/timeline/search.js';
+import { temporaryFolder } from './served-agent.js';
+
+const member = (name: string, status = 'alive', tags = {}) =>
+  ({ name, status, tags, address: '10.0.0.1', port: 1 }) as SerfMember;
+
+const open = (folder = temporaryFolder(), log = () => {}) =>
+  new Recorder(folder, member('self'), log);
+
+async function entriesOf(recorder: Recorder) {
+  await recorder.stop();
+  return newestFirst((await recorder.lines()).flatMap((line) => readJson(entrySchema, line) ?? []));
+}
+
+test('says what happened to which members, page by page', async () => {
+  const recorder = open();
+  recorder.take({ type: 'member-join', members: [member('a'), member('b')] });
+  recorder.take({ type: 'member-update', members: [member('a', 'alive', { down: 'web' })] });
+  recorder.take({ type: 'member-failed', members: [member('a', 'failed', { down: 'web' })] });
+  recorder.take({ type: 'member-join', members: [member('a', 'alive', { role: 'db' })] });
+  const all = await entriesOf(recorder);
+
+  const first = searchHistory(all, { node: 'a', limit: 4 });
+  const second = searchHistory(all, { node: 'a', limit: 4, before: first.entries.at(-1)?.id });
+
+  expect(first.entries.map(({ type }) => type)).toEqual(['tags', 'up', 'returned', 'failed']);
+  expect(second.entries).toMatchObject([
+    { type: 'down', name: 'web' },
+    { type: 'joined', nodes: ['a', 'b'] },
+  ]);
+  expect([first.hasMore, second.hasMore]).toEqual([true, false]);
+});
+
+test('floods of events are counted, use limited room, and leave the history of the nodes alone', async () => {
+  const recorder = open();
+  const event = new UserEvent({ name: 'tick', payload: 'x'.repeat(500) });
+
+  for (let floods = 0; floods < 60; floods += 1) {
+    for (let count = 0; count < 150; count += 1) recorder.take(event);
+    await recorder.stop();
+  }
+
+  const entries = await entriesOf(recorder);
+  expect(entries[0]).toMatchObject({ type: 'dropped', facts: { Count: '100' } });
+  expect(entries.at(-1)).toMatchObject({ type: 'started' });
+  expect(JSON.stringify(entries).length).toBeLessThan(1_200_000);
+});
+
+test('a line that a crash has cut off damages no other', async () => {
+  const folder = temporaryFolder();
+  appendFileSync(join(folder, 'node-history.jsonl'), '\n{"id":"17');
+
+  expect(await entriesOf(open(folder))).toMatchObject([{ type: 'started' }]);
+});
+
+test('while the disk fails, entries stay in memory, with one warning', async () => {
+  const folder = join(temporaryFolder(), 'file');
+  const log = vi.fn();
+  writeFileSync(folder, '');
+  const recorder = open(folder, log);
+  await recorder.stop();
+
+  expect(await entriesOf(recorder)).toHaveLength(1);
+  expect(log).toHaveBeenCalledOnce();
+
+  rmSync(folder);
+  await recorder.stop();
+  expect(await entriesOf(open(folder))).toHaveLength(2);
+});
