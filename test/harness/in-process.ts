@@ -1,5 +1,6 @@
 import { Readable } from 'node:stream';
-import { type Io, main } from 'tserf';
+import type { Io } from '@tserf/command';
+import { main } from 'tserf';
 import type { Finished } from './processes.ts';
 
 // Agents that fail to start do not remove their signal listeners, so Node would warn about a leak.

@@ -9,7 +9,8 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { checkConfigFiles } from '@tserf/agent';
-import { type CommandEntry, commands } from 'tserf';
+import type { CommandEntry } from '@tserf/command';
+import { listCommands } from 'tserf';
 import { afterAll, expect, test } from 'vitest';
 import { type Block, blocksOf, pages, root } from '../harness/pages.ts';
 import { run } from '../harness/processes.ts';
@@ -22,6 +23,7 @@ import { run } from '../harness/processes.ts';
 const folder = mkdtempSync(join(tmpdir(), 'tserf-pages-'));
 afterAll(() => rmSync(folder, { recursive: true }));
 
+const commands = listCommands();
 const blocks = pages.flatMap(blocksOf);
 const of = (...languages: readonly string[]) =>
   blocks.filter(({ language }) => languages.includes(language));

@@ -60,5 +60,9 @@ export { reasonOf } from './plugins/reason-of.js';
 export { createFolder } from './system/create-dir.js';
 export { diskUsage, fromDisk, removeFolder } from './system/disk.js';
 export { isDiskFull, writingTo } from './system/disk-full.js';
-export { CommandError, type CommandOptions, runCommand } from './system/processes/run-command.js';
+export {
+  type CommandOptions,
+  runCommand,
+  ShellCommandError,
+} from './system/processes/run-command.js';
 export { type JobOptions, runJob } from './system/processes/run-job.js';

@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { fakeAgent, fakeMember } from '@tserf/command/testing';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { fakeAgent, member } from './support/fake-agent.js';
 import { run } from './support/terminal.js';
 
 let folder: string;
@@ -19,7 +19,7 @@ afterAll(() => rmSync(folder, { recursive: true }));
 async function joining(...addresses: readonly string[]) {
   const agent = fakeAgent({
     stats: { agent: { name: 'web-1' } },
-    members: [member({ name: 'web-1', address: '10.0.0.1', port: 7_000 })],
+    members: [fakeMember({ name: 'web-1', address: '10.0.0.1', port: 7_000 })],
   });
   const result = await run(['join', ...addresses], { connect: agent.connect });
   return { ...result, joined: agent.calls.find(([request]) => request === 'join')?.[1] };

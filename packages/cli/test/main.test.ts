@@ -1,6 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { commands, defineCommand, text } from '../src/index.js';
+import { listCommands } from '../src/index.js';
 import { run } from './support/terminal.js';
+
+const commands = listCommands();
 
 const LIST =
   /^Usage: tserf \[--version\] \[--help\] <command> \[<args>\]\n\nAvailable commands are:\n( {4}\S.*\n)+\n"tserf <command> -h" explains .*\n$/;
@@ -120,24 +122,6 @@ test.each([
 
 test('an empty argument before the command is skipped', async () => {
   expect((await run(['', 'version'])).code).toBe(0);
-});
-
-test('a program can add its own commands', async () => {
-  const greet = defineCommand({
-    usage: 'greet [options] name ...',
-    description: ['Greets.'],
-    flags: { with: text('WORD', 'The word.', 'Hello') },
-    examples: [],
-    run: async ({ flags, args, io }) => {
-      io.stdout.write(`${flags.with}, ${args.join(' ')}\n`);
-      return 3;
-    },
-  });
-  const entry = { name: 'greet', synopsis: 'Greets', load: () => Promise.resolve(greet) };
-
-  const result = await run(['greet', 'all', '-with=Hi', '--', '-x'], { commands: [entry] });
-
-  expect(result).toEqual({ code: 3, stdout: 'Hi, all -x\n', stderr: '' });
 });
 
 test.for(['df -h', '-to role=web df --help', 'df -l /'])(

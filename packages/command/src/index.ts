@@ -1,8 +1,16 @@
 export {
+  type Connect,
+  connectToAgent,
+  defaultPort,
+  type RecordSource,
+  type RpcClient,
+  type RpcTarget,
+} from './connection/rpc-client.js';
+export {
   commandTable,
   defineCommand,
   defineCommandGroup,
-  defineSharingCommand,
+  defineCommandWithSharedFlags,
 } from './definition/command.js';
 export type {
   ArgumentKind,
@@ -10,12 +18,12 @@ export type {
   CommandContext,
   CommandDefinition,
   CommandEntry,
+  CommandEnvironment,
   CommandGroupDefinition,
   CommandText,
-  CommandWorld,
   Outcome,
   Result,
-  SharingDefinition,
+  SharedFlagsDefinition,
 } from './definition/command-types.js';
 export type { Flag } from './definition/flags.js';
 export {
@@ -30,50 +38,29 @@ export {
   pairs,
   text,
 } from './definition/flags.js';
-export { didYouMean, formatCommandList } from './definition/help.js';
-export { isConfirmed, yesFlag } from './operations/confirm.js';
-export {
-  checksResult,
-  exitCodeOf,
-  failOnFlag,
-  findingTable,
-  foundSomething,
-} from './operations/findings.js';
-export {
-  loadTools,
-  progressFlag,
-  readGivenFile,
-  runOperation,
-  stepJson,
-  stepPrinter,
-} from './operations/operation.js';
+export { type FormatContext, formatFlag, printResult, printText } from './definition/format.js';
+export { didYouMean, formatCommandRows, isHelpFlag } from './definition/help.js';
 export {
   alignColumns,
-  formatColumns,
   formatTable,
-  trimSpace,
   type Value,
 } from './output/columns.js';
-export { type Io, onEndSignal, type TextSink } from './output/io.js';
-export { formatJson, formatJsonLine, goText, type JsonValue, toJson } from './output/json.js';
-export { formatMembersText, formatTags } from './output/members-text.js';
+export { type Io, onStopSignal, type Signal, type TextSink } from './output/io.js';
+export { formatJson, formatJsonLine, type JsonValue, toJson } from './output/json.js';
 export { groupNodes } from './output/node-groups.js';
 export { sortedByName, sortedEntries } from './output/order.js';
 export {
   CommandError,
-  type FormatContext,
-  formatFlag,
+  isCommandError,
   printFailure,
   printLine,
-  printResult,
-  printText,
   showText,
   showValue,
 } from './output/output.js';
+export { formatTags } from './output/tags.js';
 export { isoTime, showDuration } from './output/time.js';
 export { type AskNode, nodeAsker } from './rpc/ask-node.js';
 export { askPlugin, readAnswer, readLike } from './rpc/plugin-answer.js';
-export { eachUpdate } from './rpc/query-updates.js';
 export {
   type AgentContext,
   agentFlags,
@@ -82,14 +69,7 @@ export {
   rpcTarget,
   withAgent,
 } from './rpc/rpc.js';
-export {
-  type Connect,
-  connectToAgent,
-  defaultPort,
-  type RecordSource,
-  type RpcClient,
-} from './rpc/rpc-client.js';
-export { findReceivers, toFlag } from './rpc/targets.js';
+export { findTargets, toFlag } from './rpc/targets.js';
 export { configFolder, serviceFolder } from './signing/config-dir.js';
 export { findIdentities } from './signing/identities.js';
 export { askAllOperators, type NodeReport } from './signing/operator-reports.js';
@@ -102,7 +82,4 @@ export {
   trustWarnings,
   type Unsigned,
 } from './signing/signer.js';
-export { alignCells, type Cell, joinCells } from './terminal/cells.js';
-export { choosePaint, noColours, type Paint, paintStatus } from './terminal/paint.js';
-export { openScreen, type Screen, type ScreenSize } from './terminal/screen.js';
-export { type View, watch } from './terminal/watch.js';
+export { isConfirmed, yesFlag } from './terminal/confirm.js';

@@ -2,7 +2,11 @@ import { printable } from '@tserf/core/internal';
 import { z } from 'zod';
 import { duration } from '../config/duration-schema.js';
 import { reasonOf } from '../plugins/reason-of.js';
-import { CommandError, type CommandOptions, runCommand } from '../system/processes/run-command.js';
+import {
+  type CommandOptions,
+  runCommand,
+  ShellCommandError,
+} from '../system/processes/run-command.js';
 import { contact, type Refusal } from './contact.js';
 
 /** A text is the short form of a check. Something like `ftp://HOST` is a mistake, not a command. */
@@ -69,7 +73,7 @@ interface RunOptions extends Pick<CommandOptions, 'signal' | 'file' | 'folder' |
 /**
  * Runs a check once. Resolves when the service is fine.
  *
- * @throws {Error} with the reason in a few words, such as `status 503`. A failed command throws its CommandError
+ * @throws {Error} with the reason in a few words, such as `status 503`. A failed command throws its ShellCommandError
  */
 export async function runCheck(
   { http, tcp, command, headers, timeout }: Omit<Check, 'every' | 'failures' | 'recoveries'>,
@@ -96,7 +100,7 @@ export async function resultOf(check: Promise<void>): Promise<Result> {
     await check;
     return {};
   } catch (error) {
-    const reason = error instanceof CommandError ? error.reason : reasonOf(error);
+    const reason = error instanceof ShellCommandError ? error.reason : reasonOf(error);
     return { problem: printable(reason).slice(0, reasonLimit) };
   }
 }

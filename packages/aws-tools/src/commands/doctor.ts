@@ -1,6 +1,6 @@
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { checksResult } from '@tserf/command';
+import { checksResult } from '@tserf/command/operations';
 import { defineAwsCommand } from './common/client.js';
 
 export const command = defineAwsCommand({

@@ -4,12 +4,11 @@ import {
   duration,
   isConfirmed,
   printLine,
-  progressFlag,
   showValue,
-  stepPrinter,
   text,
   yesFlag,
 } from '@tserf/command';
+import { progressFlag, stepPrinter } from '@tserf/command/operations';
 import type { ClusterParts } from '../index.js';
 import { defineAwsCommand } from './common/client.js';
 

@@ -4,7 +4,7 @@ export const command = defineCommandGroup({
   name: 'aws',
   usageCode: 2,
   description:
-    'Runs clusters on Amazon EC2, and looks after what they need there. Needs the package @tserf/aws-tools ("npm install -g @tserf/aws-tools") and the usual AWS credentials.',
+    'Runs clusters on Amazon EC2, and looks after what they need there. Needs the usual AWS credentials.',
   commands: commandTable({
     acl: ['Looks after network ACLs', () => import('./acl.js')],
     ami: ['Lists images for instances', () => import('./ami.js')],

@@ -8,11 +8,10 @@ import {
   pairs,
   printLine,
   printResult,
-  progressFlag,
-  stepPrinter,
   text,
   toJson,
 } from '@tserf/command';
+import { progressFlag, stepPrinter } from '@tserf/command/operations';
 import { defineAwsCommand } from './common/client.js';
 import { sshFlags } from './common/flags.js';
 import { instanceTable } from './common/instances.js';

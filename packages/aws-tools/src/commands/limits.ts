@@ -1,4 +1,5 @@
-import { formatTable, foundSomething, integer, list, showText, toJson } from '@tserf/command';
+import { formatTable, integer, list, showText, toJson } from '@tserf/command';
+import { foundSomething } from '@tserf/command/operations';
 import { OperationError } from '@tserf/core/internal';
 import { defineAwsCommand } from './common/client.js';
 

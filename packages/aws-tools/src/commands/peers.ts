@@ -1,4 +1,5 @@
-import { defineCommand, formatFlag, printLine, runOperation } from '@tserf/command';
+import { defineCommand, formatFlag, printLine } from '@tserf/command';
+import { runOperation } from '@tserf/command/operations';
 
 export const command = defineCommand({
   usage: 'aws peers [options] address ...',

@@ -1,4 +1,5 @@
-import { defineCommand, formatJson, printLine, runOperation } from '@tserf/command';
+import { defineCommand, formatJson, printLine } from '@tserf/command';
+import { runOperation } from '@tserf/command/operations';
 import { OperationError } from '@tserf/core/internal';
 import { loadAwsTools } from './common/client.js';
 

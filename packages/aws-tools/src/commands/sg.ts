@@ -54,7 +54,7 @@ const sgAllow = defineAwsCommand({
 const sgAudit = defineAwsCommand({
   usage: 'aws sg audit [options]',
   description: [
-    'Finds ports that are open to the world, and groups with which no cluster forms, and names the rules that decide.',
+    'Finds ports that are open to the session, and groups with which no cluster forms, and names the rules that decide.',
     'It judges what all groups of an instance allow together, and counts addresses: two rules for half of the internet each are as open as one for all of it.',
   ],
   flags: auditFlags,
@@ -182,7 +182,7 @@ export const command = defineCommandGroup({
     'Looks after security groups. They decide who reaches an instance: each rule allows something, and what no rule allows is denied. Answers to allowed packets always pass. All groups of an instance apply together.',
   commands: commandTable({
     allow: ['Adds a rule to a group', async () => sgAllow],
-    audit: ['Finds what is open to the world, and what keeps members apart', async () => sgAudit],
+    audit: ['Finds what is open to the session, and what keeps members apart', async () => sgAudit],
     'create-gossip': ['Creates the least open group for a cluster', async () => sgCreateGossip],
     ls: ['Lists groups', async () => sgLs],
     revoke: ['Removes rules from a group', async () => sgRevoke],

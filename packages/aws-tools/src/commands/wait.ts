@@ -1,4 +1,5 @@
-import { choice, duration, integer, progressFlag, stepPrinter, toJson } from '@tserf/command';
+import { choice, duration, integer, toJson } from '@tserf/command';
+import { progressFlag, stepPrinter } from '@tserf/command/operations';
 import { doStep, OperationError } from '@tserf/core/internal';
 import { defineAwsCommand } from './common/client.js';
 import { checkSelection, clusterFlag, instanceTable, selectionOf } from './common/instances.js';

@@ -1,5 +1,13 @@
-import type { ArgumentKind, Command, CommandWorld } from '@tserf/command';
+import type {
+  ArgumentKind,
+  Command,
+  CommandContext,
+  CommandEntry,
+  FlagTable,
+} from '@tserf/command';
 import { defineCommand, printLine, rpcTarget, sortedByName } from '@tserf/command';
+import type { Catalog } from '../discovery/catalog.js';
+import { LoadError } from '../discovery/load.js';
 
 /*
  * The scripts only hand the typed words to this command, in `$TSERF_WORDS`, and show what it prints: first the kind of word, then
@@ -65,36 +73,41 @@ type Shell = keyof typeof scripts;
 /** The user waits for the completion. */
 const namesTimeoutMs = 2_000;
 
-export const command = defineCommand({
-  usage: 'completion [options] bash|zsh|fish',
-  description: 'Prints a script for the completion of commands, flags, values and member names.',
-  argument: ['bash', 'zsh', 'fish'],
-  flags: {},
-  examples: [
-    [
-      'eval "$(tserf completion bash)"',
-      'Add this to ~/.bashrc, or with "zsh" to ~/.zshrc after compinit.',
+export const completionCommand = (catalog: Catalog) =>
+  defineCommand({
+    usage: 'completion [options] bash|zsh|fish',
+    description: 'Prints a script for the completion of commands, flags, values and member names.',
+    argument: ['bash', 'zsh', 'fish'],
+    flags: {},
+    examples: [
+      [
+        'eval "$(tserf completion bash)"',
+        'Add this to ~/.bashrc, or with "zsh" to ~/.zshrc after compinit.',
+      ],
+      ['tserf completion fish | source', 'Add this to ~/.config/fish/config.fish.'],
     ],
-    ['tserf completion fish | source', 'Add this to ~/.config/fish/config.fish.'],
-  ],
-  check: ({ args: [shell = ''] }) =>
-    Object.hasOwn(scripts, shell)
-      ? undefined
-      : `unknown shell "${shell}" (choose bash, zsh or fish)`,
-  async run(context) {
-    const { args, io } = context;
-    const shell = args[0] as Shell;
-    const words = io.env['TSERF_WORDS']?.split(/[\n\t]/);
-    if (words === undefined) {
-      io.stdout.write(scripts[shell]);
+    check: ({ args: [shell = ''] }) =>
+      Object.hasOwn(scripts, shell)
+        ? undefined
+        : `unknown shell "${shell}" (choose bash, zsh or fish)`,
+    async run(context) {
+      const { args, io } = context;
+      const shell = args[0] as Shell;
+      const words = io.env['TSERF_WORDS']?.split(/[\n\t]/);
+      if (words === undefined) {
+        io.stdout.write(scripts[shell]);
+        return 0;
+      }
+      const { kind, offers } = await offersFor(
+        shell === 'bash' ? joined(words) : words,
+        catalog,
+        context,
+      );
+      printLine(io.stdout, kind);
+      for (const [word, about = ''] of offers) printLine(io.stdout, offerText[shell](word, about));
       return 0;
-    }
-    const { kind, offers } = await offersFor(shell === 'bash' ? joined(words) : words, context);
-    printLine(io.stdout, kind);
-    for (const [word, about = ''] of offers) printLine(io.stdout, offerText[shell](word, about));
-    return 0;
-  },
-});
+    },
+  });
 
 /** A word, and what it means. */
 type Offer = readonly [word: string, about?: string];
@@ -123,20 +136,18 @@ function joined(words: readonly string[]): string[] {
 }
 
 /** What can stand in place of the last word. */
-async function offersFor(words: readonly string[], world: CommandWorld): Promise<Offers> {
+async function offersFor(
+  words: readonly string[],
+  catalog: Catalog,
+  context: CommandContext<FlagTable>,
+): Promise<Offers> {
   const before = words.slice(0, -1);
   const current = words.at(-1) ?? '';
-  let { commands } = world;
-  let command: Command | undefined;
-  for (const word of before) {
-    const entry = commands.find(({ name }) => name === word);
-    if (entry === undefined) break;
-    command = await entry.load();
-    commands = command.commands ?? [];
-  }
+  const command = await findCommand(before, catalog);
+  const commands = before.length === 0 ? catalog.list().commands : (command?.commands ?? []);
   const begins = ([word]: Offer) => word.startsWith(current);
   if (commands.length > 0 && !current.startsWith('-')) {
-    const offers = sortedByName(commands).map(({ name, synopsis }): Offer => [name, synopsis]);
+    const offers = sortedByName(commands).map(({ name, summary }): Offer => [name, summary]);
     return { kind: 'word', offers: offers.filter(begins) };
   }
   const { flags = {}, argument } = command ?? {};
@@ -155,9 +166,29 @@ async function offersFor(words: readonly string[], world: CommandWorld): Promise
   let kind: ArgumentKind | 'directory' | undefined = argument;
   if (flag) kind = flag.choices?.length ? flag.choices : placeholders[flag.value];
   if (kind === 'file' || kind === 'directory') return { kind, offers: [] };
-  const all = kind === 'node' ? await memberNames(words, world) : (kind ?? []);
+  const all = kind === 'node' ? await memberNames(words, context) : (kind ?? []);
   const matching = all.filter((word) => word.startsWith(inline ?? current));
   return { kind: 'word', offers: matching.map((word) => [word]) };
+}
+
+/** The innermost command that the first words name; undefined if there is none, or it cannot be loaded. */
+async function findCommand(
+  [first, ...rest]: readonly string[],
+  catalog: Catalog,
+): Promise<Command | undefined> {
+  if (first === undefined) return undefined;
+  try {
+    let command = await catalog.find(first)?.load();
+    for (const word of rest) {
+      const entry: CommandEntry | undefined = command?.commands?.find(({ name }) => name === word);
+      if (entry === undefined) break;
+      command = await entry.load();
+    }
+    return command;
+  } catch (error) {
+    if (error instanceof LoadError) return undefined;
+    throw error;
+  }
 }
 
 /** What the placeholder in the help says about the value. */
@@ -170,7 +201,7 @@ const placeholders: Readonly<Record<string, ArgumentKind | 'directory'>> = {
 /** The members that the agent knows; none without an agent. */
 async function memberNames(
   words: readonly string[],
-  { io, connect }: CommandWorld,
+  { io, connect }: CommandContext<FlagTable>,
 ): Promise<readonly string[]> {
   const given = (name: string) =>
     words

@@ -4,9 +4,8 @@ import {
   agentFlags,
   bool,
   defineCommand,
-  eachUpdate,
   type FlagTable,
-  findReceivers,
+  findTargets,
   isSigned,
   printFailure,
   printResult,
@@ -20,6 +19,7 @@ import {
 } from '@tserf/command';
 import { onlyTserf, pause, targetedEvent } from '@tserf/core/internal';
 import { payloadFlag, readPayload } from './payload.js';
+import { eachUpdate } from './query-updates.js';
 
 const flags = {
   ...toFlag,
@@ -84,7 +84,7 @@ function isForSome({ flags }: EventContext): boolean {
 
 /** The members that `-to` selects, and the filters of a query to them that members with Serf skip. */
 async function findTserf(client: RpcClient, to: EventContext['flags']['to']) {
-  const { names, filters } = await findReceivers(client, to);
+  const { names, filters } = await findTargets(client, to);
   const filterTags = { ...filters.filterTags, ...onlyTserf };
   return { missing: new Set(names), filters: { ...filters, filterTags } };
 }

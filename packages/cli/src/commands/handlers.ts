@@ -5,13 +5,13 @@ import {
   alignColumns,
   bool,
   defineAgentCommand,
-  eachUpdate,
   failureText,
   printLine,
   showValue,
 } from '@tserf/command';
 import { byCodePoint } from '@tserf/core/internal';
 import { handlerJson, handlerLine, handlerText } from '../format/handler-text.js';
+import { eachUpdate } from './query-updates.js';
 
 export const command = defineAgentCommand({
   usage: 'handlers [options]',

@@ -7,7 +7,6 @@ import {
   defineCommand,
   type FlagTable,
   failureText,
-  formatColumns,
   printFailure,
   printLine,
   printText,
@@ -16,6 +15,7 @@ import {
   text,
   withAgent,
 } from '@tserf/command';
+import { formatColumns } from '../format/serf-columns.js';
 
 const flags = {
   install: text('KEY', 'Add a key on all members. They start to use it after -use.', ''),

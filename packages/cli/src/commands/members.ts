@@ -1,12 +1,6 @@
-import {
-  bool,
-  choosePaint,
-  defineAgentCommand,
-  formatMembersText,
-  pairs,
-  printLine,
-  text,
-} from '@tserf/command';
+import { bool, defineAgentCommand, pairs, printLine, text } from '@tserf/command';
+import { choosePaint } from '@tserf/command/terminal';
+import { formatMembersText } from '../format/members-text.js';
 import { membersJson } from '../format/record-json.js';
 
 /** The tag `down=redis,web`, without the tag behind it. */

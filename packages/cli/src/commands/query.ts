@@ -5,10 +5,8 @@ import {
   choice,
   defineCommand,
   duration,
-  eachUpdate,
   type FlagTable,
-  findReceivers,
-  goText,
+  findTargets,
   integer,
   isSigned,
   list,
@@ -22,7 +20,9 @@ import {
   withAgent,
 } from '@tserf/command';
 import { onlyTserf } from '@tserf/core/internal';
+import { goText } from '../format/go-text.js';
 import { payloadFlag, readPayload } from './payload.js';
+import { eachUpdate } from './query-updates.js';
 
 const LARGEST_RELAY_FACTOR = 255;
 const NEWLINE = 0x0a;
@@ -92,7 +92,7 @@ export const command = defineCommand({
     const isForSome = Object.keys(flags.to).length > 0;
 
     return withAgent(context, 'Error sending query', async (client) => {
-      const filters = isForSome ? (await findReceivers(client, flags.to)).filters : serfFilters;
+      const filters = isForSome ? (await findTargets(client, flags.to)).filters : serfFilters;
       if (isSigned(flags)) {
         const { signPayload } = await import('@tserf/command');
         const order = { action: 'query', resource: name, to: flags.to };

@@ -2,7 +2,6 @@ import type { MemberRecord, QueryUpdate } from '@tserf/client';
 import {
   bool,
   defineAgentCommand,
-  eachUpdate,
   failureText,
   printFailure,
   printLine,
@@ -10,6 +9,7 @@ import {
   showValue,
 } from '@tserf/command';
 import { byCodePoint } from '@tserf/core/internal';
+import { eachUpdate } from './query-updates.js';
 
 export const command = defineAgentCommand({
   usage: 'reachability [options]',

@@ -1,16 +1,8 @@
 import type { MemberRecord } from '@tserf/client';
-import type { Io, ScreenSize } from '@tserf/command';
-import {
-  alignCells,
-  type Cell,
-  defaultPort,
-  formatTags,
-  joinCells,
-  type Paint,
-  paintStatus,
-  showValue,
-  sortedByName,
-} from '@tserf/command';
+import type { Io } from '@tserf/command';
+import { defaultPort, formatTags, showValue, sortedByName } from '@tserf/command';
+import type { ScreenSize } from '@tserf/command/terminal';
+import { alignCells, type Cell, joinCells, type Paint, paintStatus } from '@tserf/command/terminal';
 import { joinHostPort } from '@tserf/core/internal';
 import type { DevNode } from './cluster.js';
 import { HOST } from './ports.js';

@@ -1,14 +1,5 @@
-import {
-  choosePaint,
-  type Io,
-  onEndSignal,
-  openScreen,
-  type Paint,
-  printLine,
-  type Screen,
-  showValue,
-  sortedByName,
-} from '@tserf/command';
+import { type Io, onStopSignal, printLine, showValue, sortedByName } from '@tserf/command';
+import { choosePaint, openScreen, type Paint, type Screen } from '@tserf/command/terminal';
 import type { ClusterEvent } from '@tserf/core';
 import { errorText, pause } from '@tserf/core/internal';
 import { DevCluster, type DevOptions, type StartDevAgent } from './cluster.js';
@@ -99,7 +90,7 @@ export class DevSession {
 
   /** Listens for signals and keys. Returns a function that stops it. */
   #listen(): () => void {
-    const ignoreSignals = onEndSignal(this.#io, () => end());
+    const ignoreSignals = onStopSignal(this.#io, () => end());
     const ignoreKeys = this.#io.onKey?.((key) => {
       if (END_KEYS.has(key)) end();
       else if (/^[1-9]$/.test(key)) void this.#toggle(Number(key) - 1);

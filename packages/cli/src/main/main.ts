@@ -1,26 +1,34 @@
-import type { CommandEntry, Io } from '@tserf/command';
+import { realpathSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
 import {
+  type Command,
+  type CommandEntry,
   type Connect,
-  connectToAgent,
   didYouMean,
-  formatCommandList,
+  formatCommandRows,
+  type Io,
+  isHelpFlag,
   printLine,
+  showText,
 } from '@tserf/command';
-import { commands } from './commands.js';
+import { Catalog } from '../discovery/catalog.js';
+import { LoadError } from '../discovery/load.js';
+import { ownCommands } from './commands.js';
 
 /** Exit code for a missing or unknown command. */
 const NO_COMMAND = 127;
 
-const HELP_FLAGS: ReadonlySet<string> = new Set(['-h', '-help', '--help']);
 /** Serf looks for these first, anywhere in the command line, even after `--` (protocol/command-line §2). */
 const VERSION_FLAGS: ReadonlySet<string> = new Set(['-v', '--version']);
-/** Serf does not have these commands. In them, version flags have other meanings. */
-const OWN_GROUPS: ReadonlySet<string> = new Set(['aws', 'docker', 'exec']);
+
+const NEXT_STEPS =
+  '"tserf <command> -h" explains a command. "tserf dev" starts a cluster to try them on.';
+
+/** The relative path is the same from `src/main` and from `dist/bundle`. */
+const cliDir = realpathSync(fileURLToPath(new URL('../..', import.meta.url)));
 
 export interface MainOptions {
-  /** The command table. */
-  readonly commands?: readonly CommandEntry[];
-  /** How commands reach an agent. */
+  /** Replaces the connection to the agent, in tests. */
   readonly connect?: Connect;
 }
 
@@ -30,15 +38,20 @@ export async function main(
   io: Io,
   options: MainOptions = {},
 ): Promise<number> {
-  const table = options.commands ?? commands;
-  const line = splitCommandLine(argv);
-  const entry = table.find(({ name }) => name === line.name);
-  if (entry === undefined) return explainCommands(table, line, io);
+  const catalog = createCatalog();
+  const line = splitCommandLine(asksForVersion(argv, catalog) ? versionLine(argv) : argv);
+  const entry = line.name === undefined ? undefined : catalog.find(line.name);
+  if (entry === undefined) return explainCommands(catalog, line, io);
 
-  const command = await entry.load();
-  const world = { io, connect: options.connect ?? connectToAgent, commands: table };
-  const isPlain = !line.hasFlagsBefore && argv[0] !== 'help';
-  if (isPlain && command.passesOn?.(line.args)) return command.run(line.args, world);
+  let command: Command;
+  try {
+    command = await entry.load();
+  } catch (error) {
+    if (!(error instanceof LoadError)) throw error;
+    printLine(io.stderr, `Error: ${showText(error.message)}`);
+    printLine(io.stderr, `What to do: ${showText(error.remedy)}`);
+    return 1;
+  }
   if (line.wantsHelp) {
     printLine(io.stderr, await command.help(line.args));
     return 0;
@@ -47,60 +60,75 @@ export async function main(
     printLine(io.stderr, `Options go after the command: tserf ${line.name} [options]`);
     return 1;
   }
-  return command.run(line.args, world);
+  return command.run(line.args, { io, connect: options.connect, cliDir });
+}
+
+/** All commands of this installation, including those that installed packages add. None is loaded yet. */
+export function listCommands(): readonly CommandEntry[] {
+  return createCatalog().list().commands;
+}
+
+function createCatalog(): Catalog {
+  const catalog: Catalog = new Catalog(
+    cliDir,
+    ownCommands(() => catalog),
+  );
+  return catalog;
+}
+
+/** The command of another package gets its whole command line: `-v` may be its own flag, or that of a program it runs. */
+function asksForVersion(argv: readonly string[], catalog: Catalog): boolean {
+  const [first = ''] = argv;
+  return argv.some((argument) => VERSION_FLAGS.has(argument)) && !catalog.isFromPackage(first);
+}
+
+function versionLine(argv: readonly string[]): readonly string[] {
+  return ['version', ...beforeDoubleDash(argv).filter(isHelpFlag)];
 }
 
 /** Answers a command line without a known command, with Serf's list of commands and the reason. */
-async function explainCommands(
-  table: readonly CommandEntry[],
+function explainCommands(
+  catalog: Catalog,
   { name, wantsHelp }: CommandLine,
   { stderr }: Io,
-): Promise<number> {
+): number {
+  const { commands, problems } = catalog.list();
+  const list = `Usage: tserf [--version] [--help] <command> [<args>]\n\nAvailable commands are:\n${formatCommandRows(commands)}\n`;
+  const warnings = problems.map((problem) => `Warning: ${showText(problem)}\n`).join('');
   if (name === undefined || name === 'help') {
-    stderr.write(formatCommandList(table));
-    printLine(stderr, NEXT_STEPS);
+    printLine(stderr, list + warnings + NEXT_STEPS);
     return wantsHelp ? 0 : NO_COMMAND;
   }
-  const names = table.map((entry) => entry.name);
+  const names = commands.map((entry) => entry.name);
   const guess = didYouMean(name, names);
-  if (guess === '') stderr.write(formatCommandList(table));
-  printLine(stderr, `Unknown command ${JSON.stringify(name)}${guess}`);
+  if (guess === '') stderr.write(list);
+  printLine(stderr, `${warnings}Unknown command ${JSON.stringify(name)}${guess}`);
   return NO_COMMAND;
 }
-
-const NEXT_STEPS =
-  '"tserf <command> -h" explains a command. "tserf dev" starts a cluster to try them on.';
 
 interface CommandLine {
   readonly name: string | undefined;
   readonly args: readonly string[];
+  /** False when the line begins with a command, which then decides whether a help flag is its own. */
   readonly wantsHelp: boolean;
   readonly hasFlagsBefore: boolean;
 }
 
 function splitCommandLine(argv: readonly string[]): CommandLine {
-  const own = withoutProgram(argv);
-  const end = own.indexOf('--');
-  const beforeEnd = end < 0 ? own : own.slice(0, end);
-  const wantsHelp = beforeEnd.some((argument) => HELP_FLAGS.has(argument));
-  if (!OWN_GROUPS.has(argv[0] ?? '') && argv.some((argument) => VERSION_FLAGS.has(argument)))
-    return { name: 'version', args: [], wantsHelp, hasFlagsBefore: false };
+  const own = beforeDoubleDash(argv);
+  const hasHelpFlag = own.some(isHelpFlag);
   // Serf skips an empty argument.
-  const at = beforeEnd.findIndex((argument) => argument !== '' && !argument.startsWith('-'));
-  if (at < 0) return { name: undefined, args: [], wantsHelp, hasFlagsBefore: false };
+  const at = own.findIndex((argument) => argument !== '' && !argument.startsWith('-'));
+  if (at < 0) return { name: undefined, args: [], wantsHelp: hasHelpFlag, hasFlagsBefore: false };
+  const name = own[at];
+  const args = argv.slice(at + 1);
   // `tserf help members` is `tserf members -h`.
-  if (argv[at] === 'help' && at + 1 < beforeEnd.length)
-    return { ...splitCommandLine(argv.slice(at + 1)), wantsHelp: true };
-  const hasFlagsBefore = beforeEnd.slice(0, at).some((argument) => argument !== '');
-  return { name: argv[at], args: argv.slice(at + 1), wantsHelp, hasFlagsBefore };
+  if (name === 'help' && at + 1 < own.length) return { ...splitCommandLine(args), wantsHelp: true };
+  const hasFlagsBefore = own.slice(0, at).some((argument) => argument !== '');
+  return { name, args, wantsHelp: hasHelpFlag && hasFlagsBefore, hasFlagsBefore };
 }
 
-/** In `tserf aws ssh web df -h`, the last flag is for `df`. */
-function withoutProgram(argv: readonly string[]): readonly string[] {
-  if (argv.slice(0, 2).join(' ') !== 'aws ssh') return argv;
-  const isWord = (argument: string, at: number) => at > 1 && !argument.startsWith('-');
-  // The first word is the instance, or the value of a flag.
-  const first = argv.findIndex(isWord);
-  const second = argv.findIndex((argument, at) => at > first && isWord(argument, at));
-  return second < 0 ? argv : argv.slice(0, second);
+function beforeDoubleDash(argv: readonly string[]): readonly string[] {
+  const end = argv.indexOf('--');
+  return end < 0 ? argv : argv.slice(0, end);
 }

@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { fakeAgent } from '@tserf/command/testing';
 import { describe, expect, test } from 'vitest';
-import { fakeAgent } from '../support/fake-agent.js';
 import { run } from '../support/terminal.js';
 
 /** Every command that talks to an agent: correct arguments, its first request, and the prefix of its errors. */

@@ -1,12 +1,16 @@
 import { RpcError } from '@tserf/client';
+import { fakeAgent, fakeMember } from '@tserf/command/testing';
 import { expect, test } from 'vitest';
-import { fakeAgent, member } from '../support/fake-agent.js';
 import { run } from '../support/terminal.js';
 
 /* The suite test/shells runs the scripts in the shells. */
 
 const agent = fakeAgent({
-  members: [member({ name: 'web-2' }), member({ name: 'a\nb' }), member({ name: 'db 1' })],
+  members: [
+    fakeMember({ name: 'web-2' }),
+    fakeMember({ name: 'a\nb' }),
+    fakeMember({ name: 'db 1' }),
+  ],
 });
 
 async function complete(line: string, shell = 'zsh', { connect } = agent) {

@@ -1,9 +1,9 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { fakeAgent, fakeMember, fakePayload, type TerminalOptions } from '@tserf/command/testing';
 import { describe, expect, test } from 'vitest';
-import { fakeAgent, member, payload } from '../support/fake-agent.js';
-import { run, type TerminalOptions } from '../support/terminal.js';
+import { run } from '../support/terminal.js';
 
 async function send(args: readonly string[], options: TerminalOptions = {}) {
   const agent = fakeAgent();
@@ -116,10 +116,10 @@ describe('-payload-file', () => {
 describe('-to', () => {
   const web = { role: 'web' };
   const members = [
-    member({ name: 'web-1', tags: web }),
-    member({ name: 'web-2', tags: web }),
-    member({ name: 'db-1' }),
-    member({ name: 'web-3', tags: web, status: 'failed' }),
+    fakeMember({ name: 'web-1', tags: web }),
+    fakeMember({ name: 'web-2', tags: web }),
+    fakeMember({ name: 'db-1' }),
+    fakeMember({ name: 'web-3', tags: web, status: 'failed' }),
   ];
 
   /** Sends an event to members of which some answer. */
@@ -193,14 +193,18 @@ describe('-to', () => {
 });
 
 describe('-wait', () => {
-  const members = [member({ name: 'web-1' }), member({ name: 'web-2' }), member({ name: 'old' })];
+  const members = [
+    fakeMember({ name: 'web-1' }),
+    fakeMember({ name: 'web-2' }),
+    fakeMember({ name: 'old' }),
+  ];
 
   /** Sends an event to members that report these results. */
   async function sendAndWait(results: Readonly<Record<string, unknown>>, ...flags: string[]) {
     const agent = fakeAgent({ members });
     for (const from of Object.keys(results)) agent.updates.push({ type: 'ack', from });
     for (const [from, result] of Object.entries(results))
-      agent.updates.push({ type: 'response', from, ...payload(JSON.stringify(result)) });
+      agent.updates.push({ type: 'response', from, ...fakePayload(JSON.stringify(result)) });
     const result = await run(['event', '-wait', ...flags, 'deploy', 'v1'], agent);
     return { ...result, calls: agent.calls.map((call) => plain(call) ?? []) };
   }

@@ -1,6 +1,6 @@
 import type { HandlerRecord, QueryUpdate } from '@tserf/client';
+import { fakeAgent, fakeMember, fakePayload } from '@tserf/command/testing';
 import { expect, test } from 'vitest';
-import { fakeAgent, member, payload } from '../support/fake-agent.js';
 import { run } from '../support/terminal.js';
 
 function handler(changes: Partial<HandlerRecord>): HandlerRecord {
@@ -103,14 +103,14 @@ test('it says when there are none', async () => {
 
 const answer = (from: string, text: string): QueryUpdate[] => [
   { type: 'ack', from },
-  { type: 'response', from, ...payload(text) },
+  { type: 'response', from, ...fakePayload(text) },
 ];
 
 function cluster() {
   const names = ['web-1', 'web-2', 'serf-1', 'silent', 'odd'];
   const members = [
-    ...names.map((name) => member({ name })),
-    member({ name: 'gone', status: 'failed' }),
+    ...names.map((name) => fakeMember({ name })),
+    fakeMember({ name: 'gone', status: 'failed' }),
   ];
   const agent = fakeAgent({ members });
   agent.updates.push(

@@ -1,5 +1,5 @@
+import { type FakeAgentOptions, fakeAgent } from '@tserf/command/testing';
 import { describe, expect, test } from 'vitest';
-import { type FakeAgentOptions, fakeAgent } from '../support/fake-agent.js';
 import { run } from '../support/terminal.js';
 
 async function keys(args: readonly string[], options: FakeAgentOptions = {}) {

@@ -1,11 +1,11 @@
+import { fakeAgent, fakeMember } from '@tserf/command/testing';
 import { expect, test } from 'vitest';
-import { fakeAgent, member } from '../support/fake-agent.js';
 import { run } from '../support/terminal.js';
 
 const cluster = [
-  member({ name: 'n5', port: 28950, status: 'failed' }),
-  member({ name: 'n1', tags: { role: 'web', dc: 'east' } }),
-  member({ name: 'n3', port: 28948 }),
+  fakeMember({ name: 'n5', port: 28950, status: 'failed' }),
+  fakeMember({ name: 'n1', tags: { role: 'web', dc: 'east' } }),
+  fakeMember({ name: 'n3', port: 28948 }),
 ];
 
 test('members are printed in columns, sorted by name, their tags sorted by key', async () => {
@@ -23,7 +23,7 @@ test('members are printed in columns, sorted by name, their tags sorted by key',
 
 test('on a terminal, services that are down are red', async () => {
   const tags = { down: 'redis,web', role: 'db' };
-  const { connect } = fakeAgent({ members: [member({ name: 'n1', tags })] });
+  const { connect } = fakeAgent({ members: [fakeMember({ name: 'n1', tags })] });
   const size = { columns: 80, rows: 20 };
 
   const { stdout } = await run(['members'], { connect, size });
@@ -32,7 +32,7 @@ test('on a terminal, services that are down are red', async () => {
 });
 
 test('-detailed adds the protocol versions', async () => {
-  const { connect } = fakeAgent({ members: [member({ name: 'n1', tags: { role: 'db' } })] });
+  const { connect } = fakeAgent({ members: [fakeMember({ name: 'n1', tags: { role: 'db' } })] });
 
   const { stdout } = await run(['members', '-detailed'], { connect });
 
@@ -43,8 +43,8 @@ test('-detailed adds the protocol versions', async () => {
 
 test('names and tags with control characters are escaped and keep the columns', async () => {
   const members = [
-    member({ name: 'ä', address: '::1', port: 1 }),
-    member({ name: 'b\tc\n\x1b[2J', port: 2, tags: { p: 'x| y ' } }),
+    fakeMember({ name: 'ä', address: '::1', port: 1 }),
+    fakeMember({ name: 'b\tc\n\x1b[2J', port: 2, tags: { p: 'x| y ' } }),
   ];
   const { connect } = fakeAgent({ members });
 
@@ -57,8 +57,8 @@ test('names and tags with control characters are escaped and keep the columns', 
 
 test('JSON has its fields in order, the protocol versions, and sorted tags', async () => {
   const members = [
-    member({ name: 'n2', status: 'left' }),
-    member({ name: 'n1', tags: { role: '<a>&"q"\\z', '10': '', '9': 'ä' } }),
+    fakeMember({ name: 'n2', status: 'left' }),
+    fakeMember({ name: 'n1', tags: { role: '<a>&"q"\\z', '10': '', '9': 'ä' } }),
   ];
   const { connect } = fakeAgent({ members });
 

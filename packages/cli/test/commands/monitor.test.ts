@@ -1,8 +1,15 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import {
+  type FakeAgent,
+  fakeAgent,
+  fakeMember,
+  fakePayload,
+  type Recording,
+  recordIo,
+} from '@tserf/command/testing';
 import { expect, test, vi } from 'vitest';
 import { main } from '../../src/main/main.js';
-import { type FakeAgent, fakeAgent, member, payload } from '../support/fake-agent.js';
-import { type Recording, recordIo, run } from '../support/terminal.js';
+import { run } from '../support/terminal.js';
 
 const load = { type: 'query', id: 1, name: 'load', respond: async () => {} } as const;
 const REMOTE_ENDED =
@@ -27,7 +34,7 @@ test('log lines and events are printed live until Ctrl-C, which exits with 0', a
     type: 'user',
     ltime: 18,
     name: 'deploy',
-    ...payload('abc'),
+    ...fakePayload('abc'),
     coalesce: true,
   });
   await nextTurn();
@@ -64,7 +71,7 @@ test('a lost agent is an error, after all that it sent was printed', async () =>
   const terminal = recordIo();
   const running = await startMonitor(agent, terminal);
 
-  agent.events.push({ ...load, ltime: 200, ...payload(undefined) });
+  agent.events.push({ ...load, ltime: 200, ...fakePayload(undefined) });
   agent.log.lose();
   agent.events.lose();
 
@@ -79,7 +86,7 @@ test('members are printed with the field names of the protocol', async () => {
   const terminal = recordIo();
   const running = await startMonitor(agent, terminal);
 
-  const members = [member({ name: 'n1', tags: { v: '3', dc: 'east' } })];
+  const members = [fakeMember({ name: 'n1', tags: { v: '3', dc: 'east' } })];
   agent.events.push({ type: 'member-join', members });
   await nextTurn();
   terminal.signal('SIGINT');
@@ -108,9 +115,9 @@ test('with -format=json, each log line and event is one line', async () => {
   agent.log.push('2026/11/23 12:44:58 [WARN] <one>\n\t* two');
   await nextTurn();
   agent.events.push(
-    { type: 'user', ltime: 2 ** 52, name: 'deploy', ...payload('ü'), coalesce: true },
-    { ...load, ltime: 2, ...payload(Uint8Array.of(0xff)) },
-    { type: 'member-join', members: [member({ name: 'n1' })] },
+    { type: 'user', ltime: 2 ** 52, name: 'deploy', ...fakePayload('ü'), coalesce: true },
+    { ...load, ltime: 2, ...fakePayload(Uint8Array.of(0xff)) },
+    { type: 'member-join', members: [fakeMember({ name: 'n1' })] },
   );
   await nextTurn();
   terminal.signal('SIGINT');

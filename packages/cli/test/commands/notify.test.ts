@@ -1,5 +1,5 @@
+import { fakeAgent } from '@tserf/command/testing';
 import { expect, test } from 'vitest';
-import { fakeAgent } from '../support/fake-agent.js';
 import { run } from '../support/terminal.js';
 
 test('a test of notifications shows each channel, and fails when one refuses the message', async () => {

@@ -1,18 +1,26 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type QueryUpdate, RpcError } from '@tserf/client';
+import {
+  type FakeAgent,
+  fakeAgent,
+  fakeMember,
+  fakePayload,
+  type Recording,
+  recordIo,
+  type TerminalOptions,
+} from '@tserf/command/testing';
 import { describe, expect, test, vi } from 'vitest';
 import { main } from '../../src/main/main.js';
-import { type FakeAgent, fakeAgent, member, payload } from '../support/fake-agent.js';
-import { type Recording, recordIo, run, type TerminalOptions } from '../support/terminal.js';
+import { run } from '../support/terminal.js';
 
 const bytes = (text: string) => Buffer.from(text);
 
 const updates: readonly QueryUpdate[] = [
   { type: 'ack', from: 'n1' },
-  { type: 'response', from: 'n1', ...payload('1.02\n') },
+  { type: 'response', from: 'n1', ...fakePayload('1.02\n') },
   { type: 'ack', from: 'n2' },
-  { type: 'response', from: 'n2', ...payload('a\nb\n\n') },
-  { type: 'response', from: 'n3', ...payload(undefined) },
+  { type: 'response', from: 'n2', ...fakePayload('a\nb\n\n') },
+  { type: 'response', from: 'n3', ...fakePayload(undefined) },
 ];
 
 /** Runs a query that ends after these updates. */
@@ -71,7 +79,7 @@ test('the agent gets all flags', async () => {
 });
 
 test('-to selects members by whole values, and cannot be used with Serf’s flags', async () => {
-  const agent = fakeAgent({ members: [member({ name: 'a', tags: { role: 'web' } })] });
+  const agent = fakeAgent({ members: [fakeMember({ name: 'a', tags: { role: 'web' } })] });
   agent.updates.end();
 
   await run(['query', '-to=role=w.*', '-to=name=a|b', 'load'], agent);
@@ -128,7 +136,7 @@ describe('a binary response', () => {
   const odd: QueryUpdate = {
     type: 'response',
     from: 'n1',
-    ...payload(Uint8Array.of(0xff, 0x1b, 0x0a)),
+    ...fakePayload(Uint8Array.of(0xff, 0x1b, 0x0a)),
   };
 
   test('is written to a pipe unchanged', async () => {

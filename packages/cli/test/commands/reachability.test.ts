@@ -1,8 +1,8 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { fakeAgent, fakeMember, recordIo } from '@tserf/command/testing';
 import { expect, test, vi } from 'vitest';
 import { main } from '../../src/main/main.js';
-import { fakeAgent, member } from '../support/fake-agent.js';
-import { recordIo, run } from '../support/terminal.js';
+import { run } from '../support/terminal.js';
 
 const TIPS =
   '\nTroubleshooting tips:\n* Ensure that the bind addr:port is accessible by all other nodes\n* If an advertise address is set, ensure it routes to the bind address\n* Check that no nodes are behind a NAT\n* If nodes are behind firewalls or iptables, check that Serf traffic is permitted (UDP and TCP)\n* Verify networking equipment is functional\n';
@@ -13,10 +13,10 @@ const FALSE_FAILURES =
 const HEAD = 'Total members: 4, live members: 3\nStarting reachability test...\n';
 
 const members = [
-  member({ name: 'n1' }),
-  member({ name: 'n3' }),
-  member({ name: 'n2' }),
-  member({ name: 'gone', status: 'failed' }),
+  fakeMember({ name: 'n1' }),
+  fakeMember({ name: 'n3' }),
+  fakeMember({ name: 'n2' }),
+  fakeMember({ name: 'gone', status: 'failed' }),
 ];
 
 async function testWith(acks: readonly string[], ...flags: string[]) {

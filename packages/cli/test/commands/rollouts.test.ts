@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { RpcError } from '@tserf/client';
+import { fakeAgent, recordIo } from '@tserf/command/testing';
 import type { HistoryEntry, Progress, StatusReport } from '@tserf/handlers/deploy';
 import { afterAll, expect, test } from 'vitest';
 import { main } from '../../src/main/main.js';
-import { fakeAgent } from '../support/fake-agent.js';
-import { recordIo, run } from '../support/terminal.js';
+import { run } from '../support/terminal.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'tserf-rollouts-'));
 const file = join(folder, 'shop.tar.gz');

@@ -1,6 +1,6 @@
 import type { CoordinateRecord } from '@tserf/client';
+import { type FakeAgentOptions, fakeAgent } from '@tserf/command/testing';
 import { expect, test } from 'vitest';
-import { type FakeAgentOptions, fakeAgent } from '../support/fake-agent.js';
 import { run } from '../support/terminal.js';
 
 const at = (x: number, values: Partial<CoordinateRecord> = {}): CoordinateRecord => ({

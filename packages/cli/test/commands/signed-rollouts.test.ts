@@ -3,8 +3,8 @@ import { createHash } from 'node:crypto';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { fakeAgent } from '@tserf/command/testing';
 import { afterAll, expect, test } from 'vitest';
-import { fakeAgent } from '../support/fake-agent.js';
 import { run } from '../support/terminal.js';
 
 const home = mkdtempSync(join(tmpdir(), 'tserf-signing-'));

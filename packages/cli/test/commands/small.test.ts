@@ -1,5 +1,5 @@
+import { fakeAgent, fakeMember } from '@tserf/command/testing';
 import { describe, expect, test } from 'vitest';
-import { fakeAgent, member } from '../support/fake-agent.js';
 import { run } from '../support/terminal.js';
 
 const size = { columns: 80, rows: 24 };
@@ -57,7 +57,7 @@ describe('force-leave', () => {
   });
 
   test('says that a live member will rejoin', async () => {
-    const { connect } = fakeAgent({ members: [member({ name: 'n1' })] });
+    const { connect } = fakeAgent({ members: [fakeMember({ name: 'n1' })] });
 
     expect(await run(['force-leave', 'n1'], { connect })).toEqual({
       code: 0,
@@ -68,13 +68,13 @@ describe('force-leave', () => {
   });
 
   test('prints nothing about a failed member', async () => {
-    const { connect } = fakeAgent({ members: [member({ name: 'n1', status: 'failed' })] });
+    const { connect } = fakeAgent({ members: [fakeMember({ name: 'n1', status: 'failed' })] });
 
     expect(await run(['force-leave', 'n1'], { connect, size })).toMatchObject({ stderr: '' });
   });
 
   test('says on a terminal that there is no such member', async () => {
-    const { connect } = fakeAgent({ members: [member({ name: 'n1' })] });
+    const { connect } = fakeAgent({ members: [fakeMember({ name: 'n1' })] });
 
     expect(await run(['force-leave', 'n2'], { connect, size })).toMatchObject({
       code: 0,

@@ -1,12 +1,12 @@
+import { fakeAgent, fakeMember, fakePayload, recordIo } from '@tserf/command/testing';
 import { expect, test } from 'vitest';
 import { main } from '../../src/main/main.js';
-import { fakeAgent, member, payload } from '../support/fake-agent.js';
-import { recordIo, run } from '../support/terminal.js';
+import { run } from '../support/terminal.js';
 
 const answer = (from: string, ...services: object[]) => ({
   type: 'response' as const,
   from,
-  ...payload(JSON.stringify({ services })),
+  ...fakePayload(JSON.stringify({ services })),
 });
 
 const web = {
@@ -93,7 +93,7 @@ test('asks only the nodes that are named, which must exist', async () => {
 test('an agent of Serf knows what the tags say', async () => {
   const refuse = { query: "Queries cannot contain the '_serf_' prefix" };
   const { connect } = fakeAgent({
-    members: [member({ name: 'a', tags: { down: 'web' } })],
+    members: [fakeMember({ name: 'a', tags: { down: 'web' } })],
     refuse,
   });
 

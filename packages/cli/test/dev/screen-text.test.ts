@@ -1,8 +1,8 @@
 import { stripVTControlCharacters } from 'node:util';
+import { colors, noColors } from '@tserf/command/terminal';
+import { fakeMember } from '@tserf/command/testing';
 import { expect, test } from 'vitest';
-import { colours, noColours } from '../../../command/src/terminal/paint.js';
 import { type DevState, renderScreen } from '../../src/dev/screen-text.js';
-import { member } from '../support/fake-agent.js';
 
 const state: DevState = {
   nodes: [1, 2, 3].map((number) => ({
@@ -16,9 +16,9 @@ const state: DevState = {
     },
   })),
   members: [
-    member({ name: 'mine\x1b[2J', port: 7950 }),
-    member({ name: 'dev-2', port: 7947, status: 'failed', tags: { role: 'web' } }),
-    member({ name: 'dev-1', port: 7946, tags: { role: 'web', a: '' } }),
+    fakeMember({ name: 'mine\x1b[2J', port: 7950 }),
+    fakeMember({ name: 'dev-2', port: 7947, status: 'failed', tags: { role: 'web' } }),
+    fakeMember({ name: 'dev-1', port: 7946, tags: { role: 'web', a: '' } }),
   ],
   lines: Array.from({ length: 30 }, (_, index) => ({
     time: '12:00:00',
@@ -29,7 +29,7 @@ const state: DevState = {
 };
 
 test('the screen shows members, stopped agents, the newest events, commands to try, and the keys', () => {
-  expect(renderScreen(state, {}, { columns: 100, rows: 22 }, noColours)).toEqual([
+  expect(renderScreen(state, {}, { columns: 100, rows: 22 }, noColors)).toEqual([
     ' Dashboard: http://127.0.0.1:7380 · 0 of 3 agents running · up 1:23',
     '',
     ' NAME         STATUS   GOSSIP          RPC             TAGS',
@@ -62,11 +62,11 @@ test.each([
   [20, 9],
   [200, 60],
   [5, 3],
-])('it fits a terminal of %i × %i, with and without colours', (columns, rows) => {
-  const plain = renderScreen(state, {}, { columns, rows }, noColours);
-  const coloured = renderScreen(state, {}, { columns, rows }, colours);
+])('it fits a terminal of %i × %i, with and without colors', (columns, rows) => {
+  const plain = renderScreen(state, {}, { columns, rows }, noColors);
+  const colored = renderScreen(state, {}, { columns, rows }, colors);
 
   expect(plain.length).toBeLessThanOrEqual(rows);
   for (const line of plain) expect([...line].length).toBeLessThanOrEqual(columns);
-  expect(coloured.map(stripVTControlCharacters)).toEqual(plain);
+  expect(colored.map(stripVTControlCharacters)).toEqual(plain);
 });

@@ -1,10 +1,9 @@
 import { stripVTControlCharacters } from 'node:util';
+import { fakeMember, recordIo, type TerminalOptions } from '@tserf/command/testing';
 import { type ClusterEvent, UserEvent } from '@tserf/core';
 import { expect, test, vi } from 'vitest';
 import type { DevAgentSpec, StartDevAgent } from '../../src/dev/cluster.js';
 import { DevSession } from '../../src/dev/session.js';
-import { member } from '../support/fake-agent.js';
-import { recordIo, type TerminalOptions } from '../support/terminal.js';
 
 const options = {
   count: 3,
@@ -37,7 +36,7 @@ class FakeCluster {
     return {
       closed,
       members: () =>
-        [1, 2, 3].map((number) => member({ name: `dev-${number}`, port: 7945 + number })),
+        [1, 2, 3].map((number) => fakeMember({ name: `dev-${number}`, port: 7945 + number })),
       leave: async () => void this.log.push(`${spec.name} leaves`),
       shutdown: async () => {
         this.log.push(`${spec.name} ends`);
@@ -119,7 +118,7 @@ test('a terminal gets a screen, and is restored at the end', async () => {
 });
 
 test.each([[{ NO_COLOR: '1' }], [{ TERM: 'dumb' }]])(
-  'with %j the screen has no colours',
+  'with %j the screen has no colors',
   async (env) => {
     const cluster = new FakeCluster();
     const { terminal, code } = cluster.run({ ...screen, env });

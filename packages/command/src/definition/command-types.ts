@@ -1,38 +1,40 @@
+import type { Connect } from '../connection/rpc-client.js';
 import type { Io } from '../output/io.js';
 import type { JsonValue } from '../output/json.js';
-import type { Connect } from '../rpc/rpc-client.js';
 import type { FlagTable, FlagValues, GivenFlag, Syntax } from './flags.js';
 
-/** A row of the command table. The command's code is loaded when the command is called. */
+/** A row of a command table. The command's code is loaded when the command is called. */
 export interface CommandEntry {
   readonly name: string;
   /** One line for the list of commands. */
-  readonly synopsis: string;
+  readonly summary: string;
   load(): Promise<Command>;
 }
 
 /** What a command gets from the program that runs it. */
-export interface CommandWorld {
+export interface CommandEnvironment {
   readonly io: Io;
-  readonly connect: Connect;
-  /** The whole command table. */
-  readonly commands: readonly CommandEntry[];
-  /** Exit code for a wrong command line. Default: 1. */
+  /**
+   * Replaces the connection to the agent, in tests. The CLI leaves it out, so that a command gets its client and the client's
+   * error classes from its own copy of this package.
+   */
+  readonly connect?: Connect | undefined;
+  /** The directory of the `tserf` package that runs the command, if one does. */
+  readonly cliDir?: string | undefined;
+  /** Exit code for an invalid command line. Default: 1. */
   readonly usageCode?: number | undefined;
 }
 
-/** A command, or a group of commands such as `tserf config`. `defineCommand` and `defineCommandGroup` make them. */
+/** A command, or a group of commands such as `tserf config`. `defineCommand` and `defineCommandGroup` create them. */
 export interface Command {
   readonly flags: FlagTable;
   readonly argument?: ArgumentKind | undefined;
   /** The commands of a group. */
   readonly commands?: readonly CommandEntry[];
-  /** Whether another program runs these arguments. It has its own help and version flags. */
-  readonly passesOn?: (args: readonly string[]) => boolean;
   /** `args` is everything after the command's name; a group finds the command to explain there. */
   help(args?: readonly string[]): Promise<string>;
-  /** Runs on `args`, everything after the command's name, and returns the exit code. */
-  run(args: readonly string[], world: CommandWorld): Promise<number>;
+  /** Runs on `args`, everything after the command's name, or prints the help if they ask for it. Returns the exit code. */
+  run(args: readonly string[], environment: CommandEnvironment): Promise<number>;
 }
 
 /** What shells complete as an argument: the name of a member, a file, or one of several words. */
@@ -74,20 +76,21 @@ export interface Result {
   readonly exitCode?: number;
 }
 
-/** The definition of a command that shares the flags `Common` with others, and gets a `World` to work with. */
-export interface SharingDefinition<T extends FlagTable, Common extends FlagTable, World>
+/** The definition of a command that shares the flags `Common` with others, and gets a `Session`, such as a client, to work with. */
+export interface SharedFlagsDefinition<T extends FlagTable, Common extends FlagTable, Session>
   extends Omit<CommandDefinition<FlagTable>, 'flags' | 'check' | 'run'> {
   /** Besides the common ones. */
   readonly flags?: T;
-  check?(context: SharingContext<NoInfer<T>, Common>): string | undefined;
-  run(context: SharingContext<T, Common>, world: World): Promise<Outcome>;
+  check?(context: SharedFlagsContext<NoInfer<T>, Common>): string | undefined;
+  run(context: SharedFlagsContext<T, Common>, session: Session): Promise<Outcome>;
 }
 
-export type SharingContext<T extends FlagTable, Common extends FlagTable> = CommandContext<T> &
+export type SharedFlagsContext<T extends FlagTable, Common extends FlagTable> = CommandContext<T> &
   CommandContext<Common>;
 
 /** What a command works with when it runs. */
-export interface CommandContext<T extends FlagTable> extends CommandWorld {
+export interface CommandContext<T extends FlagTable> extends CommandEnvironment {
+  readonly connect: Connect;
   readonly flags: FlagValues<T>;
   /** The flags in the order of the command line. */
   readonly given: readonly GivenFlag[];
@@ -103,7 +106,7 @@ export interface CommandGroupDefinition {
   /** A paragraph, or several; the help wraps them. */
   readonly description: string | readonly string[];
   readonly commands: readonly CommandEntry[];
-  /** As in `CommandWorld`. */
+  /** As in `CommandEnvironment`. */
   readonly usageCode?: number;
   /** The command for any other first word: in `tserf push FILE`, it is a file. */
   readonly otherwise?: Command;

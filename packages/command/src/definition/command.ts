@@ -1,62 +1,88 @@
+import { connectToAgent } from '../connection/rpc-client.js';
 import { formatJson } from '../output/json.js';
-import { CommandError, printFailure, printLine, printResult, showText } from '../output/output.js';
+import { isCommandError, printFailure, printLine, showText } from '../output/output.js';
 import type {
   Command,
   CommandContext,
   CommandDefinition,
   CommandEntry,
+  CommandEnvironment,
   CommandGroupDefinition,
-  CommandWorld,
   Outcome,
-  SharingContext,
-  SharingDefinition,
+  SharedFlagsContext,
+  SharedFlagsDefinition,
 } from './command-types.js';
 import { FlagError, type FlagTable, ProgramFlagError, parseFlags } from './flags.js';
-import { didYouMean, formatGroupHelp, formatHelp } from './help.js';
+import { printResult } from './format.js';
+import { didYouMean, formatGroupHelp, formatHelp, isHelpFlag } from './help.js';
 
 /** Makes a command from its declaration. Flags and arguments are checked before it runs. */
 export function defineCommand<const T extends FlagTable>(
   definition: CommandDefinition<T>,
 ): Command {
   const { flags, argument, usage } = definition;
+  const help = async () => formatHelp(definition, flags);
 
-  const run = async (args: readonly string[], world: CommandWorld): Promise<number> => {
+  const run = async (args: readonly string[], environment: CommandEnvironment): Promise<number> => {
+    if (asksForHelp(definition, args)) return printHelp(environment, await help());
     try {
       const { values, given, rest } = parseFlags(flags, args, definition);
-      const context = { ...world, flags: values, given, args: rest, usage };
+      const connect = environment.connect ?? connectToAgent;
+      const context = { ...environment, connect, flags: values, given, args: rest, usage };
       const problem = argumentProblem(definition, context) ?? definition.check?.(context);
       if (problem !== undefined) return printUsageError(context, problem);
       const outcome = await definition.run(context);
       if (typeof outcome === 'number') return outcome;
       printResult(context, outcome.text, outcome.json);
-      if (outcome.note) printLine(world.io.stderr, outcome.note);
+      if (outcome.note) printLine(environment.io.stderr, outcome.note);
       return outcome.exitCode ?? 0;
     } catch (error) {
-      if (error instanceof CommandError) return printFailure(world.io, 'Error', error.message);
+      if (isCommandError(error)) return printFailure(environment.io, 'Error', error.message);
       if (!(error instanceof FlagError)) throw error;
       const names = Object.keys(flags).map((name) => `-${name}`);
       const guess = didYouMean(error.unknown, names);
       const format = /^--?format[=\n]json$/m.test(args.join('\n')) ? 'json' : 'text';
-      const context = { ...world, flags: { format }, usage };
+      const context = { ...environment, flags: { format }, usage };
       return printUsageError(context, error.message + guess);
     }
   };
-  const passesOn = (args: readonly string[]) => {
-    try {
-      parseFlags(flags, args, definition);
-      return false;
-    } catch (error) {
-      return error instanceof ProgramFlagError;
-    }
-  };
-  return { flags, argument, passesOn, help: async () => formatHelp(definition, flags), run };
+  return { flags, argument, help, run };
+}
+
+/** Whether `args` has a help flag that is meant for this command, and not for a program that the command runs. */
+function asksForHelp<T extends FlagTable>(
+  definition: CommandDefinition<T>,
+  args: readonly string[],
+): boolean {
+  const at = helpFlagIndex(args);
+  if (at < 0) return false;
+  if (definition.startsProgram)
+    return args.slice(0, at).filter((word) => !word.startsWith('-')).length < 2;
+  if (!definition.isProgram) return true;
+  try {
+    parseFlags(definition.flags, args, definition);
+    return true;
+  } catch (error) {
+    return !(error instanceof ProgramFlagError);
+  }
+}
+
+/** The position of the first help flag before any `--`, or -1. */
+function helpFlagIndex(args: readonly string[]): number {
+  const end = args.indexOf('--');
+  return (end < 0 ? args : args.slice(0, end)).findIndex(isHelpFlag);
+}
+
+function printHelp({ io }: CommandEnvironment, help: string): number {
+  printLine(io.stderr, help);
+  return 0;
 }
 
 /** Makes a command that has the flags `common` besides its own. `run` prepares what the definition works with, and runs it. */
-export function defineSharingCommand<T extends FlagTable, Common extends FlagTable>(
-  definition: Omit<SharingDefinition<T, Common, unknown>, 'run'>,
+export function defineCommandWithSharedFlags<T extends FlagTable, Common extends FlagTable>(
+  definition: Omit<SharedFlagsDefinition<T, Common, unknown>, 'run'>,
   common: Common,
-  run: (context: SharingContext<T, Common>) => Promise<Outcome>,
+  run: (context: SharedFlagsContext<T, Common>) => Promise<Outcome>,
 ): Command {
   const flags: FlagTable = { ...definition.flags, ...common };
   return defineCommand({ ...definition, flags, run } as CommandDefinition<FlagTable>);
@@ -105,11 +131,11 @@ type Loaded = Command | { readonly command: Command };
 
 /** Makes a command table from rows: the name of a command, its line for the list of commands, and how to load it. */
 export function commandTable(
-  rows: Readonly<Record<string, readonly [synopsis: string, load: () => Promise<Loaded>]>>,
+  rows: Readonly<Record<string, readonly [summary: string, load: () => Promise<Loaded>]>>,
 ): readonly CommandEntry[] {
-  return Object.entries(rows).map(([name, [synopsis, load]]) => ({
+  return Object.entries(rows).map(([name, [summary, load]]) => ({
     name,
-    synopsis,
+    summary,
     async load() {
       const loaded = await load();
       return 'command' in loaded ? loaded.command : loaded;
@@ -123,30 +149,32 @@ export function commandTable(
 export function defineCommandGroup(group: CommandGroupDefinition): Command {
   const { name, commands, otherwise } = group;
   const find = (word: string | undefined) => commands.find((entry) => entry.name === word);
+  const help = async (args: readonly string[] = []) => {
+    const entry = find(args.find((argument) => !argument.startsWith('-')));
+    if (entry !== undefined) return (await entry.load()).help(args.slice(1));
+    return formatGroupHelp(group, await otherwise?.help());
+  };
 
   return {
     flags: {},
     ...otherwise,
     commands,
-    async help(args = []) {
-      const entry = find(args.find((argument) => !argument.startsWith('-')));
-      if (entry !== undefined) return (await entry.load()).help(args.slice(1));
-      return formatGroupHelp(group, await otherwise?.help());
-    },
+    help,
     async run(args, parent) {
       const [word, ...rest] = args;
-      const world = { ...parent, usageCode: group.usageCode ?? parent.usageCode };
+      const environment = { ...parent, usageCode: group.usageCode ?? parent.usageCode };
       const entry = find(word);
-      if (entry !== undefined) return (await entry.load()).run(rest, world);
-      if (otherwise !== undefined) return otherwise.run(args, world);
+      if (entry !== undefined) return (await entry.load()).run(rest, environment);
+      if (helpFlagIndex(args) >= 0) return printHelp(environment, await help(args));
+      if (otherwise !== undefined) return otherwise.run(args, environment);
 
       const names = commands.map((command) => command.name);
       const problem =
         word === undefined
           ? `"tserf ${name}" needs a command`
           : `unknown command "${name} ${word}"${didYouMean(word, names)}`;
-      printLine(world.io.stderr, `${formatGroupHelp(group)}\n\nError: ${problem}`);
-      return world.usageCode ?? 1;
+      printLine(environment.io.stderr, `${formatGroupHelp(group)}\n\nError: ${problem}`);
+      return environment.usageCode ?? 1;
     },
   };
 }

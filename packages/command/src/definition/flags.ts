@@ -129,11 +129,11 @@ export interface ParsedFlags<T extends FlagTable> {
 export interface Syntax {
   /** The second argument is data, which may look like a flag, unless it is one of the table. */
   readonly hasPayload?: boolean;
-  /** The second argument begins the command line of another program, as in `aws ssh web ls -l`. Needs a row in `main.ts`. */
+  /** The second argument begins the command line of another program, as in `ssh HOST ls -l`. */
   readonly startsProgram?: boolean;
   /**
-   * The arguments are the command line of another program, as in `exec -- df -h`. Without `--`, its flags are refused: to guess would run
-   * `exec shutdown -h` for somebody who wants help.
+   * The arguments are the command line of another program, as in `run -- df -h`. Without `--`, its flags are refused: guessing would
+   * execute `run shutdown -h` for somebody who wants help.
    */
   readonly isProgram?: boolean;
 }

@@ -23,14 +23,14 @@ export function formatGroupHelp(
   return [
     ownHelp ?? `Usage: tserf ${name} <command> [<args>]`,
     ...formatParagraphs(description),
-    `Commands:\n\n${formatRows(commands).trimEnd()}`,
+    `Commands:\n\n${formatCommandRows(commands).trimEnd()}`,
     `"tserf ${name} <command> -h" explains a command.`,
   ].join('\n\n');
 }
 
-/** The list of commands in Serf's layout, with an empty line at the end (protocol/command-line §2). */
-export function formatCommandList(table: readonly CommandEntry[]): string {
-  return `Usage: tserf [--version] [--help] <command> [<args>]\n\nAvailable commands are:\n${formatRows(table)}\n`;
+/** Whether an argument is `-h`, `-help` or `--help`. */
+export function isHelpFlag(argument: string): boolean {
+  return argument === '-h' || argument === '-help' || argument === '--help';
 }
 
 /** A question to add to an error message when one of `words` is close to `typed`; otherwise nothing. */
@@ -41,10 +41,11 @@ export function didYouMean(typed: string | undefined, words: readonly string[]):
   return nearest === undefined ? '' : `. Did you mean "${nearest}"?`;
 }
 
-function formatRows(table: readonly CommandEntry[]): string {
+/** One indented line for each command, sorted by name, in Serf's layout (protocol/command-line §2). */
+export function formatCommandRows(table: readonly CommandEntry[]): string {
   const width = Math.max(0, ...table.map(({ name }) => name.length));
   return sortedByName(table)
-    .map(({ name, synopsis }) => `    ${name.padEnd(width)}    ${synopsis}\n`)
+    .map(({ name, summary }) => `    ${name.padEnd(width)}    ${summary}\n`)
     .join('');
 }
 

@@ -1,6 +1,4 @@
-import { readFile } from 'node:fs/promises';
 import {
-  errorText,
   isOperationError,
   OperationError,
   type OperationErrorCode,
@@ -8,11 +6,12 @@ import {
 } from '@tserf/core/internal';
 import type { Outcome } from '../definition/command-types.js';
 import { choice, type FlagTable } from '../definition/flags.js';
-import { type Io, onEndSignal } from '../output/io.js';
+import type { FormatContext } from '../definition/format.js';
+import { type Io, onStopSignal } from '../output/io.js';
 import { formatJson, formatJsonLine } from '../output/json.js';
-import { type FormatContext, printLine, showText, showValue } from '../output/output.js';
+import { printLine, showText, showValue } from '../output/output.js';
 
-/** The exit codes of `tserf docker` and `tserf aws`, by the code of the error. */
+/** The exit code for each code of `OperationError`. */
 const exitCodes: Readonly<Record<OperationErrorCode, number>> = {
   FAILED: 1,
   INVALID: 2,
@@ -45,7 +44,7 @@ export async function runOperation(
     printLine(io.stderr, `Interrupted again: ${text}`);
     giveUp(exitCodes.ABORTED);
   };
-  const ignoreSignals = onEndSignal(io, onInterrupt);
+  const ignoreSignals = onStopSignal(io, onInterrupt);
   try {
     refuseInvalidFlags(flags);
     return await Promise.race([work(interruption.signal), secondInterruption]);
@@ -83,33 +82,6 @@ function printError(format: string, io: Io, error: OperationError): void {
   if (rolledBack.length > 0)
     printLine(io.stderr, `Removed again: ${showText(rolledBack.join(', '))}`);
   if (left.length > 0) printLine(io.stderr, `Not removed: ${showText(left.join(', '))}`);
-}
-
-/** Loads a package of tools, which only those install who need it. `command` is the one that does. */
-export async function loadTools<T>(
-  name: string,
-  command: string,
-  load: () => Promise<T>,
-): Promise<T> {
-  try {
-    return await load();
-  } catch (error) {
-    const { code, message } = error as NodeJS.ErrnoException;
-    // A file that is missing inside the package is another error.
-    if (code !== 'ERR_MODULE_NOT_FOUND' || !message.includes(`'${name}'`)) throw error;
-    throw new OperationError('FAILED', `"tserf ${command}" needs the package ${name}`, {
-      remedy: `npm install -g ${name}`,
-    });
-  }
-}
-
-/** Reads a file that the command line names. `what` it contains is for the error. */
-export async function readGivenFile(path: string, what: string): Promise<string> {
-  try {
-    return await readFile(path, 'utf8');
-  } catch (error) {
-    throw new OperationError('INVALID', `cannot read ${what}: ${errorText(error)}`);
-  }
 }
 
 /** The flag of commands that take several steps. */

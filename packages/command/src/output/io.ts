@@ -50,7 +50,7 @@ export interface Io {
 }
 
 /** Listens to the signals that ask a command to end. SIGHUP comes when the terminal or its connection is closed. */
-export function onEndSignal(io: Io, listener: () => void): () => void {
+export function onStopSignal(io: Io, listener: () => void): () => void {
   const stops = (['SIGINT', 'SIGTERM', 'SIGHUP'] as const).map((each) =>
     io.onSignal(each, listener),
   );

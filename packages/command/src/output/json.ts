@@ -1,4 +1,3 @@
-import { Buffer, isUtf8 } from 'node:buffer';
 import { byCodePoint } from '@tserf/core/internal';
 
 /**
@@ -80,20 +79,4 @@ function fieldsOf(
 ): [string, JsonValue][] {
   if (!(value instanceof Map)) return Object.entries(value);
   return [...(value as ReadonlyMap<string, JsonValue>)].sort(([a], [b]) => byCodePoint(a, b));
-}
-
-/**
- * Decodes UTF-8 as Go does: every invalid byte becomes one U+FFFD (protocol/command-line §5.2). Node's decoders write
- * only one for an incomplete character of several bytes.
- */
-export function goText(bytes: Uint8Array): string {
-  const whole = Buffer.from(bytes);
-  if (isUtf8(whole)) return whole.toString();
-  let text = '';
-  for (let at = 0; at < whole.length; ) {
-    const length = [1, 2, 3, 4].find((each) => isUtf8(whole.subarray(at, at + each)));
-    text += length === undefined ? '\ufffd' : whole.toString('utf8', at, at + length);
-    at += length ?? 1;
-  }
-  return text;
 }

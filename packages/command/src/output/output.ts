@@ -1,8 +1,5 @@
 import { goEscape } from '@tserf/core/internal';
-import type { CommandContext } from '../definition/command-types.js';
-import { choice, type FlagTable } from '../definition/flags.js';
 import type { Io, TextSink } from './io.js';
-import { formatJson, type JsonValue } from './json.js';
 
 /** Writes one message with one newline (protocol/command-line §1.1). */
 export function printLine(sink: TextSink, text: string): void {
@@ -28,36 +25,18 @@ export function showText(text: string): string {
   return text.replace(CONTROLS_IN_LINES, goEscape);
 }
 
-/** The flag of commands that print one message. Serf has no JSON for them. */
-export const formatFlag = {
-  format: choice('FORMAT', '"text" or "json".', ['text', 'json']),
-} satisfies FlagTable;
-
-export type FormatContext = Pick<CommandContext<typeof formatFlag>, 'flags' | 'io'>;
-
-/** A reason why a command cannot do its work, as the user sees it. */
+/** An expected failure of a command. When `run` throws it, tserf prints the message and exits with 1. */
 export class CommandError extends Error {
   override readonly name = 'CommandError';
+}
+
+/** Compares the name, because packages in one process may each have their own copy of the class. */
+export function isCommandError(error: unknown): error is CommandError {
+  return error instanceof Error && error.name === 'CommandError';
 }
 
 /** Prints an error on stdout, as Serf's commands do, and returns the exit code. */
 export function printFailure({ stdout }: Io, prefix: string, reason: string): number {
   printLine(stdout, `${prefix}: ${showText(reason)}`);
   return 1;
-}
-
-/** Prints the result of a command as JSON or as text, and returns the exit code 0. Without a `message`, the text is empty. */
-export function printResult(
-  { flags, io }: Pick<CommandContext<FlagTable>, 'flags' | 'io'>,
-  message: string | undefined,
-  result: JsonValue,
-): number {
-  if (flags['format'] === 'json') printLine(io.stdout, formatJson(result));
-  else if (message !== undefined) printLine(io.stdout, message);
-  return 0;
-}
-
-/** Prints a line about the progress of a command, but nothing before a JSON document. */
-export function printText({ flags, io }: FormatContext, line: string): void {
-  if (flags.format === 'text') printLine(io.stdout, line);
 }

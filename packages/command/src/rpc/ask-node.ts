@@ -1,6 +1,6 @@
 import type { Received } from '@tserf/client';
 import { onlyTserf } from '@tserf/core/internal';
-import type { RpcClient } from './rpc-client.js';
+import type { RpcClient } from '../connection/rpc-client.js';
 
 /** Sends a request as JSON to one member. Resolves to its answer, or to undefined after three seconds. */
 export type AskNode = (node: string, request: object) => Promise<Received | undefined>;

@@ -1,7 +1,7 @@
 import type { Received } from '@tserf/client';
+import type { RpcClient } from '../connection/rpc-client.js';
 import type { JsonValue } from '../output/json.js';
 import { CommandError } from '../output/output.js';
-import type { RpcClient } from './rpc-client.js';
 
 /**
  * Sends a request to a plugin of the agent, and returns its answer. The request is a line of JSON, which `bytes` may follow.

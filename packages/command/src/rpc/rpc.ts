@@ -1,17 +1,18 @@
 import { readFileSync } from 'node:fs';
 import { DurationError, parseGoDuration, remedyOf } from '@tserf/core/internal';
-import { defineSharingCommand } from '../definition/command.js';
+import { type RpcClient, type RpcTarget, tokenRemedy } from '../connection/rpc-client.js';
+import { defineCommandWithSharedFlags } from '../definition/command.js';
 import type {
   Command,
   CommandContext,
   Outcome,
-  SharingContext,
-  SharingDefinition,
+  SharedFlagsContext,
+  SharedFlagsDefinition,
 } from '../definition/command-types.js';
 import { duration, type FlagTable, type FlagValues, text } from '../definition/flags.js';
+import { formatFlag } from '../definition/format.js';
 import type { Io } from '../output/io.js';
-import { CommandError, formatFlag, printFailure, printLine } from '../output/output.js';
-import { type RpcClient, type RpcTarget, tokenRemedy } from './rpc-client.js';
+import { CommandError, printFailure, printLine } from '../output/output.js';
 
 /** The flags of every command that talks to an agent (protocol/command-line §1.3). */
 export const rpcFlags = {
@@ -125,10 +126,13 @@ export async function withAgent<T extends Outcome>(
 export const agentFlags = { ...formatFlag, ...rpcFlags } satisfies FlagTable;
 
 /** What a command of `defineAgentCommand` works with. */
-export type AgentContext<T extends FlagTable = FlagTable> = SharingContext<T, typeof agentFlags>;
+export type AgentContext<T extends FlagTable = FlagTable> = SharedFlagsContext<
+  T,
+  typeof agentFlags
+>;
 
 interface AgentDefinition<T extends FlagTable>
-  extends SharingDefinition<T, typeof agentFlags, RpcClient> {
+  extends SharedFlagsDefinition<T, typeof agentFlags, RpcClient> {
   /** Stands before the reason when `run` fails. */
   readonly failure: string;
 }
@@ -137,7 +141,7 @@ interface AgentDefinition<T extends FlagTable>
 export function defineAgentCommand<const T extends FlagTable>(
   definition: AgentDefinition<T>,
 ): Command {
-  return defineSharingCommand(definition, agentFlags, (context) =>
+  return defineCommandWithSharedFlags(definition, agentFlags, (context) =>
     withAgent(context, definition.failure, (client) => definition.run(context, client)),
   );
 }

@@ -1,7 +1,7 @@
 import { errorText, selectReceivers } from '@tserf/core/internal';
+import type { RpcClient } from '../connection/rpc-client.js';
 import { type FlagTable, type Patterns, patterns } from '../definition/flags.js';
 import { CommandError } from '../output/output.js';
-import type { RpcClient } from './rpc-client.js';
 
 /** Selects members, in all commands. Its value is the table that `memberSelector` takes. */
 export const toFlag = {
@@ -12,7 +12,7 @@ export const toFlag = {
 } satisfies FlagTable;
 
 /** The names of the living members that `-to` selects, and the filters of a query to them. */
-export async function findReceivers(client: RpcClient, to: Patterns) {
+export async function findTargets(client: RpcClient, to: Patterns) {
   return selectReceivers(await client.members(), to).catch((error) => {
     throw new CommandError(errorText(error));
   });

@@ -2,9 +2,9 @@ import type { Received } from '@tserf/client';
 import { operatorsQuery } from '@tserf/client/protocol';
 import { errorText } from '@tserf/core/internal';
 import type { OperatorsReport } from '@tserf/signing';
+import type { RpcClient } from '../connection/rpc-client.js';
 import { sortedByName } from '../output/order.js';
 import { readAnswer } from '../rpc/plugin-answer.js';
-import type { RpcClient } from '../rpc/rpc-client.js';
 
 /** What a member says about its operators. With neither `report` nor `problem`, it does not have the setting. */
 export interface NodeReport {

@@ -18,9 +18,9 @@ import {
   type Verdict,
   wrapPayload,
 } from '@tserf/signing';
+import type { RpcClient } from '../connection/rpc-client.js';
 import { CommandError, printLine, showValue } from '../output/output.js';
 import { readAnswer } from '../rpc/plugin-answer.js';
-import type { RpcClient } from '../rpc/rpc-client.js';
 import { findIdentities, type Identity, signWith } from './identities.js';
 import type { SignerContext } from './sign-flags.js';
 

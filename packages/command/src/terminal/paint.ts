@@ -1,6 +1,6 @@
 import type { Io } from '../output/io.js';
 
-/** Makes the functions for all colours. `style` gets the ANSI codes that turn one on and off. */
+/** Makes the functions for all colors. `style` gets the ANSI codes that turn one on and off. */
 const paintWith = (style: (on: number, off: number) => (text: string) => string) => ({
   bold: style(1, 22),
   dim: style(2, 22),
@@ -10,19 +10,19 @@ const paintWith = (style: (on: number, off: number) => (text: string) => string)
   cyan: style(36, 39),
 });
 
-/** Colours for text, or functions that change nothing. */
+/** Colors for text, or functions that change nothing. */
 export type Paint = Readonly<ReturnType<typeof paintWith>>;
 
-export const colours: Paint = paintWith((on, off) => (text) => `\x1b[${on}m${text}\x1b[${off}m`);
-export const noColours: Paint = paintWith(() => (text) => text);
+export const colors: Paint = paintWith((on, off) => (text) => `\x1b[${on}m${text}\x1b[${off}m`);
+export const noColors: Paint = paintWith(() => (text) => text);
 
-/** Colours on a terminal, unless the terminal is dumb or `NO_COLOR` is set (https://no-color.org). */
+/** Colors on a terminal, unless the terminal is dumb or `NO_COLOR` is set (https://no-color.org). */
 export function choosePaint({ stdout, env }: Pick<Io, 'stdout' | 'env'>): Paint {
   const wanted = stdout.isTTY === true && !env['NO_COLOR'] && env['TERM'] !== 'dumb';
-  return wanted ? colours : noColours;
+  return wanted ? colors : noColors;
 }
 
-/** The colour of a member's status, or of `web down`. */
+/** The color of a member's status, or of `web down`. */
 export function paintStatus(status: string, text: string, paint: Paint): string {
   if (status === 'alive') return paint.green(text);
   if (status === 'failed' || status.endsWith(' down')) return paint.red(text);

@@ -1,6 +1,7 @@
 import { pause } from '@tserf/core/internal';
+import type { FormatContext } from '../definition/format.js';
 import { formatJsonLine, type JsonValue } from '../output/json.js';
-import { type FormatContext, printLine } from '../output/output.js';
+import { printLine } from '../output/output.js';
 import { choosePaint, type Paint } from './paint.js';
 import { openScreen, type ScreenSize } from './screen.js';
 

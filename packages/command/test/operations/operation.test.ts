@@ -1,8 +1,8 @@
 import { OperationError } from '@tserf/core/internal';
 import { expect, test } from 'vitest';
-import { recordIo } from '../../../cli/test/support/terminal.js';
 import { runOperation, stepPrinter } from '../../src/operations/operation.js';
 import type { Io } from '../../src/output/io.js';
+import { recordIo } from '../../src/testing/index.js';
 
 const steps = [
   { name: 'launch', subject: 'lab', tookMs: undefined },

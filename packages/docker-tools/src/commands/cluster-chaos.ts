@@ -1,13 +1,5 @@
-import {
-  bool,
-  duration,
-  integer,
-  printText,
-  progressFlag,
-  showValue,
-  stepPrinter,
-  toJson,
-} from '@tserf/command';
+import { bool, duration, integer, printText, showValue, toJson } from '@tserf/command';
+import { progressFlag, stepPrinter } from '@tserf/command/operations';
 import type { Fault, Recovery, Rehearsal, TimedSighting } from '../index.js';
 import { defineEngineCommand } from './common/engine.js';
 import { dryRunFlag, planResult, refreshSetup } from './common/making.js';
@@ -53,11 +45,11 @@ export const command = defineEngineCommand({
       return `Expected names of nodes after "${action}".`;
     return loss < 1 || loss > 100 ? '-loss is 1 to 100.' : undefined;
   },
-  async run(context, world) {
+  async run(context, session) {
     const { args, flags, io } = context;
     const [name = '', word, ...nodes] = args;
     const action = word as Fault | 'heal';
-    const { tools, engine, signal } = world;
+    const { tools, engine, signal } = session;
     const { keep: keepsFault } = flags;
     if (flags['dry-run']) {
       const steps =
@@ -74,7 +66,7 @@ export const command = defineEngineCommand({
     };
     if (action === 'heal') {
       const recovery = await tools.watchRecovery(engine, name, options);
-      await refreshSetup(world, name, io);
+      await refreshSetup(session, name, io);
       return { text: recoveryText(recovery), json: toJson(recovery) };
     }
     const rehearsal = await tools.rehearseFailure(engine, name, nodes, action, {
@@ -83,7 +75,7 @@ export const command = defineEngineCommand({
       lastsMs: flags.for,
       keepsFault,
     });
-    if (!keepsFault) await refreshSetup(world, name, io);
+    if (!keepsFault) await refreshSetup(session, name, io);
     const next = keepsFault
       ? `Repair with: tserf docker cluster chaos ${name} heal`
       : recoveryText(rehearsal);

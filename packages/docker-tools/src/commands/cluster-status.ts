@@ -1,4 +1,5 @@
-import { bool, watch } from '@tserf/command';
+import { bool } from '@tserf/command';
+import { watch } from '@tserf/command/terminal';
 import type { ClusterStatus } from '../index.js';
 import { statusJson, statusTable } from './common/cluster-text.js';
 import { defineEngineCommand } from './common/engine.js';

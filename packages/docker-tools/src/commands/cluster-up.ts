@@ -7,13 +7,13 @@ import {
   integer,
   list,
   printLine,
-  stepJson,
   text,
 } from '@tserf/command';
+import { stepJson } from '@tserf/command/operations';
 import { OperationError } from '@tserf/core/internal';
 import type { ClusterSettings, PlannedStep, Publishable, PullPolicy } from '../index.js';
 import { clusterJson, nodeTable } from './common/cluster-text.js';
-import { defineEngineCommand, ownFolder } from './common/engine.js';
+import { defineEngineCommand, requireCliDir } from './common/engine.js';
 import {
   makingFlags,
   makingOptions,
@@ -72,16 +72,16 @@ export const command = defineEngineCommand({
       return 'All users of the engine can read -agent-arg. For secrets, use -encrypt, -encrypt-key-file or -publish=rpc.';
     return flags.concurrency < 1 ? '-concurrency is at least 1.' : undefined;
   },
-  async run(context, world) {
+  async run(context, session) {
     const { args, flags, io } = context;
     const [name = '', image] = args;
     const { pull } = flags;
-    const { tools, engine } = world;
+    const { tools, engine } = session;
     const settings: ClusterSettings = {
-      image: image ?? (await tools.ownImageName(ownFolder())),
+      image: image ?? (await tools.ownImageName(requireCliDir(context))),
       ...settingsIn(flags),
     };
-    const [encryptionKey] = await readKeyFile(world, flags['encrypt-key-file']);
+    const [encryptionKey] = await readKeyFile(session, flags['encrypt-key-file']);
     const rpcToken = settings.publish?.includes('rpc') ? tokenIn(io) : undefined;
     // Tserf's own image is built, not downloaded.
     const policy: PullPolicy = image === undefined ? 'missing' : pull;
@@ -90,8 +90,9 @@ export const command = defineEngineCommand({
       const steps = await tools.previewUp(engine, name, flags.n, settings, what);
       return planResult(image === undefined ? steps.map(built) : steps);
     }
-    const making = makingOptions(context, world);
-    if (image === undefined) await tools.ownImage(engine, { ...making, tserf: ownFolder() });
+    const making = makingOptions(context, session);
+    if (image === undefined)
+      await tools.ownImage(engine, { ...making, tserf: requireCliDir(context) });
     warnOfOpenPorts(io, settings);
 
     const options = { ...what, ...making, encryptionKey, rpcToken, atOnce: flags.concurrency };

@@ -4,10 +4,9 @@ import {
   duration,
   integer,
   isConfirmed,
-  progressFlag,
-  stepPrinter,
   yesFlag,
 } from '@tserf/command';
+import { progressFlag, stepPrinter } from '@tserf/command/operations';
 import { clusterJson, clusterTable, nodeTable } from './common/cluster-text.js';
 import { defineEngineCommand } from './common/engine.js';
 import {
@@ -39,16 +38,16 @@ const scale = defineEngineCommand({
   flags: { n: integer('N', 'The new number of nodes.'), ...makingFlags },
   examples: [['tserf docker cluster scale lab -n 5', 'Let a cluster have five nodes.']],
   check: ({ flags }) => (flags.n === undefined ? 'missing option: -n' : undefined),
-  async run(context, world) {
+  async run(context, session) {
     const { args, flags, io } = context;
     const [name = ''] = args;
     const { n = 0 } = flags;
-    const { tools, engine } = world;
+    const { tools, engine } = session;
     if (flags['dry-run']) return planResult(await tools.previewScale(engine, name, n));
-    const options = makingOptions(context, world);
+    const options = makingOptions(context, session);
     const cluster = await tools.clusterScale(engine, name, n, options);
     noteUnchanged(io, name, options);
-    await refreshSetup(world, name, io);
+    await refreshSetup(session, name, io);
     return { text: nodeTable(cluster.nodes), json: clusterJson(cluster) };
   },
 });
@@ -60,13 +59,13 @@ const heal = defineEngineCommand({
     'If there is a setup.db about the cluster in the current directory, it is updated: restarted containers have other interfaces.',
   ],
   flags: makingFlags,
-  async run(context, world) {
+  async run(context, session) {
     const { args, flags, io } = context;
     const [name = ''] = args;
-    const { tools, engine } = world;
+    const { tools, engine } = session;
     if (flags['dry-run']) return planResult(await tools.previewHeal(engine, name));
-    const cluster = await tools.clusterHeal(engine, name, makingOptions(context, world));
-    await refreshSetup(world, name, io);
+    const cluster = await tools.clusterHeal(engine, name, makingOptions(context, session));
+    await refreshSetup(session, name, io);
     return { text: nodeTable(cluster.nodes), json: clusterJson(cluster) };
   },
 });

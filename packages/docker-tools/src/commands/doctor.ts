@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises';
-import { checksResult, defineCommand, runOperation } from '@tserf/command';
+import { defineCommand } from '@tserf/command';
+import { checksResult, runOperation } from '@tserf/command/operations';
 import { isOperationError } from '@tserf/core/internal';
 import { connect, engineFlags, loadDockerTools } from './common/engine.js';
 

@@ -3,12 +3,10 @@ import {
   choice,
   commandTable,
   defineCommandGroup,
-  exitCodeOf,
-  failOnFlag,
-  findingTable,
   formatTable,
   showValue,
 } from '@tserf/command';
+import { exitCodeOf, failOnFlag, findingTable } from '@tserf/command/operations';
 import { defineEngineCommand } from './common/engine.js';
 
 const audit = defineEngineCommand({

@@ -1,5 +1,5 @@
 import { bool, commandTable, defineCommandGroup, list, text } from '@tserf/command';
-import { defineEngineCommand, ownFolder } from './common/engine.js';
+import { defineEngineCommand, requireCliDir } from './common/engine.js';
 
 const build = defineEngineCommand({
   usage: 'docker image build -tserf [options] [-plugins package ...]',
@@ -23,9 +23,10 @@ const build = defineEngineCommand({
     ['tserf docker image build -plugins=@acme/pager', 'Let all clusters have a plugin.'],
     ['tserf docker image build -base=registry.example/node:24-alpine', 'Use a private registry.'],
   ],
-  async run({ args, flags, io }, { tools, engine, signal }) {
+  async run(context, { tools, engine, signal }) {
+    const { args, flags, io } = context;
     const image = await tools.buildOwnImage(engine, {
-      tserf: ownFolder(),
+      tserf: requireCliDir(context),
       plugins: [...flags.plugins, ...args].map((name) => tools.findPackage(process.cwd(), name)),
       base: flags.base,
       names: flags.t,

@@ -76,13 +76,12 @@ export const command: Command = {
     ...ownCommands,
     ...passedOn.map((name) => ({
       name,
-      synopsis: `Passed on to "docker ${name}"`,
+      summary: `Passed on to "docker ${name}"`,
       load: async () => elsewhere,
     })),
   ],
-  passesOn,
   help: (args = []) => (passesOn(args) ? elsewhere : own).help(args),
-  run: (args, world) => (passesOn(args) ? elsewhere : own).run(args, world),
+  run: (args, environment) => (passesOn(args) ? elsewhere : own).run(args, environment),
 };
 
 /** Whether the program `docker` runs this command line, because it is none of tserf's own commands. */

@@ -19,13 +19,13 @@ export const command = defineEngineCommand({
   examples: [['tserf docker init my/serf 5', 'Make five containers of an image.']],
   check: ({ args: [, count = ''] }) =>
     /^\d+$/.test(count) ? undefined : `invalid number: "${count}"`,
-  async run(context, world) {
+  async run(context, session) {
     const { args, flags, io } = context;
     const [image = '', count = ''] = args;
-    const { tools, engine } = world;
+    const { tools, engine } = session;
     const what = [engine, flags.name, Number(count), { image }] as const;
     if (flags['dry-run']) return planResult(await tools.previewUp(...what));
-    const making = makingOptions(context, world);
+    const making = makingOptions(context, session);
     const options = { ...making, dir: flags.dir, hasEc2Names: flags['ec2-metadata'] };
     const { cluster, setup } = await tools.initCluster(...what, options);
     noteUnchanged(io, flags.name, making);

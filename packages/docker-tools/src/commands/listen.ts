@@ -61,11 +61,11 @@ export const command = defineEngineCommand({
     if (between && args.length < 2) return '-between needs two containers.';
     return count < 1 ? '-count is at least 1.' : undefined;
   },
-  async run(context, world) {
+  async run(context, session) {
     const { args, flags, io } = context;
     const { network, filter } = flags;
-    const { tools, engine, signal } = world;
-    const keys = await readKeyFile(world, flags['key-file']);
+    const { tools, engine, signal } = session;
+    const keys = await readKeyFile(session, flags['key-file']);
     const stdout = flags.w === '-' ? io.stderr : io.stdout;
     const isJson = flags.format === 'json';
     const end = new AbortController();

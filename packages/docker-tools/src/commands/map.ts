@@ -1,5 +1,6 @@
-import { bool, formatTable, readGivenFile, text, toJson } from '@tserf/command';
+import { bool, formatTable, text, toJson } from '@tserf/command';
 import { defineEngineCommand } from './common/engine.js';
+import { readGivenFile } from './common/given-file.js';
 
 export const command = defineEngineCommand({
   usage: 'docker map [options] [cluster]',

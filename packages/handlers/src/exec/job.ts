@@ -1,4 +1,4 @@
-import { CommandError, type CommandOptions, reasonOf, runCommand } from '@tserf/agent/plugin';
+import { type CommandOptions, reasonOf, runCommand, ShellCommandError } from '@tserf/agent/plugin';
 import type { ExecAnswer, ExecEnd, ExecRequest } from './messages.js';
 
 /** The most output in one answer. With more unread output, the command waits. */
@@ -59,7 +59,7 @@ export class Job {
       onOutput: (chunk) => this.#add(chunk),
     }).then(
       () => undefined,
-      (error) => (error instanceof CommandError ? error.failure : reasonOf(error)),
+      (error) => (error instanceof ShellCommandError ? error.failure : reasonOf(error)),
     );
     const reason: string | undefined = signal.reason ?? failure;
     return { result: reason === undefined ? 'succeeded' : 'failed', reason };

@@ -1,5 +1,5 @@
+import { recordIo } from '@tserf/command/testing';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { recordIo } from '../../../cli/test/support/terminal.js';
 import { MergedOutput } from '../../src/exec/commands/merged-output.js';
 
 beforeEach(() => void vi.useFakeTimers());

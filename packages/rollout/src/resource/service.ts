@@ -1,11 +1,11 @@
 import {
-  CommandError,
   type CommandOptions,
   checkSchema,
   duration,
   reasonOf,
   runCheck,
   runCommand,
+  ShellCommandError,
   z,
 } from '@tserf/agent/plugin';
 import { type HealthCheck, StepError } from './resource.js';
@@ -55,7 +55,7 @@ export function healthOf(
       try {
         await runCheck(health, { ...options, signal });
       } catch (error) {
-        if (error instanceof CommandError) throw stepError(error);
+        if (error instanceof ShellCommandError) throw stepError(error);
         // Reasons reach chats and phones. The login and the query may be secrets.
         const { protocol, host, pathname } = new URL(health.http ?? health.tcp ?? '');
         throw new StepError(`${protocol}//${host}${pathname}: ${reasonOf(error)}`);
@@ -77,7 +77,8 @@ export function healthOf(
 /** Keeps the end of what a failed command printed. */
 export function stepError(error: unknown): StepError {
   if (error instanceof StepError) return error;
-  if (error instanceof CommandError) return new StepError(error.summary, lastLines(error.output));
+  if (error instanceof ShellCommandError)
+    return new StepError(error.summary, lastLines(error.output));
   return new StepError(reasonOf(error));
 }
 

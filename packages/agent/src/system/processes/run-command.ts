@@ -17,8 +17,8 @@ export interface CommandOptions extends Pick<ProcessOptions, 'onOutput'> {
 }
 
 /** A command that failed, did not start, or took too long. The message contains the end of its output. */
-export class CommandError extends Error {
-  override readonly name = 'CommandError';
+export class ShellCommandError extends Error {
+  override readonly name = 'ShellCommandError';
   /** The message without the output. */
   readonly summary: string;
   /** The message without the command, which may contain passwords. */
@@ -49,7 +49,7 @@ const quotedCharacters = 1_000;
  * output and errors when it exits with status 0. Background processes that it leaves behind are ended, except daemons,
  * unless `leavesGroup` is set.
  *
- * @throws {CommandError} with a message such as `'nginx -t' failed (exit status 1): unknown directive "sever"`
+ * @throws {ShellCommandError} with a message such as `'nginx -t' failed (exit status 1): unknown directive "sever"`
  */
 export async function runCommand(
   command: string,
@@ -74,7 +74,7 @@ export async function runCommand(
       ? `timed out after ${formatGoDuration(timeoutMs)}`
       : failureText(result.end, program.file);
     if (failure === undefined) return output;
-    throw new CommandError(script, failure, output);
+    throw new ShellCommandError(script, failure, output);
   });
 }
 

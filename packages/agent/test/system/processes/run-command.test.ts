@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { CommandError, runCommand } from '../../../src/system/processes/run-command.js';
+import { runCommand, ShellCommandError } from '../../../src/system/processes/run-command.js';
 import { eventually, isRunning } from '../../running.js';
 
 const options = { signal: new AbortController().signal, timeoutMs: 60_000 };
@@ -30,7 +30,7 @@ test('the error of a failed command contains its status and what it printed', as
     (reason) => reason,
   );
 
-  expect(error).toBeInstanceOf(CommandError);
+  expect(error).toBeInstanceOf(ShellCommandError);
   expect(error.message).toMatch(/failed \(exit status 2\): bad line 3; test failed$/);
   expect(error.summary).toMatch(/failed \(exit status 2\)$/);
   expect(error.output).toBe('bad line 3\ntest failed\n');

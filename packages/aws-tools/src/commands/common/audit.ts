@@ -1,14 +1,6 @@
 import type { Result } from '@tserf/command';
-import {
-  bool,
-  exitCodeOf,
-  type FlagTable,
-  type FlagValues,
-  failOnFlag,
-  findingTable,
-  integer,
-  showValue,
-} from '@tserf/command';
+import { bool, type FlagTable, type FlagValues, integer, showValue } from '@tserf/command';
+import { exitCodeOf, failOnFlag, findingTable } from '@tserf/command/operations';
 import type { Audit } from '../../index.js';
 import { vpcFlag } from './flags.js';
 

@@ -1,13 +1,12 @@
-import type { Command, CommandContext, SharingDefinition } from '@tserf/command';
+import type { Command, CommandContext, SharedFlagsDefinition } from '@tserf/command';
 import {
-  defineSharingCommand,
+  defineCommandWithSharedFlags,
   type FlagTable,
   formatFlag,
   integer,
-  loadTools,
-  runOperation,
   text,
 } from '@tserf/command';
+import { runOperation } from '@tserf/command/operations';
 import { OperationError } from '@tserf/core/internal';
 import type { Aws } from '../../index.js';
 
@@ -26,7 +25,7 @@ const awsFlags = {
 type Tools = typeof import('../../index.js');
 
 /** What a command with AWS works with. */
-export interface AwsWorld {
+export interface AwsSession {
   readonly tools: Tools;
   readonly aws: Aws;
   /** The same clients for another region. */
@@ -37,16 +36,16 @@ export interface AwsWorld {
 
 /** Makes a command that talks to AWS. It runs as `runOperation` says. */
 export function defineAwsCommand<const T extends FlagTable>(
-  definition: SharingDefinition<T, typeof awsFlags, AwsWorld>,
+  definition: SharedFlagsDefinition<T, typeof awsFlags, AwsSession>,
 ): Command {
-  return defineSharingCommand(definition, awsFlags, (context) =>
+  return defineCommandWithSharedFlags(definition, awsFlags, (context) =>
     runOperation(context, '"tserf aws ls" shows what is left.', async (signal) =>
       definition.run(context, { ...(await connect(context)), signal }),
     ),
   );
 }
 
-/** Makes the clients. Says what to install if `@tserf/aws-tools` is missing. */
+/** Creates the clients. */
 async function connect({ flags, io }: CommandContext<typeof awsFlags>) {
   refuseEmptyFlags(flags);
   const tools = await loadAwsTools();
@@ -72,9 +71,9 @@ function refuseEmptyFlags(flags: Readonly<Record<string, unknown>>): void {
   }
 }
 
-/** Loads the package, which only those install who want it. */
+/** Loads the library and the AWS SDK when a command runs. Help and completion do not need them. */
 export function loadAwsTools(): Promise<Tools> {
   // On Node.js 20, the AWS SDK would announce in every command that its next versions need a newer one.
   process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
-  return loadTools('@tserf/aws-tools', 'aws', () => import('../../index.js'));
+  return import('../../index.js');
 }

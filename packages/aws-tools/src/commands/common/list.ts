@@ -1,10 +1,10 @@
 import type { Command, CommandText, FlagTable, FlagValues } from '@tserf/command';
 import { formatTable, toJson, type Value } from '@tserf/command';
-import { type AwsWorld, defineAwsCommand } from './client.js';
+import { type AwsSession, defineAwsCommand } from './client.js';
 
 interface Listing<T extends FlagTable, Item> extends CommandText {
   readonly flags?: T;
-  read(world: AwsWorld, flags: FlagValues<T>): Promise<readonly Item[]>;
+  read(session: AwsSession, flags: FlagValues<T>): Promise<readonly Item[]>;
   readonly titles: readonly string[];
   row(item: Item): readonly Value[];
 }
@@ -14,8 +14,8 @@ export function defineList<const T extends FlagTable, Item>(listing: Listing<T, 
   const { read, titles, row, ...definition } = listing;
   return defineAwsCommand({
     ...definition,
-    async run({ flags }, world) {
-      const items = await read(world, flags);
+    async run({ flags }, session) {
+      const items = await read(session, flags);
       return { text: formatTable(titles, items.map(row)), json: toJson(items) };
     },
   });

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { type FlagTable, type FlagValues, list, text } from '@tserf/command';
 import { OperationError } from '@tserf/core/internal';
-import type { AwsWorld } from './client.js';
+import type { AwsSession } from './client.js';
 
 /** The flags about what new instances run at their first start. */
 export const userDataFlags = {
@@ -24,7 +24,7 @@ interface UserData {
 
 /** Reads or writes the script. Throws `OperationError`. */
 export async function userDataOf(
-  tools: AwsWorld['tools'],
+  tools: AwsSession['tools'],
   flags: FlagValues<typeof userDataFlags> & { readonly cluster: string; readonly n: number },
 ): Promise<UserData | undefined> {
   const { 'user-data': file, agent, 'agent-package': packages, cluster, n } = flags;

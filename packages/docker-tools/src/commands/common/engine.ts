@@ -1,15 +1,12 @@
 import { randomUUID } from 'node:crypto';
-import { createRequire } from 'node:module';
-import { dirname } from 'node:path';
-import type { Command, CommandContext, SharingDefinition } from '@tserf/command';
-import {
-  defineSharingCommand,
-  type FlagTable,
-  formatFlag,
-  loadTools,
-  runOperation,
-  text,
+import type {
+  Command,
+  CommandContext,
+  CommandEnvironment,
+  SharedFlagsDefinition,
 } from '@tserf/command';
+import { defineCommandWithSharedFlags, type FlagTable, formatFlag, text } from '@tserf/command';
+import { runOperation } from '@tserf/command/operations';
 import { OperationError, within } from '@tserf/core/internal';
 
 /** The flags of every command that talks to a Docker Engine. */
@@ -28,7 +25,7 @@ type Engine = Awaited<ReturnType<Tools['connectEngine']>>;
 const listWithinMs = 2_000;
 
 /** What a command with an engine works with. */
-export interface EngineWorld {
+export interface EngineSession {
   readonly tools: Tools;
   readonly engine: Engine;
   /** Aborted by SIGINT and SIGTERM. */
@@ -38,7 +35,7 @@ export interface EngineWorld {
 }
 
 interface EngineDefinition<T extends FlagTable>
-  extends SharingDefinition<T, typeof engineFlags, EngineWorld> {
+  extends SharedFlagsDefinition<T, typeof engineFlags, EngineSession> {
   /** An interruption ends such a command at once. */
   readonly changesNothing?: boolean;
 }
@@ -47,7 +44,7 @@ interface EngineDefinition<T extends FlagTable>
 export function defineEngineCommand<const T extends FlagTable>(
   definition: EngineDefinition<T>,
 ): Command {
-  return defineSharingCommand(definition, engineFlags, (context) => {
+  return defineCommandWithSharedFlags(definition, engineFlags, (context) => {
     const runId = randomUUID();
     let listMade = async (): Promise<readonly string[]> => [];
     const leftovers = async () => {
@@ -65,9 +62,9 @@ export function defineEngineCommand<const T extends FlagTable>(
   });
 }
 
-/** Loads the package, which only those install who want it. */
+/** Loads the library when a command runs. Help and completion do not need it. */
 export function loadDockerTools(): Promise<Tools> {
-  return loadTools('@tserf/docker-tools', 'docker', () => import('../../index.js'));
+  return import('../../index.js');
 }
 
 function untilInterrupted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
@@ -88,7 +85,8 @@ export function connect(
   });
 }
 
-/** The folder of this installation of tserf. The image for containers is created from it. */
-export function ownFolder(): string {
-  return dirname(createRequire(import.meta.url).resolve('tserf/package.json'));
+/** The directory of the running `tserf` package, from which the image for containers is built. */
+export function requireCliDir({ cliDir }: CommandEnvironment): string {
+  if (cliDir !== undefined) return cliDir;
+  throw new OperationError('INVALID', 'only the tserf command line can build an image of itself');
 }

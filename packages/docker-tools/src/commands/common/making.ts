@@ -1,17 +1,10 @@
 import type { CommandContext, Io, JsonValue, Result } from '@tserf/command';
-import {
-  bool,
-  duration,
-  type FlagTable,
-  printLine,
-  progressFlag,
-  readGivenFile,
-  showValue,
-  stepPrinter,
-} from '@tserf/command';
+import { bool, duration, type FlagTable, printLine, showValue } from '@tserf/command';
+import { progressFlag, stepPrinter } from '@tserf/command/operations';
 import type { Step } from '@tserf/core/internal';
 import type { PlannedStep, UpOptions } from '../../index.js';
-import type { EngineWorld } from './engine.js';
+import type { EngineSession } from './engine.js';
+import { readGivenFile } from './given-file.js';
 
 /** The flag of commands that change something. */
 export const dryRunFlag = {
@@ -40,7 +33,7 @@ interface Making extends UpOptions {
 
 export function makingOptions(
   { flags, io }: Pick<CommandContext<typeof makingFlags>, 'flags' | 'io'>,
-  { signal, runId }: EngineWorld,
+  { signal, runId }: EngineSession,
 ): Making {
   const steps: Step[] = [];
   const print = stepPrinter(io, flags.progress);
@@ -66,7 +59,7 @@ export function noteUnchanged({ stderr }: Io, name: string, { steps }: Making): 
 
 /** Updates a `setup.db` about a cluster in the working folder, if there is one. */
 export async function refreshSetup(
-  { tools, engine }: EngineWorld,
+  { tools, engine }: EngineSession,
   cluster: string,
   { stderr }: Io,
 ): Promise<void> {
@@ -89,7 +82,7 @@ export function planResult(steps: readonly PlannedStep[]): Result {
 
 /** Reads the encryption keys in a file, the primary first. Without a file, there are none. */
 export async function readKeyFile(
-  { tools }: EngineWorld,
+  { tools }: EngineSession,
   path: string | undefined,
 ): Promise<readonly Uint8Array[]> {
   if (path === undefined) return [];

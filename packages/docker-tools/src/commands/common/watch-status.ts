@@ -1,5 +1,5 @@
-import type { Paint, ScreenSize, View } from '@tserf/command';
-import { type Cell, joinCells } from '@tserf/command';
+import type { Paint, ScreenSize, View } from '@tserf/command/terminal';
+import { type Cell, joinCells } from '@tserf/command/terminal';
 import type { ClusterStatus, NodeStatus } from '../../index.js';
 import { type PacketRate, statusTable } from './cluster-text.js';
 

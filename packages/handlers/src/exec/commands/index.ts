@@ -5,7 +5,7 @@ import {
   defineAgentCommand,
   duration,
   type FormatContext,
-  findReceivers,
+  findTargets,
   formatJsonLine,
   groupNodes,
   nodeAsker,
@@ -46,7 +46,7 @@ export const command = defineAgentCommand({
   check: ({ flags }) => ((flags.timeout ?? 1) > 0 ? undefined : '-timeout must be longer than 0'),
   async run(context, client) {
     const { args, flags, io } = context;
-    const { names } = await findReceivers(client, flags.to);
+    const { names } = await findTargets(client, flags.to);
     const isSelected = await memberSelector(flags.to);
     const ends = new Map<string, ExecEnd>();
     for (const member of await client.members())

@@ -9,20 +9,16 @@ import type { RpcClient } from '@tserf/command';
 import {
   bool,
   CommandError,
-  choosePaint,
   defineAgentCommand,
   failureText,
   formatTable,
-  joinCells,
-  noColours,
-  onEndSignal,
-  type Paint,
+  onStopSignal,
   printResult,
   readLike,
   showDuration,
   toJson,
-  watch,
 } from '@tserf/command';
+import { choosePaint, joinCells, noColors, type Paint, watch } from '@tserf/command/terminal';
 
 /** What a node says about a service. */
 interface Service {
@@ -76,11 +72,11 @@ export const command = defineAgentCommand({
       printResult(context, text(rows), toJson(rows));
     } else {
       const ending = new AbortController();
-      onEndSignal(io, () => ending.abort());
+      onStopSignal(io, () => ending.abort());
       await watch<readonly Row[]>(context, ending.signal, {
         read,
         render: ({ look, clock }, size) => [
-          ...tableOf(look.status, noColours).map((line) => joinCells([[line]], size.columns)),
+          ...tableOf(look.status, noColors).map((line) => joinCells([[line]], size.columns)),
           clock,
         ],
         text,

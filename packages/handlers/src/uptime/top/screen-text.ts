@@ -1,12 +1,12 @@
-import type { ScreenSize } from '@tserf/command';
+import type { ScreenSize } from '@tserf/command/terminal';
 import {
   alignCells,
   type Cell,
   joinCells,
-  noColours,
+  noColors,
   type Paint,
   paintStatus,
-} from '@tserf/command';
+} from '@tserf/command/terminal';
 import {
   arrange,
   headings,
@@ -59,7 +59,7 @@ export function renderTop(state: TopState, size: ScreenSize, paint: Paint): stri
 
 /** The same table of arranged rows for pipes and files. */
 export function tableText(rows: readonly TopRow[], sort: SortKey) {
-  const table = renderTable(rows, sort, noColours);
+  const table = renderTable(rows, sort, noColors);
   return table.map((line) => joinCells(line).trimEnd()).join('\n');
 }
 

@@ -1,6 +1,7 @@
 import { pause } from '@tserf/agent/plugin';
 import type { RpcClient } from '@tserf/command';
-import { choosePaint, type Io, onEndSignal, openScreen, type ScreenSize } from '@tserf/command';
+import { type Io, onStopSignal } from '@tserf/command';
+import { choosePaint, openScreen, type ScreenSize } from '@tserf/command/terminal';
 import { arrange, type SortKey, sortKeys } from './rows.js';
 import { Sampler } from './sampler.js';
 import { pageSize, renderTop, type TopState } from './screen-text.js';
@@ -33,7 +34,7 @@ export async function runTop(options: TopOptions, client: RpcClient, io: Io): Pr
     screen.redraw();
   };
   const ignoreKeys = io.onKey?.(press);
-  const ignoreSignals = onEndSignal(io, () => end.abort());
+  const ignoreSignals = onStopSignal(io, () => end.abort());
   try {
     const ended = pause(Number.POSITIVE_INFINITY, end.signal);
     // A query may run for seconds: don't wait for it.

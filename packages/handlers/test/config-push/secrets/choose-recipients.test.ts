@@ -1,8 +1,8 @@
 import { appendFile, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { recordIo } from '@tserf/command/testing';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { recordIo } from '../../../../cli/test/support/terminal.js';
 import {
   chooseRecipients,
   type RecipientsContext,

@@ -1,10 +1,15 @@
 import { stripVTControlCharacters } from 'node:util';
 import { RpcError } from '@tserf/client';
+import type { Connect } from '@tserf/command';
+import {
+  fakeAgent,
+  fakeMember,
+  fakePayload,
+  invokeCommand,
+  recordIo,
+} from '@tserf/command/testing';
 import { expect, test, vi } from 'vitest';
-import { main } from '../../../../cli/src/main/main.js';
-import { fakeAgent, member, payload } from '../../../../cli/test/support/fake-agent.js';
-import { recordIo, run } from '../../../../cli/test/support/terminal.js';
-import type { Connect } from '../../../../command/src/rpc/rpc-client.js';
+import { command } from '../../../src/uptime/top/index.js';
 import { pressed } from '../../../src/uptime/top/session.js';
 
 const gibibyte = 2 ** 30;
@@ -14,14 +19,14 @@ function answer(from: string, load: number, memory: number, disk: number) {
   const usage = (share: number) => ({ used: share * gibibyte, total: gibibyte });
   const figures = { uptime: 90_000, load: [load, 0, 0], cores: 2 };
   const text = JSON.stringify({ ...figures, memory: usage(memory), disk: usage(disk) });
-  return { type: 'response' as const, from, ...payload(text) };
+  return { type: 'response' as const, from, ...fakePayload(text) };
 }
 
 const members = [
-  member({ name: 'web-1', tags: { role: 'web' } }),
-  member({ name: 'web-2', tags: { role: 'web' } }),
-  member({ name: 'db-1', tags: { role: 'db' } }),
-  member({ name: 'old', status: 'failed' }),
+  fakeMember({ name: 'web-1', tags: { role: 'web' } }),
+  fakeMember({ name: 'web-2', tags: { role: 'web' } }),
+  fakeMember({ name: 'db-1', tags: { role: 'db' } }),
+  fakeMember({ name: 'old', status: 'failed' }),
 ];
 
 function cluster() {
@@ -29,7 +34,7 @@ function cluster() {
   agent.updates.push(answer('web-1', 0.5, 0.9, 0.1), answer('web-2', 1.5, 0.2, 0.2), {
     type: 'response',
     from: 'db-1',
-    ...payload('{"load":"high"}'),
+    ...fakePayload('{"load":"high"}'),
   });
   agent.updates.end();
   return agent;
@@ -38,7 +43,7 @@ function cluster() {
 const names = (text: string) => text.match(/web-\d|db-1|old/g);
 
 test('a pipe gets the list once, with the busiest member first', async () => {
-  const { code, stdout } = await run(['top'], cluster());
+  const { code, stdout } = await invokeCommand(command, [], cluster());
 
   expect(code).toBe(0);
   expect(stdout).toMatch(/^NAME +STATUS +LOAD +MEMORY +DISK +UPTIME +RTT +TAGS\n/);
@@ -52,21 +57,21 @@ test.each([
   ['-sort=status', ['old', 'db-1', 'web-1', 'web-2']],
   ['-filter=ROLE=w', ['web-2', 'web-1']],
 ])('%s', async (flag, expected) => {
-  expect(names((await run(['top', flag], cluster())).stdout)).toEqual(expected);
+  expect(names((await invokeCommand(command, [flag], cluster())).stdout)).toEqual(expected);
 });
 
 test('a member whose service is down comes after those that have failed', async () => {
-  const down = member({ name: 'db-2', tags: { down: 'redis' } });
+  const down = fakeMember({ name: 'db-2', tags: { down: 'redis' } });
   const agent = fakeAgent({ members: [...members, down] });
   agent.updates.end();
 
-  const { stdout } = await run(['top', '-sort=status'], agent);
+  const { stdout } = await invokeCommand(command, ['-sort=status'], agent);
 
   expect(stdout).toMatch(/STATUS.*\nold +failed .*\ndb-2 +redis down .*\ndb-1 +alive /);
 });
 
 test('JSON has the figures, and null for members that do not report them', async () => {
-  const { stdout } = await run(['top', '-format=json', '-filter=1'], cluster());
+  const { stdout } = await invokeCommand(command, ['-format=json', '-filter=1'], cluster());
 
   const { members: shown } = JSON.parse(stdout);
   expect(shown).toMatchObject([
@@ -77,7 +82,7 @@ test('JSON has the figures, and null for members that do not report them', async
 
 test('the question is not logged by the members, except when an agent of Serf sends it', async () => {
   const agent = cluster();
-  await run(['top'], agent);
+  await invokeCommand(command, [], agent);
   const names = agent.calls.filter(([request]) => request === 'query').map(([, name]) => name);
   expect(names).toEqual(['_serf_tserf_machine']);
 
@@ -91,20 +96,20 @@ test('the question is not logged by the members, except when an agent of Serf se
         name.startsWith('_serf_') ? Promise.reject(refusal) : client.query(name, ...rest),
     };
   };
-  expect((await run(['top'], { ...serf, connect })).stdout).toContain('1.50 of 2');
+  expect((await invokeCommand(command, [], { ...serf, connect })).stdout).toContain('1.50 of 2');
 });
 
 test('without the plugin, a message says what to add', async () => {
   const agent = fakeAgent({ members });
   agent.updates.end();
 
-  expect((await run(['top'], agent)).stderr).toContain('@tserf/handlers/uptime');
+  expect((await invokeCommand(command, [], agent)).stderr).toContain('@tserf/handlers/uptime');
 });
 
 test.each([['-interval=1ms', '-interval must be at least 500ms']])(
   '%s is refused',
   async (argument, message) => {
-    const { code, stdout, stderr } = await run(['top', argument], cluster());
+    const { code, stdout, stderr } = await invokeCommand(command, [argument], cluster());
 
     expect(code).toBe(1);
     expect(stdout + stderr).toContain(message);
@@ -113,7 +118,7 @@ test.each([['-interval=1ms', '-interval must be at least 500ms']])(
 
 test('on a terminal, keys sort and filter, and q restores the terminal', async () => {
   const terminal = recordIo({ size: { columns: 80, rows: 20 } });
-  const running = main(['top'], terminal.io, cluster());
+  const running = command.run([], { io: terminal.io, ...cluster() });
   const screen = () => stripVTControlCharacters(terminal.stdout().split('\x1b[H').at(-1) ?? '');
   await vi.waitFor(() => expect(screen()).toContain('1.50 of 2'));
   expect(screen()).toMatch(/^ tserf top · 4 members: 3 alive, 1 failed/);

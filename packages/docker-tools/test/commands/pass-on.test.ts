@@ -1,9 +1,9 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { invokeCommand, recordIo } from '@tserf/command/testing';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { main } from '../../src/main/main.js';
-import { recordIo, run } from '../support/terminal.js';
+import { command as docker } from '../../src/commands/index.js';
 
 let folder: string;
 /** What the program `docker` has written there. */
@@ -33,28 +33,35 @@ test.each([
 ])('passes %j on to docker, and exits with its exit code', async (...args) => {
   const env = withDocker(`for word; do echo "<$word>"; done > written; exit 42`);
 
-  expect(await run(['docker', ...args], { env })).toEqual({ code: 42, stdout: '', stderr: '' });
+  expect(await invokeCommand(docker, [...args], { env })).toEqual({
+    code: 42,
+    stdout: '',
+    stderr: '',
+  });
   expect(written()).toBe(args.map((word) => `<${word}>\n`).join(''));
 });
 
 test.each([
-  [['docker', '-h'], /All other commands are passed on to the\s+docker\s+CLI/],
-  [['docker', 'cluster', '-h'], /^Usage: tserf docker cluster/],
-  [['docker', 'image', 'build', '-h'], /Without -tserf/],
-  [['docker', 'network', 'ls', '--help'], /^Usage: tserf docker network ls/],
-  [['help', 'docker', 'run'], /docker run --help/],
+  [['-h'], /All other commands are passed on to the\s+docker\s+CLI/],
+  [['cluster', '-h'], /^Usage: tserf docker cluster/],
+  [['image', 'build', '-h'], /Without -tserf/],
+  [['network', 'ls', '--help'], /^Usage: tserf docker network ls/],
 ])('%j is answered by tserf', async (args, text) => {
-  const { code, stderr } = await run(args, { env: withDocker('exit 42') });
+  const { code, stderr } = await invokeCommand(docker, args, { env: withDocker('exit 42') });
 
   expect(stderr).toMatch(text);
   expect(code).toBe(0);
+});
+
+test('the help of a command of docker refers to docker', async () => {
+  expect(await docker.help(['run'])).toMatch(/docker run --help/);
 });
 
 test('passes signals on, and reports a docker that a signal has ended', async () => {
   const env = withDocker(`trap 'echo stopped > written; kill -KILL $$' TERM
 echo ready > written; while :; do sleep 0.05; done`);
   const { io, signal } = recordIo({ env });
-  const running = main(['docker', 'run', 'app'], io);
+  const running = docker.run(['run', 'app'], { io });
   await vi.waitFor(() => expect(written()).toBe('ready\n'), 5_000);
 
   signal('SIGTERM');
@@ -64,7 +71,7 @@ echo ready > written; while :; do sleep 0.05; done`);
 });
 
 test('says so where docker is not installed', async () => {
-  expect(await run(['docker', 'ps'], { env: { PATH: folder } })).toEqual({
+  expect(await invokeCommand(docker, ['ps'], { env: { PATH: folder } })).toEqual({
     code: 127,
     stdout: '',
     stderr:

@@ -1,15 +1,7 @@
 import type { MemberRecord } from '@tserf/client';
+import { formatTags, showValue, sortedByName } from '@tserf/command';
 import { joinHostPort } from '@tserf/core/internal';
-import { formatColumns, trimSpace } from './columns.js';
-import { sortedByName, sortedEntries } from './order.js';
-import { showValue } from './output.js';
-
-/** `k=v,k=v`, sorted. */
-export function formatTags(tags: MemberRecord['tags']): string {
-  return sortedEntries(tags)
-    .map(([key, value]) => `${key}=${value}`)
-    .join(',');
-}
+import { formatColumns, trimSpace } from './serf-columns.js';
 
 /**
  * Formats members as one line each, in columns and sorted by name, without a newline at the end

@@ -1,5 +1,6 @@
+import { invokeCommand } from '@tserf/command/testing';
 import { expect, test } from 'vitest';
-import { run } from '../support/terminal.js';
+import { command as aws } from '../../src/commands/index.js';
 
 test.each([
   ['ls', '-region='],
@@ -9,14 +10,14 @@ test.each([
 ])('tserf aws %s refuses an empty flag', async (command, ...flags) => {
   // If it were accepted, this address would refuse the connection.
   const endpoint = '-endpoint-url=http://127.0.0.1:1';
-  const { code, stderr } = await run(['aws', ...command.split(' '), ...flags, endpoint]);
+  const { code, stderr } = await invokeCommand(aws, [...command.split(' '), ...flags, endpoint]);
 
   expect(stderr).toMatch(/^Error: -(region|cluster|vpc|sg) is empty$/m);
   expect(code).toBe(2);
 });
 
 test.each(['ls', 'ips', 'launch'])('tserf aws %s refuses a tag without a name', async (command) => {
-  const { code, stderr } = await run(['aws', command, '-tag==web']);
+  const { code, stderr } = await invokeCommand(aws, [command, '-tag==web']);
 
   expect(stderr).toMatch(/^invalid value "=web" for flag -tag: write NAME=VALUE$/m);
   expect(code).toBe(2);

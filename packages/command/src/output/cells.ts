@@ -1,7 +1,7 @@
-/** A piece of a line. It is coloured after the line was cut to size. */
+/** A piece of a line. It is colored after the line was cut to size. */
 export type Cell = readonly [text: string, paint?: ((text: string) => string) | undefined];
 
-/** Joins cells, cut to `columns` characters. Colours are added last, because they take no room. */
+/** Joins cells, cut to `columns` characters. Colors are added last, because they take no room. */
 export function joinCells(cells: readonly Cell[], columns = Number.POSITIVE_INFINITY): string {
   let left = columns;
   let line = '';

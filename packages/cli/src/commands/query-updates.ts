@@ -1,8 +1,6 @@
 import type { QueryUpdate } from '@tserf/client';
+import { failureText, type Io, type RecordSource, type RpcClient } from '@tserf/command';
 import { errorCode } from '@tserf/core/internal';
-import type { Io } from '../output/io.js';
-import { failureText } from './rpc.js';
-import type { RecordSource, RpcClient } from './rpc-client.js';
 
 export interface UpdateTaker {
   /** Called when the agent has accepted the query. */

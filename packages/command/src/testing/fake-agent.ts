@@ -9,12 +9,7 @@ import {
   type Received,
   RpcError,
 } from '@tserf/client';
-import type {
-  Connect,
-  RecordSource,
-  RpcClient,
-  RpcTarget,
-} from '../../../command/src/rpc/rpc-client.js';
+import type { Connect, RecordSource, RpcClient, RpcTarget } from '../connection/rpc-client.js';
 
 /** Records that a test pushes. */
 class FakeSource<T> implements RecordSource<T> {
@@ -134,7 +129,7 @@ export function fakeAgent(options: FakeAgentOptions = {}): FakeAgent {
     request: async (handler, asked) => {
       const text = Buffer.from((asked ?? '') as Uint8Array).toString();
       const answered = await answer('request', [handler, text], options.request?.(text));
-      return payload(answered);
+      return fakePayload(answered);
     },
     monitor: (level) => answer('monitor', [level], log),
     events: () => answer('events', [], events),
@@ -162,14 +157,16 @@ export function fakeAgent(options: FakeAgentOptions = {}): FakeAgent {
 }
 
 /** What a member sent, in all its forms. */
-export function payload(sent: Uint8Array | string | undefined): Received {
+export function fakePayload(sent: Uint8Array | string | undefined): Received {
   const bytes = typeof sent === 'string' ? new TextEncoder().encode(sent) : sent;
   const text = new TextDecoder().decode(bytes);
   return { payload: bytes, text, json: () => JSON.parse(text) };
 }
 
 /** A member with default values for all other fields. */
-export function member(values: Partial<MemberRecord> & { readonly name: string }): MemberRecord {
+export function fakeMember(
+  values: Partial<MemberRecord> & { readonly name: string },
+): MemberRecord {
   return {
     address: '127.0.0.1',
     port: 28946,

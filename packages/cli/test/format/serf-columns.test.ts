@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { formatColumns, trimSpace } from '../../src/output/columns.js';
+import { formatColumns, trimSpace } from '../../src/format/serf-columns.js';
 
 test('all fields except the last are padded and followed by two blanks', () => {
   const lines = ['n1|127.0.0.1:28946|alive|role=web', 'node-3|127.0.0.1:2|failed|'];

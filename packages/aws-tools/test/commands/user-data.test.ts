@@ -1,9 +1,9 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import * as tools from '@tserf/aws-tools';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { userDataOf } from '../../../aws-tools/src/commands/common/user-data.js';
+import { userDataOf } from '../../src/commands/common/user-data.js';
+import * as tools from '../../src/index.js';
 
 let folder: string;
 beforeAll(() => {

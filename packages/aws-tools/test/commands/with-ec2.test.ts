@@ -4,8 +4,9 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { invokeCommand } from '@tserf/command/testing';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test, vi } from 'vitest';
-import { run } from '../support/terminal.js';
+import { command as aws } from '../../src/commands/index.js';
 
 /** An EC2 with one instance, which tserf has not launched. It refuses all changes. */
 const ec2 = createServer(async (request, response) => {
@@ -37,7 +38,12 @@ afterEach(() => {
 });
 
 test('does not terminate instances that tserf has not launched', async () => {
-  const { code, stderr } = await run(['aws', 'terminate', 'web', '-yes', `-endpoint-url=${url}`]);
+  const { code, stderr } = await invokeCommand(aws, [
+    'terminate',
+    'web',
+    '-yes',
+    `-endpoint-url=${url}`,
+  ]);
 
   expect(stderr).toContain('Error: the instance "web" was not made by tserf\n');
   expect(code).toBe(5);
@@ -45,7 +51,7 @@ test('does not terminate instances that tserf has not launched', async () => {
 
 test('ssh reads flags behind the instance, but not those of the program', async () => {
   const flags = [`-endpoint-url=${url}`, 'web', '-format=json', '--', 'grep', '-v', '-h', 'x'];
-  const { code, stdout } = await run(['aws', 'ssh', ...flags]);
+  const { code, stdout } = await invokeCommand(aws, ['ssh', ...flags]);
 
   expect(JSON.parse(stdout).error.message).toBe('web (i-1) has no address');
   expect(code).toBe(1);
@@ -63,7 +69,7 @@ test('-profile also chooses the endpoint', async () => {
   vi.stubEnv('AWS_PROFILE', 'default');
   vi.stubEnv('AWS_ACCESS_KEY_ID', undefined);
 
-  const { stdout, stderr } = await run(['aws', 'ls', '-profile=local', '-max-attempts=1']);
+  const { stdout, stderr } = await invokeCommand(aws, ['ls', '-profile=local', '-max-attempts=1']);
 
   rmSync(folder, { recursive: true });
   expect(stdout, stderr).toMatch(/^web +i-1 /m);
@@ -71,15 +77,14 @@ test('-profile also chooses the endpoint', async () => {
 
 test('launch -ssh checks the private key before it launches anything', async () => {
   const flags = ['-ssh', '-identity-file=/nonexistent', `-endpoint-url=${url}`];
-  const { code, stderr } = await run(['aws', 'launch', ...flags]);
+  const { code, stderr } = await invokeCommand(aws, ['launch', ...flags]);
 
   expect(stderr).toMatch(/^Error: cannot read the key: ENOENT/);
   expect(code).toBe(4);
 });
 
 test('wait reports what it waits for', async () => {
-  const { stdout, stderr } = await run([
-    'aws',
+  const { stdout, stderr } = await invokeCommand(aws, [
     'wait',
     'web',
     '-for=running',

@@ -1,8 +1,8 @@
-import { policyCommands } from '@tserf/aws-tools';
+import type { CommandEntry } from '@tserf/command';
+import { invokeCommand } from '@tserf/command/testing';
 import { expect, test } from 'vitest';
-import { command as aws } from '../../../aws-tools/src/commands/index.js';
-import type { CommandEntry } from '../../../command/src/definition/command-types.js';
-import { run } from '../support/terminal.js';
+import { command as aws } from '../../src/commands/index.js';
+import { policyCommands } from '../../src/index.js';
 
 test.each([
   [['terminate'], 'Expected instances, by ID or name, or -cluster.'],
@@ -18,7 +18,7 @@ test.each([
   [['ips', '-private', '-v6'], 'Expected only one of -public, -private and -v6.'],
   [['console'], 'Expected instances, by ID or name, or -cluster.'],
 ])('%j explains its arguments', async (args, message) => {
-  const { code, stdout, stderr } = await run(['aws', ...args]);
+  const { code, stdout, stderr } = await invokeCommand(aws, [...args]);
 
   expect(code).toBe(2);
   expect(stderr).toMatch(message);
@@ -32,7 +32,7 @@ test.each([
     'flag provided but not defined: -clustre. Did you mean "-cluster"?',
   ],
 ])('%j explains a wrong command line as JSON', async (args, message) => {
-  const { code, stdout, stderr } = await run(['aws', ...args]);
+  const { code, stdout, stderr } = await invokeCommand(aws, [...args]);
 
   expect(code).toBe(2);
   expect(JSON.parse(stdout)).toMatchObject({ ok: false, error: { code: 'INVALID', message } });
@@ -40,7 +40,7 @@ test.each([
 });
 
 test('an unknown format is explained on stderr', async () => {
-  const { code, stdout, stderr } = await run(['aws', 'ips', '-format=yaml']);
+  const { code, stdout, stderr } = await invokeCommand(aws, ['ips', '-format=yaml']);
 
   expect([code, stdout]).toEqual([2, '']);
   expect(stderr).toMatch(/^invalid value "yaml" for flag -format/);
@@ -55,11 +55,11 @@ test.each([
   [['peers', 'provider=aws tag_key=a tag_value=b endpoint=localhost:5555'], 2],
   [['peers', `provider=aws tag_key=a tag_value=b ${closed}`], 3],
 ])('%j exits with %i', async (args, code) => {
-  expect(await run(['aws', ...args])).toMatchObject({ code });
+  expect(await invokeCommand(aws, [...args])).toMatchObject({ code });
 });
 
 test('prints the smallest policy for a command', async () => {
-  const { stdout } = await run(['aws', 'policy', 'ls']);
+  const { stdout } = await invokeCommand(aws, ['policy', 'ls']);
 
   expect(JSON.parse(stdout)).toEqual({
     Version: '2012-10-17',
@@ -68,7 +68,7 @@ test('prints the smallest policy for a command', async () => {
 });
 
 test('the policy for instance profiles allows to pass one role only', async () => {
-  const { stdout } = await run(['aws', 'policy', 'launch -instance-profile']);
+  const { stdout } = await invokeCommand(aws, ['policy', 'launch -instance-profile']);
 
   expect(JSON.parse(stdout).Statement[1]).toEqual({
     Effect: 'Allow',

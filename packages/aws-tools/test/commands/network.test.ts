@@ -1,5 +1,6 @@
+import { invokeCommand } from '@tserf/command/testing';
 import { expect, test } from 'vitest';
-import { run } from '../support/terminal.js';
+import { command as aws } from '../../src/commands/index.js';
 
 test.each([
   [['sg', 'allow', 'lab', '-from=a', '-to=b'], 'Expected -from or -to.'],
@@ -9,7 +10,7 @@ test.each([
   [['key', 'import', 'lab'], 'missing argument: file.pub'],
   [['launch', '-progress=bogus'], 'invalid value "bogus" for flag -progress'],
 ])('%j explains its arguments', async (args, message) => {
-  const { code, stdout, stderr } = await run(['aws', ...args]);
+  const { code, stdout, stderr } = await invokeCommand(aws, [...args]);
 
   expect(code).toBe(2);
   expect(stderr).toMatch(message);
@@ -23,7 +24,7 @@ test.each([
   [['ls', '-max-attempts=-3'], '-max-attempts must not be negative'],
   [['ls', '-state=bogus'], 'instances have no state "bogus"'],
 ])('%j is refused before anything is sent', async (args, message) => {
-  const { code, stderr } = await run(['aws', ...args, '-endpoint-url=http://127.0.0.1:1']);
+  const { code, stderr } = await invokeCommand(aws, [...args, '-endpoint-url=http://127.0.0.1:1']);
 
   expect(code).toBe(2);
   expect(stderr).toMatch(message);

@@ -1,8 +1,8 @@
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { invokeCommand, recordIo } from '@tserf/command/testing';
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { main } from '../../src/main/main.js';
-import { recordIo, run } from '../support/terminal.js';
+import { command as docker } from '../../src/commands/index.js';
 
 const servers: ReturnType<typeof createServer>[] = [];
 afterEach(() => {
@@ -61,7 +61,7 @@ async function fakeEngine(more: Readonly<Record<string, unknown>> = {}): Promise
 test('lists clusters', async () => {
   const env = { DOCKER_HOST: await fakeEngine() };
 
-  expect(await run(['docker', 'cluster', 'ls'], { env })).toEqual({
+  expect(await invokeCommand(docker, ['cluster', 'ls'], { env })).toEqual({
     code: 0,
     stdout: 'CLUSTER  RUNNING  IMAGE  NETWORK\nlab      1 of 1   serf   -\n',
     stderr: '',
@@ -79,7 +79,7 @@ test('lists networks', async () => {
   };
   const env = { DOCKER_HOST: await fakeEngine({ '/networks': [network] }) };
 
-  expect((await run(['docker', 'network', 'ls'], { env })).stdout).toBe(`\
+  expect((await invokeCommand(docker, ['network', 'ls'], { env })).stdout).toBe(`\
 NETWORK  DRIVER  SUBNET         ICC  INTERFACE
 quiet    bridge  172.30.0.0/24  off  br-c0ffee000000
 `);
@@ -95,7 +95,7 @@ test('shows no firewall of this machine for an engine elsewhere', async () => {
   };
   const env = { DOCKER_HOST: await fakeEngine({ '/networks': [network] }) };
 
-  expect(await run(['docker', 'firewall', 'show'], { env })).toMatchObject({
+  expect(await invokeCommand(docker, ['firewall', 'show'], { env })).toMatchObject({
     code: 3,
     stdout: '',
     stderr: expect.stringContaining('the engine is not on this machine'),
@@ -104,22 +104,24 @@ test('shows no firewall of this machine for an engine elsewhere', async () => {
 
 test('prints what it would do, and changes nothing', async () => {
   const env = { DOCKER_HOST: await fakeEngine() };
-  const up = ['docker', 'cluster', 'up', 'lab', 'serf', '-n=2', '-dry-run'];
+  const up = ['cluster', 'up', 'lab', 'serf', '-n=2', '-dry-run'];
   const create =
     'create lab-002 from serf: agent -node=lab-002 -retry-join=lab-001 -retry-interval=1s';
 
-  expect(await run(up, { env })).toEqual({
+  expect(await invokeCommand(docker, up, { env })).toEqual({
     code: 0,
     stdout: `network tserf-lab\n${create}\nstart lab-002\njoin lab\n`,
     stderr: '',
   });
   expect(
-    (await run(['docker', 'init', 'serf', '2', '-name=lab', '-dry-run'], { env })).stdout,
+    (await invokeCommand(docker, ['init', 'serf', '2', '-name=lab', '-dry-run'], { env })).stdout,
   ).toBe(`network tserf-lab\n${create}\nstart lab-002\njoin lab\n`);
-  expect((await run(['docker', 'cluster', 'down', 'lab', '-dry-run'], { env })).stdout).toBe(
-    'stop lab-001\nremove lab-001\n',
+  expect(
+    (await invokeCommand(docker, ['cluster', 'down', 'lab', '-dry-run'], { env })).stdout,
+  ).toBe('stop lab-001\nremove lab-001\n');
+  const recreated = JSON.parse(
+    (await invokeCommand(docker, [...up, '-recreate', '-format=json'], { env })).stdout,
   );
-  const recreated = JSON.parse((await run([...up, '-recreate', '-format=json'], { env })).stdout);
   expect(recreated[1]).toEqual({ name: 'remove', subject: 'lab-001', parameters: null });
   expect(recreated[3]).toMatchObject({
     name: 'create',
@@ -138,10 +140,12 @@ test('chaos -dry-run names the steps of a failure', async () => {
     NetworkSettings: networks,
   }));
   const env = { DOCKER_HOST: await fakeEngine({ '/containers/json': containers }) };
-  const chaos = ['docker', 'cluster', 'chaos', 'lab'];
+  const chaos = ['cluster', 'chaos', 'lab'];
 
-  const killed = await run([...chaos, 'kill', 'lab-002', '-dry-run'], { env });
-  const cut = await run([...chaos, 'cut', 'lab-002', '-keep', '-dry-run'], { env });
+  const killed = await invokeCommand(docker, [...chaos, 'kill', 'lab-002', '-dry-run'], { env });
+  const cut = await invokeCommand(docker, [...chaos, 'cut', 'lab-002', '-keep', '-dry-run'], {
+    env,
+  });
 
   expect(killed.stdout).toBe('kill lab-002\nstart lab-002\njoin lab\n');
   expect(cut.stdout).toBe('cut lab-002\n');
@@ -150,9 +154,13 @@ test('chaos -dry-run names the steps of a failure', async () => {
 test('a second run with other settings is refused, and names them', async () => {
   const env = { DOCKER_HOST: await fakeEngine() };
 
-  const { code, stderr } = await run(['docker', 'cluster', 'up', 'lab', 'serf', '-pids=9'], {
-    env,
-  });
+  const { code, stderr } = await invokeCommand(
+    docker,
+    ['cluster', 'up', 'lab', 'serf', '-pids=9'],
+    {
+      env,
+    },
+  );
 
   expect(stderr).toContain('Error: lab has other settings: pidsLimit: the default instead of 9\n');
   expect(code).toBe(5);
@@ -161,9 +169,9 @@ test('a second run with other settings is refused, and names them', async () => 
 test('secrets do not go into a volume of others', async () => {
   const volumes = { Volumes: [{ Name: 'tserf-new', Labels: null }] };
   const env = { DOCKER_HOST: await fakeEngine({ '/volumes': volumes }) };
-  const up = ['docker', 'cluster', 'up', 'new', 'serf', '-encrypt', '-dry-run'];
+  const up = ['cluster', 'up', 'new', 'serf', '-encrypt', '-dry-run'];
 
-  expect(await run(up, { env })).toMatchObject({
+  expect(await invokeCommand(docker, up, { env })).toMatchObject({
     code: 5,
     stderr: expect.stringContaining('tserf has not created the volume tserf-new'),
   });
@@ -172,7 +180,9 @@ test('secrets do not go into a volume of others', async () => {
 test('published RPC needs a token', async () => {
   const env = { DOCKER_HOST: await fakeEngine() };
 
-  const { code, stderr } = await run(['docker', 'cluster', 'up', 'lab', '-publish=rpc'], { env });
+  const { code, stderr } = await invokeCommand(docker, ['cluster', 'up', 'lab', '-publish=rpc'], {
+    env,
+  });
 
   expect(stderr).toContain('$TSERF_RPC_AUTH');
   expect(code).toBe(2);
@@ -185,7 +195,7 @@ describe('without an engine', () => {
   const hint = 'start Docker, or name another engine with -host or DOCKER_HOST';
 
   test('says so, and what to do', async () => {
-    expect(await run(['docker', 'cluster', 'ls'], { env })).toEqual({
+    expect(await invokeCommand(docker, ['cluster', 'ls'], { env })).toEqual({
       code: 3,
       stdout: '',
       stderr: `Error: ${message}\nWhat to do: ${hint}\n`,
@@ -193,7 +203,7 @@ describe('without an engine', () => {
   });
 
   test('doctor still checks this machine', async () => {
-    const { code, stdout } = await run(['docker', 'doctor'], { env });
+    const { code, stdout } = await invokeCommand(docker, ['doctor'], { env });
 
     expect(code).toBe(1);
     expect(stdout).toContain(`problem  ${message}\n         What to do: ${hint}\n`);
@@ -201,7 +211,7 @@ describe('without an engine', () => {
   });
 
   test('prints the error as JSON for programs', async () => {
-    const { code, stdout } = await run(['docker', 'map', '-format=json'], { env });
+    const { code, stdout } = await invokeCommand(docker, ['map', '-format=json'], { env });
 
     expect(code).toBe(3);
     expect(JSON.parse(stdout)).toEqual({
@@ -216,8 +226,8 @@ describe('without an engine', () => {
 test('map -check reports a missing file like other errors', async () => {
   const env = { DOCKER_HOST: await fakeEngine() };
 
-  const check = ['docker', 'map', '-check=/nonexistent/setup.db', '-format=json'];
-  const { code, stdout } = await run(check, { env });
+  const check = ['map', '-check=/nonexistent/setup.db', '-format=json'];
+  const { code, stdout } = await invokeCommand(docker, check, { env });
 
   expect(code).toBe(2);
   expect(JSON.parse(stdout).error.message).toContain('/nonexistent/setup.db');
@@ -236,7 +246,7 @@ test.each(['/version', '/containers/json'])(
     const { port } = server.address() as AddressInfo;
     const { io, signal, stderr } = recordIo({ env: { DOCKER_HOST: `tcp://127.0.0.1:${port}` } });
 
-    const listing = main(['docker', 'cluster', 'ls'], io);
+    const listing = docker.run(['cluster', 'ls'], { io });
     await vi.waitFor(() => expect(asked).toHaveBeenCalled(), 5_000);
     signal('SIGINT');
 
@@ -250,7 +260,7 @@ test('status -watch shows the cluster until a key ends it, even if its agents do
   const size = { columns: 120, rows: 10 };
   const { io, stdout, press } = recordIo({ size, env: { DOCKER_HOST: await fakeEngine() } });
 
-  const watching = main(['docker', 'cluster', 'status', 'lab', '-watch'], io);
+  const watching = docker.run(['cluster', 'status', 'lab', '-watch'], { io });
   await vi.waitFor(() => expect(stdout()).toMatch(/lab-001 +running .* 0 of 0/));
   press('q');
 
@@ -260,7 +270,7 @@ test('status -watch shows the cluster until a key ends it, even if its agents do
 test('removes a cluster only after a yes', async () => {
   const env = { DOCKER_HOST: await fakeEngine() };
 
-  const { code, stderr } = await run(['docker', 'cluster', 'down', 'lab'], { env });
+  const { code, stderr } = await invokeCommand(docker, ['cluster', 'down', 'lab'], { env });
 
   expect(code).toBe(2);
   expect(stderr).toBe(
@@ -285,7 +295,7 @@ test.each([
   [['cluster', 'chaos', 'lab', 'kill'], 'Expected names of nodes after "kill".'],
   [['cluster', 'chaos', 'lab', 'heal', 'lab-001'], '"heal" repairs all nodes.'],
 ])('%j explains its arguments', async (args, message) => {
-  const { code, stdout, stderr } = await run(['docker', ...args]);
+  const { code, stdout, stderr } = await invokeCommand(docker, [...args]);
 
   expect(code).toBe(2);
   expect(stderr).toMatch(message);

@@ -1,8 +1,8 @@
-import type { ClusterStatus, NodeStatus } from '@tserf/docker-tools';
+import type { View } from '@tserf/command/terminal';
+import { noColors } from '@tserf/command/terminal';
 import { expect, test } from 'vitest';
-import { noColours } from '../../../command/src/terminal/paint.js';
-import type { View } from '../../../command/src/terminal/watch.js';
-import { renderStatus } from '../../../docker-tools/src/commands/common/watch-status.js';
+import { renderStatus } from '../../src/commands/common/watch-status.js';
+import type { ClusterStatus, NodeStatus } from '../../src/index.js';
 
 const size = { columns: 120, rows: 24 };
 
@@ -36,7 +36,7 @@ test('shows how many packets a node sends and receives per second', () => {
   const last = look(0, { traffic: traffic(100) });
   const next = look(2_000, { traffic: traffic(110) });
 
-  const lines = renderStatus({ look: next, last, clock: '10:00:00' }, size, noColours);
+  const lines = renderStatus({ look: next, last, clock: '10:00:00' }, size, noColors);
 
   expect(lines[0]).toBe('lab · all agents see all members alive');
   expect(lines[2]).toMatch(/VETH +SENT +RECEIVED +SEEN ALIVE BY$/);
@@ -47,7 +47,7 @@ test('does not compare the counters of different interfaces', () => {
   const last = look(0, { traffic: traffic(100) });
   const restarted = look(1_000, { traffic: traffic(3), veth: 'veth2' });
 
-  const lines = renderStatus({ look: restarted, last, clock: '10:00:00' }, size, noColours);
+  const lines = renderStatus({ look: restarted, last, clock: '10:00:00' }, size, noColors);
 
   expect(lines[3]).toMatch(/ veth2 +1 of 1$/);
 });
@@ -58,7 +58,7 @@ test('a small terminal shows the first nodes, and the keys', () => {
   const lines = renderStatus(
     { look: crowd, last: undefined, clock: '10:00:00' },
     { columns: 30, rows: 7 },
-    noColours,
+    noColors,
   );
 
   expect(lines).toHaveLength(7);

@@ -1,0 +1,133 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { CommandEntry } from '@tserf/command';
+import { LoadError, loadBuiltIn, loadThirdParty } from './load.js';
+import { findDependency, findSiblings, type PackageLocation } from './locations.js';
+import { type Declaration, readDeclarations } from './manifest.js';
+import { optionalCommands } from './optional-commands.js';
+
+/** What a group of packages contributes. */
+interface Contribution {
+  readonly commands: CommandEntry[];
+  /** Declared, but unusable: loading one throws the reason. */
+  readonly broken: CommandEntry[];
+  readonly problems: string[];
+}
+
+/**
+ * The commands of an installation, in order of precedence: those of the CLI itself, those of the packages it depends on, and
+ * those of third-party packages installed beside it. A lookup reads no more manifests than it needs, and imports nothing.
+ */
+export class Catalog {
+  readonly #cliDir: string;
+  readonly #own: readonly CommandEntry[];
+  #builtIn: Contribution | undefined;
+  #thirdParty: Contribution | undefined;
+
+  /** @param cliDir The directory of the `tserf` package, without symbolic links. */
+  constructor(cliDir: string, own: readonly CommandEntry[]) {
+    this.#cliDir = cliDir;
+    this.#own = own;
+  }
+
+  /** The entry's `load` rejects with `LoadError` if the command is not installed, ambiguous or broken. */
+  find(name: string): CommandEntry | undefined {
+    if (name === 'help') return undefined;
+    const findIn = ({ commands, broken }: Contribution) =>
+      named(commands, name) ?? named(broken, name);
+    return named(this.#own, name) ?? findIn(this.#readBuiltIn()) ?? findIn(this.#readThirdParty());
+  }
+
+  isFromPackage(name: string): boolean {
+    return (
+      !name.startsWith('-') && named(this.#own, name) === undefined && this.find(name) !== undefined
+    );
+  }
+
+  /** All commands, and why others that packages declare are left out. */
+  list(): { readonly commands: readonly CommandEntry[]; readonly problems: readonly string[] } {
+    const builtIn = this.#readBuiltIn();
+    const thirdParty = this.#readThirdParty();
+    return {
+      commands: [...this.#own, ...builtIn.commands, ...thirdParty.commands],
+      problems: [...builtIn.problems, ...thirdParty.problems],
+    };
+  }
+
+  #readBuiltIn(): Contribution {
+    if (this.#builtIn !== undefined) return this.#builtIn;
+    const packages = this.#dependencies().flatMap(
+      (name) => findDependency(this.#cliDir, name) ?? [],
+    );
+    const found = collect(packages, ['help', ...namesOf(this.#own)], loadBuiltIn);
+    for (const { name, summary, packageName } of optionalCommands) {
+      if (named([...found.commands, ...found.broken], name) !== undefined) continue;
+      const message = `"tserf ${name}" needs the package ${packageName}`;
+      found.commands.push(failing(name, summary, message, `npm install -g ${packageName}`));
+    }
+    this.#builtIn = found;
+    return found;
+  }
+
+  #readThirdParty(): Contribution {
+    if (this.#thirdParty !== undefined) return this.#thirdParty;
+    const { commands, broken } = this.#readBuiltIn();
+    const reserved = ['help', ...namesOf([...this.#own, ...commands, ...broken])];
+    const dependencies = this.#dependencies();
+    const packages = findSiblings(this.#cliDir).filter(({ name }) => !dependencies.includes(name));
+    this.#thirdParty = collect(packages, reserved, loadThirdParty);
+    return this.#thirdParty;
+  }
+
+  #dependencies(): readonly string[] {
+    const manifest = JSON.parse(readFileSync(join(this.#cliDir, 'package.json'), 'utf8'));
+    return Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies });
+  }
+}
+
+function collect(
+  packages: readonly PackageLocation[],
+  reserved: readonly string[],
+  load: typeof loadBuiltIn,
+): Contribution {
+  const found: Contribution = { commands: [], broken: [], problems: [] };
+  const claims = new Map<string, [Declaration, ...Declaration[]]>();
+  for (const entry of packages.flatMap(readDeclarations)) {
+    if ('problem' in entry) {
+      found.problems.push(entry.problem);
+      if (entry.name !== undefined)
+        found.broken.push(failing(entry.name, '', entry.problem, 'update or fix the package'));
+    } else if (reserved.includes(entry.name)) {
+      found.problems.push(
+        `the command "${entry.name}" of the package ${entry.owner.name} is ignored: a package cannot replace a built-in command`,
+      );
+    } else {
+      claims.set(entry.name, [entry, ...(claims.get(entry.name) ?? [])]);
+    }
+  }
+  for (const [name, declarations] of claims) {
+    const [first] = declarations;
+    if (declarations.length === 1) {
+      found.commands.push({ name, summary: first.summary, load: () => load(first) });
+      continue;
+    }
+    // Picking one would let a newly installed package take over a command unnoticed.
+    const owners = declarations.map(({ owner }) => owner.name).sort();
+    const problem = `the command "${name}" is declared by several packages: ${owners.join(', ')}`;
+    found.problems.push(problem);
+    found.broken.unshift(failing(name, '', problem, 'uninstall all but one of them'));
+  }
+  return found;
+}
+
+function failing(name: string, summary: string, message: string, remedy: string): CommandEntry {
+  return { name, summary, load: () => Promise.reject(new LoadError(message, remedy)) };
+}
+
+function named(entries: readonly CommandEntry[], name: string): CommandEntry | undefined {
+  return entries.find((entry) => entry.name === name);
+}
+
+function namesOf(entries: readonly CommandEntry[]): readonly string[] {
+  return entries.map(({ name }) => name);
+}

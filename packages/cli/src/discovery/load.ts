@@ -1,0 +1,59 @@
+import { realpathSync } from 'node:fs';
+import { sep } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import type { Command } from '@tserf/command';
+import { errorText } from '@tserf/core/internal';
+import type { Declaration } from './manifest.js';
+
+/** A command is known by name but cannot be run. */
+export class LoadError extends Error {
+  override readonly name = 'LoadError';
+  readonly remedy: string;
+
+  constructor(message: string, remedy: string, options?: ErrorOptions) {
+    super(message, options);
+    this.remedy = remedy;
+  }
+}
+
+/**
+ * Imports a command of one of the packages that `tserf` itself names in its package.json.
+ *
+ * @throws {LoadError}
+ */
+export function loadBuiltIn(declaration: Declaration): Promise<Command> {
+  return load(declaration, () => import(declaration.specifier));
+}
+
+/**
+ * Imports a command of a third-party package.
+ *
+ * @throws {LoadError} Also if the module is outside of the package that declares it.
+ */
+export function loadThirdParty(declaration: Declaration): Promise<Command> {
+  const { specifier, owner } = declaration;
+  return load(declaration, async () => {
+    const url = import.meta.resolve(specifier);
+    const file = realpathSync(fileURLToPath(url));
+    if (!file.startsWith(owner.dir + sep)) throw new Error(`${file} is outside of ${owner.dir}`);
+    return import(url);
+  });
+}
+
+async function load(
+  { name, specifier, owner }: Declaration,
+  importModule: () => Promise<{ readonly command?: Partial<Command> | null }>,
+): Promise<Command> {
+  const failure = (reason: string, options?: ErrorOptions) =>
+    new LoadError(
+      `cannot load "tserf ${name}" from ${specifier}: ${reason}`,
+      `update or reinstall the package ${owner.name}`,
+      options,
+    );
+  const { command } = await importModule().catch((cause: unknown) => {
+    throw failure(errorText(cause), { cause });
+  });
+  if (typeof command?.run !== 'function' || typeof command.help !== 'function' || !command.flags)
+    throw failure('the module must export "command", created with @tserf/command');
+  return command as Command;
+}

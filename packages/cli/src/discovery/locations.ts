@@ -1,0 +1,56 @@
+import { existsSync, readdirSync, realpathSync } from 'node:fs';
+import { dirname, join, sep } from 'node:path';
+
+/** A package on disk. */
+export interface PackageLocation {
+  /** The name under which it is installed, such as `@acme/backup`. */
+  readonly name: string;
+  /** Without symbolic links. */
+  readonly dir: string;
+}
+
+/** The package that an import of `name` in the CLI resolves to, if it is installed. */
+export function findDependency(cliDir: string, name: string): PackageLocation | undefined {
+  return modulesDirs(cliDir)
+    .map((modulesDir) => packageIn(modulesDir, name))
+    .find((location) => location !== undefined);
+}
+
+/**
+ * The packages installed beside `tserf`: those in the nearest `node_modules` that contains this installation or a link to it.
+ * The working directory plays no part, so running `tserf` in somebody else's project executes none of its code.
+ */
+export function findSiblings(cliDir: string): readonly PackageLocation[] {
+  const home = modulesDirs(cliDir)
+    // pnpm keeps each package with its dependencies in a store. What the user installed is linked outside of it.
+    .filter((modulesDir) => !modulesDir.split(sep).includes('.pnpm'))
+    .find((modulesDir) => packageIn(modulesDir, 'tserf')?.dir === cliDir);
+  if (home === undefined) return [];
+  return namesIn(home)
+    .flatMap((name) =>
+      name.startsWith('@') ? namesIn(join(home, name)).map((each) => `${name}/${each}`) : name,
+    )
+    .flatMap((name) => packageIn(home, name) ?? []);
+}
+
+/** Where Node.js looks for the packages that a module in `dir` imports, nearest first. */
+function modulesDirs(dir: string): readonly string[] {
+  const parent = dirname(dir);
+  return [join(dir, 'node_modules'), ...(parent === dir ? [] : modulesDirs(parent))];
+}
+
+function packageIn(modulesDir: string, name: string): PackageLocation | undefined {
+  const dir = join(modulesDir, name);
+  return existsSync(join(dir, 'package.json')) ? { name, dir: realpathSync(dir) } : undefined;
+}
+
+function namesIn(dir: string): readonly string[] {
+  try {
+    return readdirSync(dir)
+      .filter((name) => !name.startsWith('.'))
+      .sort();
+  } catch {
+    // A scope that this user cannot read has no commands for them.
+    return [];
+  }
+}

@@ -1,0 +1,75 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { showValue } from '@tserf/command';
+import { errorText } from '@tserf/core/internal';
+import type { PackageLocation } from './locations.js';
+
+/** An entry of `tserf.commands` in a package.json. See docs/commands.md. */
+export interface Declaration {
+  readonly name: string;
+  readonly summary: string;
+  /** What to import, such as `@acme/backup/commands`. */
+  readonly specifier: string;
+  readonly owner: PackageLocation;
+}
+
+/** Why a package.json, or one of its commands, cannot be used. */
+export interface ManifestProblem {
+  /** Absent when the problem concerns the whole file. */
+  readonly name?: string;
+  readonly problem: string;
+}
+
+/** Reads the commands that a package declares, without running any of its code. */
+export function readDeclarations(
+  owner: PackageLocation,
+): readonly (Declaration | ManifestProblem)[] {
+  const file = join(owner.dir, 'package.json');
+  let manifest: unknown;
+  try {
+    const text = readFileSync(file, 'utf8');
+    // Most packages have nothing to do with tserf, and their mistakes are not ours to report.
+    if (!text.includes('"tserf"')) return [];
+    manifest = JSON.parse(text.replace(/^\ufeff/, ''));
+  } catch (error) {
+    return [{ problem: `${file}: ${errorText(error)}` }];
+  }
+  if (!isObject(manifest) || manifest['tserf'] === undefined) return [];
+  const { tserf, exports } = manifest;
+  if (!isObject(tserf)) return [{ problem: `${file}: "tserf" must be an object` }];
+  const { commands = {} } = tserf;
+  if (!isObject(commands))
+    return [{ problem: `${file}: "tserf.commands" must be an object with a key for each command` }];
+
+  return Object.entries(commands).map(([name, entry]) => {
+    const invalid = (reason: string) => ({
+      name,
+      problem: `${file}: command ${JSON.stringify(name)}: ${reason}`,
+    });
+    if (!/^[a-z][a-z0-9-]{0,31}$/.test(name))
+      return invalid(
+        'the name must be up to 32 lowercase letters, digits and "-", starting with a letter',
+      );
+    if (!isObject(entry)) return invalid('expected an object with "summary" and "export"');
+    const { summary, export: subpath } = entry;
+    if (typeof summary !== 'string' || summary === '')
+      return invalid('"summary" must be a line of text');
+    if (typeof subpath !== 'string' || !isSubpath(subpath) || !exports)
+      return invalid(
+        '"export" must be a subpath in the package\'s "exports", such as "./commands"',
+      );
+    return { name, summary: showValue(summary), specifier: owner.name + subpath.slice(1), owner };
+  });
+}
+
+/** `.`, or `./a/b` without a segment that leads to another package. */
+function isSubpath(subpath: string): boolean {
+  const [first, ...segments] = subpath.split('/');
+  return (
+    first === '.' && segments.every((each) => /^\w[\w.-]*$/.test(each) && each !== 'node_modules')
+  );
+}
+
+function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}

@@ -1,0 +1,12 @@
+/**
+ * Commands of the optional peer dependencies of `tserf`. Their names are reserved even when the package is missing, so that
+ * `tserf` can say what to install, and so that no other package can take their place.
+ */
+export const optionalCommands = [
+  { name: 'aws', summary: 'Runs clusters on Amazon EC2', packageName: '@tserf/aws-tools' },
+  {
+    name: 'docker',
+    summary: 'Runs clusters in Docker containers',
+    packageName: '@tserf/docker-tools',
+  },
+] as const;

@@ -1,0 +1,10 @@
+// `@tserf/command/testing`: runs commands in tests, without the CLI and with any test runner.
+export {
+  type FakeAgent,
+  type FakeAgentOptions,
+  fakeAgent,
+  fakeMember,
+  fakePayload,
+} from './fake-agent.js';
+export { type CommandOutput, type InvokeOptions, invokeCommand } from './invoke.js';
+export { type Recording, recordIo, type TerminalOptions } from './record-io.js';
