@@ -14,13 +14,13 @@ const fixedTimers = new Map([
   ['packages/agent/src/node/tags/local-tags.ts', 2],
   ['packages/cli/src/dev/session.ts', 1],
   ['packages/cli/src/main/process.ts', 1],
-  ['packages/client/src/connection.ts', 1],
+  ['packages/client/src/rpc/connection.ts', 1],
   ['packages/core/src/common/ec2-metadata.ts', 1],
   ['packages/core/src/common/timer.ts', 1],
   ['packages/dashboard/src/page/agent/connection.ts', 1],
   ['packages/dashboard/src/page/node/detail.ts', 1],
   ['packages/docker-tools/src/cluster/members.ts', 2],
-  ['packages/docker-tools/src/engine-error.ts', 1],
+  ['packages/docker-tools/src/engine/engine-error.ts', 1],
 ]);
 
 for (const file of files) {

@@ -1,9 +1,12 @@
 export { OperationError } from '@tserf/core/internal';
+export { type CheckOptions, checkAws } from './account/doctor.js';
+export { policyCommands, policyFor } from './account/policy.js';
 export { type AclRule, aclRuleText, type NetworkAcl } from './acl/acl.js';
 export { type AclAuditOptions, auditAcls } from './acl/audit.js';
 export { listAcls } from './acl/read-acls.js';
-export type { ChangeOptions } from './change.js';
-export { type Aws, type AwsOptions, connectAws, listRegions } from './client.js';
+export type { ChangeOptions } from './api/change.js';
+export { type Aws, type AwsOptions, connectAws, listRegions } from './api/client.js';
+export { refuseForeign } from './api/tags.js';
 export { type ClusterParts, findClusterParts } from './cluster/find.js';
 export { type RemoveOptions, removeClusterParts } from './cluster/remove.js';
 export { findImage, type Image, type ImageQuery, listImages } from './compute/images.js';
@@ -23,7 +26,6 @@ export {
   type ScaledInstance,
   type ScalingGroup,
 } from './compute/scaling.js';
-export { type CheckOptions, checkAws } from './doctor.js';
 export { changeInstances, consoleOutput, type InstanceChange } from './instances/change.js';
 export {
   findInstances,
@@ -32,6 +34,7 @@ export {
   type Selection,
 } from './instances/find.js';
 export type { Instance } from './instances/instance.js';
+export { checkKeyFile, openSsh, type SshOptions } from './instances/ssh.js';
 export { type Goal, type WaitOptions, waitForInstances } from './instances/wait.js';
 export { type AgentUserData, agentUserData } from './launch/agent-user-data.js';
 export { checkLaunch, type LaunchOptions, launchInstances } from './launch/launch.js';
@@ -46,7 +49,6 @@ export {
 export { readLimits } from './limits/read-limits.js';
 export type { Audit, AuditOptions, Fix, RuleFinding } from './network/audit.js';
 export { findDefaultVpc, listSubnets, listVpcs, type Subnet, type Vpc } from './network/vpcs.js';
-export { policyCommands, policyFor } from './policy.js';
 export { auditGroups } from './sg/audit.js';
 export { addRule, removeGroup, removeRule } from './sg/change-group.js';
 export {
@@ -64,5 +66,3 @@ export {
 } from './sg/group.js';
 export { type PermissionText, parsePermission } from './sg/parse-permission.js';
 export { findGroup, listGroups } from './sg/read-groups.js';
-export { checkKeyFile, openSsh, type SshOptions } from './ssh.js';
-export { refuseForeign } from './tags.js';

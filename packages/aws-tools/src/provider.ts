@@ -52,7 +52,7 @@ export default {
     process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
     // Loaded here, because a check of the options does not need the AWS SDK.
     const [{ connectAws }, { listInstances }] = await Promise.all([
-      import('./client.js'),
+      import('./api/client.js'),
       import('./instances/find.js'),
     ]);
     const { AWS_REGION, AWS_DEFAULT_REGION } = process.env;

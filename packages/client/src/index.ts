@@ -1,6 +1,6 @@
-export { Client, type ConnectOptions, type MemberFilter, type QueryOptions } from './client.js';
-export type { CallOptions } from './connection.js';
-export type { RecordStream } from './record-stream.js';
+export { Client, type ConnectOptions, type MemberFilter, type QueryOptions } from './rpc/client.js';
+export type { CallOptions } from './rpc/connection.js';
+export type { RecordStream } from './rpc/record-stream.js';
 export {
   type CoordinateRecord,
   type EventRecord,
@@ -15,6 +15,6 @@ export {
   readHandlers,
   type Stats,
   type UserEventRecord,
-} from './records.js';
-export { KeyError, RpcError, type RpcErrorCode } from './rpc-error.js';
-export { isSocketPath } from './sockets.js';
+} from './rpc/records.js';
+export { KeyError, RpcError, type RpcErrorCode } from './rpc/rpc-error.js';
+export { isSocketPath } from './wire/sockets.js';

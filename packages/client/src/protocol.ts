@@ -3,10 +3,10 @@
  * (protocol/rpc). It can change in any version.
  */
 import { DecodeError, Encoder } from '@msgpack/msgpack';
-import { protoKey } from './object-reader.js';
+import { protoKey } from './wire/object-reader.js';
 
-export { ObjectReader } from './object-reader.js';
-export { isPrivateFolder, privateFolders, privateSocketName } from './sockets.js';
+export { ObjectReader } from './wire/object-reader.js';
+export { isPrivateFolder, privateFolders, privateSocketName } from './wire/sockets.js';
 
 export const protocolVersion = 1;
 

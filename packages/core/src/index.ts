@@ -24,7 +24,7 @@ export type {
 export type { QueryResponder } from './cluster/responders.js';
 export type { Coordinate } from './coordinates/coordinate.js';
 export { distanceMs } from './coordinates/distance.js';
-export type { LogLevel } from './engine/thread/protocol.js';
+export type { LogLevel } from './engine/protocol.js';
 export type {
   MemberEvent,
   MemberEventType,

@@ -12,14 +12,7 @@ export {
 export type { TimedSighting } from './chaos/watch.js';
 export { clusterHeal, clusterScale } from './cluster/change.js';
 export { clusterDown } from './cluster/down.js';
-export {
-  type Cluster,
-  type ClusterNode,
-  findCluster,
-  listClusters,
-  listMade,
-  type PublishedPort,
-} from './cluster/find.js';
+export { parseKeys } from './cluster/keys.js';
 export {
   type PlannedStep,
   previewDown,
@@ -27,11 +20,10 @@ export {
   previewScale,
   previewUp,
 } from './cluster/preview.js';
-export type { ClusterSettings, Publishable } from './cluster/settings.js';
 export { type ClusterStatus, clusterStatus, type NodeStatus } from './cluster/status.js';
 export { clusterUp, type UpOptions } from './cluster/up.js';
-export { checkEngine, checkMachine, type Machine } from './doctor.js';
-export { connectEngine, type EngineOptions, engineIn } from './engine.js';
+export { checkEngine, checkMachine, type Machine } from './engine/doctor.js';
+export { connectEngine, type EngineOptions, engineIn } from './engine/engine.js';
 export { auditFirewall, firewallRules } from './firewall/audit.js';
 export type { FindingId, FirewallFinding } from './firewall/finding.js';
 export type { AddressKind, RulesRead } from './firewall/read-rules.js';
@@ -39,7 +31,15 @@ export type { Rule, RuleTable } from './firewall/rules.js';
 export type { PullPolicy, TransferOptions } from './image/docker-program.js';
 export { copyInstalledPackages, findPackage } from './image/installed-packages.js';
 export { buildOwnImage, type OwnImageOptions, ownImage, ownImageName } from './image/own-image.js';
-export { parseKeys } from './keys.js';
+export {
+  type Cluster,
+  type ClusterNode,
+  findCluster,
+  listClusters,
+  listMade,
+  type PublishedPort,
+} from './inventory/find.js';
+export type { ClusterSettings, Publishable } from './inventory/settings.js';
 export { captureHead } from './listen/capture-reader.js';
 export { type GossipNote, gossipText } from './listen/gossip.js';
 export { type Capture, type HeardPacket, type ListenOptions, listen } from './listen/listen.js';

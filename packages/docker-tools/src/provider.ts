@@ -16,7 +16,7 @@ export default {
   options,
   async resolve({ label, network, host }: z.output<typeof options>): Promise<string[]> {
     // Loaded here, because a check of the options does not need Docker's client.
-    const { connectEngine, engineIn } = await import('./engine.js');
+    const { connectEngine, engineIn } = await import('./engine/engine.js');
     const engine = await connectEngine({ ...engineIn(process.env), ...(host && { host }) });
     const filters = { label: [label], status: ['running'] };
     const containers = await engine.listContainers({ filters });

@@ -1,11 +1,16 @@
+export { RandomSource } from './determinism/random-source.js';
 export type { Spread, Traffic } from './forecast/forecast.js';
 export { type Forecast, forecast, type Phase, type Plan } from './forecast/forecast.js';
 export { ForecastMemoryError, runForecast } from './forecast/run-forecast.js';
-export { calmNetwork, type NetworkCounters, type NetworkModel, type Nodes } from './network.js';
-export { randomScenario } from './random-scenario.js';
-export { RandomSource } from './random-source.js';
-export type { Delivery, KeyOutcome, Observation, QueryOutcome, Result } from './result.js';
-export { describeFailure, replayCommand } from './result.js';
-export { type Fault, nodeNames, type Scenario, type Step } from './scenario.js';
-export { simulate } from './simulation.js';
-export type { Rule, Violation } from './violation.js';
+export type { Rule, Violation } from './invariants/violation.js';
+export {
+  calmNetwork,
+  type NetworkCounters,
+  type NetworkModel,
+  type Nodes,
+} from './network/network.js';
+export { simulate } from './run/simulation.js';
+export { randomScenario } from './scenario/random-scenario.js';
+export type { Delivery, KeyOutcome, Observation, QueryOutcome, Result } from './scenario/result.js';
+export { describeFailure, replayCommand } from './scenario/result.js';
+export { type Fault, nodeNames, type Scenario, type Step } from './scenario/scenario.js';

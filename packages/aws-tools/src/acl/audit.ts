@@ -1,5 +1,5 @@
 import { OperationError } from '@tserf/core/internal';
-import type { Aws } from '../client.js';
+import type { Aws } from '../api/client.js';
 import { findInstances } from '../instances/find.js';
 import { type Audit, type AuditOptions, startAudit } from '../network/audit.js';
 import { listSubnets, type Subnet } from '../network/vpcs.js';

@@ -3,7 +3,7 @@ import {
   type NetworkAclEntry,
   paginateDescribeNetworkAcls,
 } from '@aws-sdk/client-ec2';
-import { type Aws, abortBy, allPages } from '../client.js';
+import { type Aws, abortBy, allPages } from '../api/client.js';
 import { versionOf } from '../network/addresses.js';
 import { hasPorts, portsOf, protocolName, protocolNumber } from '../network/ports.js';
 import { inVpc } from '../network/vpcs.js';

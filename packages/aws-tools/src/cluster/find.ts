@@ -1,12 +1,12 @@
 import { DescribeAddressesCommand } from '@aws-sdk/client-ec2';
-import { type Aws, abortBy } from '../client.js';
+import { type Aws, abortBy } from '../api/client.js';
+import { tagKeys, tagsOf } from '../api/tags.js';
 import { type KeyPair, listKeyPairs } from '../compute/key-pairs.js';
 import { listScalingGroups, type ScalingGroup } from '../compute/scaling.js';
 import { findInstances, instancesById } from '../instances/find.js';
 import type { Instance } from '../instances/instance.js';
 import type { SecurityGroup } from '../sg/group.js';
 import { listGroups } from '../sg/read-groups.js';
-import { tagKeys, tagsOf } from '../tags.js';
 
 /** Everything with the tag of a cluster. */
 export interface ClusterParts {

@@ -1,9 +1,9 @@
 import { DeleteAutoScalingGroupCommand } from '@aws-sdk/client-auto-scaling';
 import { ReleaseAddressCommand } from '@aws-sdk/client-ec2';
 import { doStep, numberSteps, type OperationOptions } from '@tserf/core/internal';
-import { toOperationError } from '../aws-error.js';
-import { retryWhile } from '../change.js';
-import type { Aws } from '../client.js';
+import { toOperationError } from '../api/aws-error.js';
+import { retryWhile } from '../api/change.js';
+import type { Aws } from '../api/client.js';
 import { removeKeyPair } from '../compute/key-pairs.js';
 import { changeInstances } from '../instances/change.js';
 import { waitForInstances } from '../instances/wait.js';

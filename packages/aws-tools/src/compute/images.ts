@@ -1,6 +1,6 @@
 import { type Image as AwsImage, paginateDescribeImages } from '@aws-sdk/client-ec2';
 import { OperationError } from '@tserf/core/internal';
-import { type Aws, abortBy, allPages } from '../client.js';
+import { type Aws, abortBy, allPages } from '../api/client.js';
 
 /** An Amazon machine image (AMI). Each region has its own. */
 export interface Image {

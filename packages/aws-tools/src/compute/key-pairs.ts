@@ -6,10 +6,10 @@ import {
   ImportKeyPairCommand,
 } from '@aws-sdk/client-ec2';
 import { OperationError } from '@tserf/core/internal';
-import { toOperationError } from '../aws-error.js';
-import { type ChangeOptions, dryRun, sendChange } from '../change.js';
-import { type Aws, abortBy } from '../client.js';
-import { clusterTags, refuseForeign, tagNew, tagsOf } from '../tags.js';
+import { toOperationError } from '../api/aws-error.js';
+import { type ChangeOptions, dryRun, sendChange } from '../api/change.js';
+import { type Aws, abortBy } from '../api/client.js';
+import { clusterTags, refuseForeign, tagNew, tagsOf } from '../api/tags.js';
 
 /** A key for SSH. AWS keeps only its public half. */
 export interface KeyPair {

@@ -4,8 +4,8 @@ import {
   paginateDescribeLaunchConfigurations,
 } from '@aws-sdk/client-auto-scaling';
 import { OperationError } from '@tserf/core/internal';
-import { type Aws, abortBy, allPages } from '../client.js';
-import { tagsOf } from '../tags.js';
+import { type Aws, abortBy, allPages } from '../api/client.js';
+import { tagsOf } from '../api/tags.js';
 
 /** An Auto Scaling group, which keeps a number of instances running. */
 export interface ScalingGroup {

@@ -4,9 +4,9 @@ import {
   StopInstancesCommand,
   TerminateInstancesCommand,
 } from '@aws-sdk/client-ec2';
-import { toOperationError } from '../aws-error.js';
-import { type ChangeOptions, sendChange } from '../change.js';
-import { type Aws, abortBy, piecesOf } from '../client.js';
+import { toOperationError } from '../api/aws-error.js';
+import { type ChangeOptions, sendChange } from '../api/change.js';
+import { type Aws, abortBy, piecesOf } from '../api/client.js';
 import { type Instance, refuseEmptyId } from './instance.js';
 
 type Send = (

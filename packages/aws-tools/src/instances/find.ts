@@ -1,7 +1,7 @@
 import { type Filter, paginateDescribeInstances } from '@aws-sdk/client-ec2';
 import { OperationError } from '@tserf/core/internal';
-import { type Aws, abortBy, allPages, piecesOf } from '../client.js';
-import { tagKeys } from '../tags.js';
+import { type Aws, abortBy, allPages, piecesOf } from '../api/client.js';
+import { tagKeys } from '../api/tags.js';
 import { type Instance, instanceOf, refuseEmptyId } from './instance.js';
 
 export interface InstanceFilter {

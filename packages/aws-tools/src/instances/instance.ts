@@ -1,6 +1,6 @@
 import type { Instance as Description } from '@aws-sdk/client-ec2';
 import { OperationError } from '@tserf/core/internal';
-import { tagKeys, tagsOf } from '../tags.js';
+import { tagKeys, tagsOf } from '../api/tags.js';
 
 export interface Instance {
   /** Such as `i-0123456789abcdef0`. */

@@ -1,8 +1,8 @@
 import { connect } from 'node:net';
 import { DescribeInstanceStatusCommand } from '@aws-sdk/client-ec2';
 import { OperationError, pause, refuseAborted } from '@tserf/core/internal';
-import { isPassing, toOperationError } from '../aws-error.js';
-import { type Aws, abortBy, piecesOf } from '../client.js';
+import { isPassing, toOperationError } from '../api/aws-error.js';
+import { type Aws, abortBy, piecesOf } from '../api/client.js';
 import { instancesById } from './find.js';
 import { type Instance, labelOf, refuseEmptyId, unknownInstance } from './instance.js';
 

@@ -1,5 +1,5 @@
-import { tagKeys } from '../tags.js';
-import { version } from '../version.js';
+import { tagKeys } from '../api/tags.js';
+import { version } from '../api/version.js';
 
 export interface AgentUserData {
   /** The configuration of the agent, as YAML. */

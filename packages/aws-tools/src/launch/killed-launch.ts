@@ -1,9 +1,9 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
-import type { Aws } from '../client.js';
+import type { Aws } from '../api/client.js';
+import { tagKeys } from '../api/tags.js';
 import { listInstances } from '../instances/find.js';
 import type { Instance } from '../instances/instance.js';
-import { tagKeys } from '../tags.js';
 import type { LaunchSettings } from './plan.js';
 
 /** A token that tells which launch it belongs to, and which process runs it. EC2 allows 64 characters. */

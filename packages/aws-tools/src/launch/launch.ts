@@ -1,13 +1,13 @@
 import { CreateTagsCommand, RunInstancesCommand } from '@aws-sdk/client-ec2';
 import { doStep, numberSteps, OperationError, type OperationOptions } from '@tserf/core/internal';
-import { toOperationError } from '../aws-error.js';
-import { dryRun, retryWhile } from '../change.js';
-import { type Aws, abortBy } from '../client.js';
+import { toOperationError } from '../api/aws-error.js';
+import { dryRun, retryWhile } from '../api/change.js';
+import { type Aws, abortBy } from '../api/client.js';
+import { tagKeys } from '../api/tags.js';
 import { changeInstances } from '../instances/change.js';
 import { existing, listInstances } from '../instances/find.js';
 import { type Instance, instanceOf, unknownInstance } from '../instances/instance.js';
 import { type WaitOptions, waitForInstances } from '../instances/wait.js';
-import { tagKeys } from '../tags.js';
 import { findKilledLaunch, newToken } from './killed-launch.js';
 import { type LaunchPlan, type LaunchSettings, planLaunch } from './plan.js';
 

@@ -6,11 +6,11 @@ import {
   type RunInstancesCommandInput,
 } from '@aws-sdk/client-ec2';
 import { OperationError } from '@tserf/core/internal';
-import { type Aws, abortBy } from '../client.js';
+import { type Aws, abortBy } from '../api/client.js';
+import { tagKeys, tagNew } from '../api/tags.js';
 import { findImage, type Image, listImages } from '../compute/images.js';
 import { findDefaultVpc, findSubnet } from '../network/vpcs.js';
 import { findGroup } from '../sg/read-groups.js';
-import { tagKeys, tagNew } from '../tags.js';
 
 export interface LaunchSettings {
   readonly cluster: string;

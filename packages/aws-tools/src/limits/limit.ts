@@ -1,4 +1,5 @@
 import type { OperationError } from '@tserf/core/internal';
+import type { Quota, QuotaSource } from '../api/quotas.js';
 
 export const limitServices = ['ec2', 'vpc', 'ebs', 'autoscaling'] as const;
 export type LimitService = (typeof limitServices)[number];
@@ -14,13 +15,6 @@ export interface Limit {
   readonly used: number | undefined;
   /** Where the value comes from: the account's own quota, AWS's default, or the attributes of the account. */
   readonly source: QuotaSource | undefined;
-}
-
-export type QuotaSource = 'applied' | 'default' | 'account';
-
-export interface Quota {
-  readonly value: number;
-  readonly source: QuotaSource;
 }
 
 /** What one source has found out, by the code of the quota. */

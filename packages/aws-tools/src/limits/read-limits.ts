@@ -1,7 +1,7 @@
-import { toOperationError } from '../aws-error.js';
-import type { Aws } from '../client.js';
+import { toOperationError } from '../api/aws-error.js';
+import type { Aws } from '../api/client.js';
+import { readQuotas } from '../api/quotas.js';
 import { type Limit, type LimitFacts, type LimitService, limitServices } from './limit.js';
-import { readQuotas } from './quotas.js';
 import { counters } from './usage.js';
 
 const rows: readonly (readonly [LimitService, code: string, name: string])[] = [

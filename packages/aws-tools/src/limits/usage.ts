@@ -6,13 +6,14 @@ import {
   paginateDescribeVolumes,
   type Volume,
 } from '@aws-sdk/client-ec2';
-import { type Aws, abortBy, allPages } from '../client.js';
+import { type Aws, abortBy, allPages } from '../api/client.js';
+import type { Quota } from '../api/quotas.js';
 import { listInstances } from '../instances/find.js';
 import type { Instance } from '../instances/instance.js';
 import { listSubnets, listVpcs } from '../network/vpcs.js';
 import { countRules } from '../sg/group.js';
 import { listGroups, listInterfaces, withPrefixLists } from '../sg/read-groups.js';
-import type { LimitFacts, LimitService, Quota } from './limit.js';
+import type { LimitFacts, LimitService } from './limit.js';
 
 type Counter = (aws: Aws, signal: AbortSignal | undefined) => Promise<LimitFacts>;
 

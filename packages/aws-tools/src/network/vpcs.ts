@@ -1,7 +1,7 @@
 import { paginateDescribeSubnets, paginateDescribeVpcs } from '@aws-sdk/client-ec2';
 import { OperationError } from '@tserf/core/internal';
-import { type Aws, abortBy, allPages } from '../client.js';
-import { tagsOf } from '../tags.js';
+import { type Aws, abortBy, allPages } from '../api/client.js';
+import { tagsOf } from '../api/tags.js';
 
 export interface Vpc {
   readonly id: string;

@@ -1,5 +1,5 @@
-import type { Aws } from '../client.js';
-import { readQuotas } from '../limits/quotas.js';
+import type { Aws } from '../api/client.js';
+import { readQuotas } from '../api/quotas.js';
 import { type Audit, type AuditOptions, startAudit } from '../network/audit.js';
 import { changeRules } from './change-group.js';
 import { permissionText } from './group.js';

@@ -7,11 +7,11 @@ import {
   RevokeSecurityGroupIngressCommand,
 } from '@aws-sdk/client-ec2';
 import { OperationError } from '@tserf/core/internal';
-import { type ChangeOptions, sendChange } from '../change.js';
-import { type Aws, abortBy } from '../client.js';
+import { type ChangeOptions, sendChange } from '../api/change.js';
+import { type Aws, abortBy } from '../api/client.js';
+import { refuseForeign } from '../api/tags.js';
 import { versionOf } from '../network/addresses.js';
 import { hasPorts } from '../network/ports.js';
-import { refuseForeign } from '../tags.js';
 import type { GroupRule, Permission, SecurityGroup } from './group.js';
 import type { GroupChange } from './group-view.js';
 

@@ -1,10 +1,10 @@
 import { CreateSecurityGroupCommand, DeleteSecurityGroupCommand } from '@aws-sdk/client-ec2';
 import { OperationError } from '@tserf/core/internal';
-import { toOperationError } from '../aws-error.js';
-import { type ChangeOptions, dryRun, retryWhile } from '../change.js';
-import type { Aws } from '../client.js';
+import { toOperationError } from '../api/aws-error.js';
+import { type ChangeOptions, dryRun, retryWhile } from '../api/change.js';
+import type { Aws } from '../api/client.js';
+import { clusterTags, refuseForeign, tagKeys, tagNew } from '../api/tags.js';
 import { allPorts, portsText } from '../network/ports.js';
-import { clusterTags, refuseForeign, tagKeys, tagNew } from '../tags.js';
 import { changeRules } from './change-group.js';
 import { type GroupRule, type Permission, permissionText, type SecurityGroup } from './group.js';
 import type { GroupChange } from './group-view.js';

@@ -1,7 +1,7 @@
+import { tagKeys } from '../api/tags.js';
 import { coverAll } from '../network/addresses.js';
 import type { RuleFinding } from '../network/audit.js';
 import { containsPorts } from '../network/ports.js';
-import { tagKeys } from '../tags.js';
 import { groupText, networksOf, type Permission, type SecurityGroup } from './group.js';
 import type { GroupChange, GroupSet } from './group-view.js';
 

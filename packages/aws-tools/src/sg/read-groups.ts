@@ -8,11 +8,11 @@ import {
   type SecurityGroupRule,
 } from '@aws-sdk/client-ec2';
 import { OperationError } from '@tserf/core/internal';
-import { toOperationError } from '../aws-error.js';
-import { type Aws, abortBy, allPages } from '../client.js';
+import { toOperationError } from '../api/aws-error.js';
+import { type Aws, abortBy, allPages } from '../api/client.js';
+import { tagKeys, tagsOf } from '../api/tags.js';
 import { portsOf, protocolName } from '../network/ports.js';
 import { inVpc } from '../network/vpcs.js';
-import { tagKeys, tagsOf } from '../tags.js';
 import type { GroupRule, NetworkInterface, Peer, SecurityGroup } from './group.js';
 
 /** All groups with their rules, of one VPC or of all. */

@@ -2,7 +2,7 @@ import { hostname } from 'node:os';
 import { AddressError } from '../common/host-port.js';
 import { withRemedy } from '../common/remedy.js';
 import { KeyringFileError, readKeyringFile } from '../engine/files/keyring-file.js';
-import type { EngineOptions } from '../engine/thread/protocol.js';
+import type { EngineOptions } from '../engine/protocol.js';
 import { type BindAddress, resolveBindAddress } from '../net/bind-address.js';
 import type { Tags } from '../serf/member.js';
 import { type SerfOptions, serfDefaults } from '../serf/options.js';

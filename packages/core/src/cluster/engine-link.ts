@@ -1,13 +1,13 @@
 import { withRemedy } from '../common/remedy.js';
 import { within } from '../common/timer.js';
-import { type EngineHost, inlineHost, workerHost } from '../engine/thread/host.js';
 import {
   type EngineCommand,
   type EngineNotice,
   type EngineOptions,
   type EngineResult,
   shutdownRequest,
-} from '../engine/thread/protocol.js';
+} from '../engine/protocol.js';
+import { type EngineHost, inlineHost, workerHost } from '../engine/thread/host.js';
 import { ClusterError, type ClusterErrorCode } from './cluster-error.js';
 
 /** How long the engine may take to close its sockets before its thread is terminated. */

@@ -1,8 +1,8 @@
 import type { EventEmitter } from 'node:events';
 import { errorText } from '../common/error-text.js';
 import { nearestWord } from '../common/nearest-word.js';
+import type { LogLevel } from '../engine/protocol.js';
 import { eventBytes } from '../engine/thread/outbox.js';
-import type { LogLevel } from '../engine/thread/protocol.js';
 import { badArgument } from './arguments.js';
 import type { ClusterError } from './cluster-error.js';
 import type { ClusterEvent, ClusterEvents } from './cluster-events.js';

@@ -1,5 +1,5 @@
 import { printable } from '../common/printable.js';
-import type { LogLevel } from '../engine/thread/protocol.js';
+import type { LogLevel } from '../engine/protocol.js';
 import { ClusterError } from './cluster-error.js';
 import type { Json, Payload, QueryEvent } from './cluster-events.js';
 

@@ -11,7 +11,7 @@ import { type PacketSeal, packetOverheadBytes } from '../wire/packet.js';
 import { serfVersions } from '../wire/versions.js';
 import { Snapshot } from './files/snapshot.js';
 import { SnapshotError } from './files/snapshot-file.js';
-import type { EngineOptions } from './thread/protocol.js';
+import type { EngineOptions } from './protocol.js';
 
 /** The engine could not start. All ports are free then. The message is Serf's. */
 export class EngineStartError extends Error {

@@ -22,14 +22,9 @@ import { type EngineParts, prepare } from './engine-parts.js';
 import type { Snapshot } from './files/snapshot.js';
 import { joinAll, rejoin } from './join.js';
 import { observeNode } from './metrics.js';
+import type { EngineCommand, EngineNotice, EngineOptions, EngineResult } from './protocol.js';
 import { type Core, Shell } from './shell.js';
 import { ExchangeError } from './streams/exchanges.js';
-import type {
-  EngineCommand,
-  EngineNotice,
-  EngineOptions,
-  EngineResult,
-} from './thread/protocol.js';
 import { TimerQueue } from './timer-queue.js';
 
 /** One node with its sockets and its clock. It runs in a worker thread or in the application's own thread. */

@@ -2,7 +2,7 @@ import { printable } from '../common/printable.js';
 import type { MemberEventType } from '../serf/member.js';
 import type { SerfReport } from '../serf/output.js';
 import type { LogLine } from './log.js';
-import type { LogLevel } from './thread/protocol.js';
+import type { LogLevel } from './protocol.js';
 
 const eventWords: Readonly<Record<MemberEventType, string>> = {
   'member-join': 'EventMemberJoin',

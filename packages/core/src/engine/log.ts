@@ -1,4 +1,4 @@
-import type { EngineNotice, LogLevel } from './thread/protocol.js';
+import type { EngineNotice, LogLevel } from './protocol.js';
 
 export interface LogLine {
   readonly level: LogLevel;

@@ -17,10 +17,10 @@ import { KeyWatch } from './key-watch.js';
 import { Log } from './log.js';
 import { reportLine } from './log-text.js';
 import { countEvent, countedConnection } from './metrics.js';
+import { eventNotice, toWallClock } from './notices.js';
 import { AcceptedStreams } from './streams/accepted-streams.js';
 import { DialledStreams } from './streams/dialled-streams.js';
 import { Exchanges, isStreamFailure, type StreamParts } from './streams/exchanges.js';
-import { eventNotice, toWallClock } from './thread/notices.js';
 import type { World } from './world.js';
 
 /** The part of a SerfNode that the shell uses. */

@@ -1,6 +1,6 @@
 import type { Connection } from '../net/connection.js';
 import type { Endpoint } from '../wire/endpoint.js';
-import type { EngineNotice } from './thread/protocol.js';
+import type { EngineNotice } from './protocol.js';
 
 /** Clock, timers and sockets. The engine passes real ones, tests pass recorders. */
 export interface World {

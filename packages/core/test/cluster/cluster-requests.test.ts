@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { Cluster } from '../../src/cluster/cluster.js';
 import { KeysError } from '../../src/cluster/cluster-error.js';
 import { QueryResponse } from '../../src/cluster/cluster-events.js';
-import type { EngineResult } from '../../src/engine/thread/protocol.js';
+import type { EngineResult } from '../../src/engine/protocol.js';
 import { asked, bytes, deployed, freshEngines, hosts, told, turn } from './fake-engine.js';
 import { logInto } from './log-lines.js';
 import { start } from './started-handle.js';

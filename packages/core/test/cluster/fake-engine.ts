@@ -1,10 +1,10 @@
-import type { EngineHost, HostListener } from '../../src/engine/thread/host.js';
 import type {
   EngineCommand,
   EngineNotice,
   EngineResult,
   QueryNotice,
-} from '../../src/engine/thread/protocol.js';
+} from '../../src/engine/protocol.js';
+import type { EngineHost, HostListener } from '../../src/engine/thread/host.js';
 import type { IncomingEvent } from '../../src/serf/event.js';
 import type { MemberEvent, MemberStatus, SerfMember } from '../../src/serf/member.js';
 

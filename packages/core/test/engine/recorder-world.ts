@@ -1,4 +1,4 @@
-import type { EngineNotice } from '../../src/engine/thread/protocol.js';
+import type { EngineNotice } from '../../src/engine/protocol.js';
 import type { World } from '../../src/engine/world.js';
 import type { Connection } from '../../src/net/connection.js';
 import type { Endpoint } from '../../src/wire/endpoint.js';

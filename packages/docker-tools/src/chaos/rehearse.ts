@@ -1,11 +1,11 @@
 import { doStep, OperationError, type OperationOptions } from '@tserf/core/internal';
 import type Docker from 'dockerode';
 import { clusterHeal, repairNodes } from '../cluster/change.js';
-import { type Cluster, type ClusterNode, requireCluster } from '../cluster/find.js';
 import type { PlannedStep } from '../cluster/preview.js';
-import { toOperationError } from '../engine-error.js';
-import { inParallel } from '../in-parallel.js';
-import { losePackets } from './packet-loss.js';
+import { toOperationError } from '../engine/engine-error.js';
+import { inParallel } from '../engine/in-parallel.js';
+import { type Cluster, type ClusterNode, requireCluster } from '../inventory/find.js';
+import { losePackets } from '../network/packet-loss.js';
 import { type TimedSighting, Watch } from './watch.js';
 
 /**

@@ -1,7 +1,7 @@
 import { createInterface } from 'node:readline';
 import { PassThrough } from 'node:stream';
 import type Docker from 'dockerode';
-import type { ClusterNode } from '../cluster/find.js';
+import type { ClusterNode } from '../inventory/find.js';
 
 /** What one agent has noticed about a member of its cluster. */
 export interface Sighting {

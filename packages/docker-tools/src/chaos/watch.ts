@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import { pause, refuseAborted } from '@tserf/core/internal';
 import type Docker from 'dockerode';
-import type { ClusterNode } from '../cluster/find.js';
+import type { ClusterNode } from '../inventory/find.js';
 import { followSightings, type Sighting } from './sightings.js';
 
 export interface TimedSighting extends Sighting {

@@ -1,10 +1,10 @@
 import type Docker from 'dockerode';
-import { restorePackets } from '../chaos/packet-loss.js';
+import { type Cluster, requireContainers } from '../inventory/find.js';
+import { checkCluster } from '../inventory/settings.js';
+import { restorePackets } from '../network/packet-loss.js';
 import { removeNodes } from './down.js';
-import { type Cluster, requireContainers } from './find.js';
 import { type StartOptions, startNodes } from './lifecycle.js';
 import { expectedNodes, waitForLeave } from './members.js';
-import { checkCluster } from './settings.js';
 import { clusterUp, type UpOptions } from './up.js';
 
 /**

@@ -1,7 +1,6 @@
 import type Docker from 'dockerode';
-import { statusOf } from '../engine-error.js';
-import { labels } from './find.js';
-import { hasSecrets, secretsFolder, secretsOption, tokenVariable } from './secrets.js';
+import { statusOf } from '../engine/engine-error.js';
+import { labels } from '../inventory/find.js';
 import {
   type ClusterSettings,
   mostSeeds,
@@ -9,7 +8,8 @@ import {
   nodeName,
   type Publishable,
   sharedName,
-} from './settings.js';
+} from '../inventory/settings.js';
+import { hasSecrets, secretsFolder, secretsOption, tokenVariable } from './secrets.js';
 
 const rpcPort = 7373;
 

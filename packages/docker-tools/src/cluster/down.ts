@@ -1,8 +1,8 @@
 import { doStep, numberSteps, OperationError, type OperationOptions } from '@tserf/core/internal';
 import type Docker from 'dockerode';
-import { statusOf, toOperationError } from '../engine-error.js';
-import { inParallel } from '../in-parallel.js';
-import { type ClusterNode, findCluster } from './find.js';
+import { statusOf, toOperationError } from '../engine/engine-error.js';
+import { inParallel } from '../engine/in-parallel.js';
+import { type ClusterNode, findCluster } from '../inventory/find.js';
 import { type StopOptions, stopNodes } from './lifecycle.js';
 
 interface Thing {

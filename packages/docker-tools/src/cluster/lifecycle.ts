@@ -1,8 +1,8 @@
 import { doStep, numberSteps, type OperationOptions } from '@tserf/core/internal';
 import type Docker from 'dockerode';
-import { statusOf } from '../engine-error.js';
-import { inParallel } from '../in-parallel.js';
-import type { ClusterNode } from './find.js';
+import { statusOf } from '../engine/engine-error.js';
+import { inParallel } from '../engine/in-parallel.js';
+import type { ClusterNode } from '../inventory/find.js';
 
 type Nodes = readonly Pick<ClusterNode, 'name' | 'containerId' | 'state'>[];
 

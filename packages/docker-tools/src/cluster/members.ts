@@ -1,10 +1,10 @@
 import { OperationError, pause, refuseAborted } from '@tserf/core/internal';
 import type Docker from 'dockerode';
-import { statusOf } from '../engine-error.js';
-import { inParallel } from '../in-parallel.js';
-import type { Cluster, ClusterNode } from './find.js';
+import { statusOf } from '../engine/engine-error.js';
+import { inParallel } from '../engine/in-parallel.js';
+import type { Cluster, ClusterNode } from '../inventory/find.js';
+import { type ClusterSettings, mostNodes, nodeName } from '../inventory/settings.js';
 import { readSecrets, tokenVariable } from './secrets.js';
-import { type ClusterSettings, mostNodes, nodeName } from './settings.js';
 
 const pollMs = 300;
 

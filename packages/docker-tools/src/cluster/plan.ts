@@ -1,8 +1,6 @@
 import { OperationError } from '@tserf/core/internal';
 import type Docker from 'dockerode';
-import { checkSubnet, findNetwork } from '../network/networks.js';
-import { type Cluster, type ClusterNode, labels } from './find.js';
-import { hasSecrets } from './secrets.js';
+import { type Cluster, type ClusterNode, labels } from '../inventory/find.js';
 import {
   type ClusterSettings,
   checkCluster,
@@ -10,7 +8,9 @@ import {
   differences,
   nodeName,
   sharedName,
-} from './settings.js';
+} from '../inventory/settings.js';
+import { checkSubnet, findNetwork } from '../network/networks.js';
+import { hasSecrets } from './secrets.js';
 
 /** A cluster that somebody wants. */
 export interface Wanted {

@@ -1,11 +1,11 @@
 import type { Step } from '@tserf/core/internal';
 import type Docker from 'dockerode';
 import { needsDownload } from '../image/docker-program.js';
+import { type Cluster, findCluster, requireCluster, requireContainers } from '../inventory/find.js';
+import { type ClusterSettings, nodeName, sharedName } from '../inventory/settings.js';
 import { containerOptions, needsInit } from './container.js';
-import { type Cluster, findCluster, requireCluster, requireContainers } from './find.js';
 import { expectedNodes } from './members.js';
 import { planCluster, type Wanted } from './plan.js';
-import { type ClusterSettings, nodeName, sharedName } from './settings.js';
 import type { UpOptions } from './up.js';
 
 /** A step that an operation would take. */

@@ -3,8 +3,8 @@ import { buffer, text } from 'node:stream/consumers';
 import { OperationError } from '@tserf/core/internal';
 import type Docker from 'dockerode';
 import { extract, pack } from 'tar-stream';
-import { statusOf } from '../engine-error.js';
-import type { ClusterSettings } from './settings.js';
+import { statusOf } from '../engine/engine-error.js';
+import type { ClusterSettings } from '../inventory/settings.js';
 
 /** What only the containers of a cluster know. */
 export interface ClusterSecrets {

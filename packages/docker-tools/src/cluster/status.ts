@@ -1,8 +1,8 @@
 import type Docker from 'dockerode';
-import { inParallel } from '../in-parallel.js';
+import { inParallel } from '../engine/in-parallel.js';
+import { type Cluster, type ClusterNode, requireCluster } from '../inventory/find.js';
 import { mapContainers, vethOf } from '../network/container-map.js';
 import { readTraffic, type Traffic } from '../network/host-interfaces.js';
-import { type Cluster, type ClusterNode, requireCluster } from './find.js';
 import { askAgent, type MemberView } from './members.js';
 
 export interface NodeStatus extends ClusterNode {

@@ -1,22 +1,22 @@
 import { randomUUID } from 'node:crypto';
 import { doStep, numberSteps, OperationError } from '@tserf/core/internal';
 import type Docker from 'dockerode';
-import { statusOf, toOperationError } from '../engine-error.js';
+import { statusOf, toOperationError } from '../engine/engine-error.js';
+import { inParallel } from '../engine/in-parallel.js';
 import {
   needsDownload,
   type PullPolicy,
   pullImage,
   type TransferOptions,
 } from '../image/docker-program.js';
-import { inParallel } from '../in-parallel.js';
+import { type Cluster, findCluster, labels } from '../inventory/find.js';
+import { type ClusterSettings, nodeName, sharedName } from '../inventory/settings.js';
 import { containerOptions, needsInit } from './container.js';
 import { clusterDown, type Made, remove } from './down.js';
-import { type Cluster, findCluster, labels } from './find.js';
 import { type StartOptions, startNodes, usuallyAtOnce } from './lifecycle.js';
 import { waitForMembers } from './members.js';
 import { type Plan, planCluster } from './plan.js';
 import { type ClusterSecrets, hasSecrets, provideSecrets } from './secrets.js';
-import { type ClusterSettings, nodeName, sharedName } from './settings.js';
 
 export interface UpOptions extends StartOptions, ClusterSecrets, TransferOptions {
   /** By default, the image is downloaded if it is missing. */

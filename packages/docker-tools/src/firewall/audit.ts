@@ -1,8 +1,8 @@
 import { isIP } from 'node:net';
 import { OperationError } from '@tserf/core/internal';
 import type Docker from 'dockerode';
-import { statusOf } from '../engine-error.js';
-import { inParallel } from '../in-parallel.js';
+import { statusOf } from '../engine/engine-error.js';
+import { inParallel } from '../engine/in-parallel.js';
 import { hasInterface } from '../network/host-interfaces.js';
 import { listNetworks, type Network } from '../network/networks.js';
 import { auditContainer, auditRpc } from './containers.js';

@@ -1,8 +1,8 @@
 import { spawn } from 'node:child_process';
 import { OperationError } from '@tserf/core/internal';
 import type Docker from 'dockerode';
-import { environmentOf } from '../engine.js';
-import { statusOf, toOperationError } from '../engine-error.js';
+import { environmentOf } from '../engine/engine.js';
+import { statusOf, toOperationError } from '../engine/engine-error.js';
 
 /** How images get to an engine. */
 export interface TransferOptions {

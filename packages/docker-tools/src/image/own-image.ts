@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { OperationError } from '@tserf/core/internal';
 import type Docker from 'dockerode';
-import { labels } from '../cluster/find.js';
-import { toOperationError } from '../engine-error.js';
+import { toOperationError } from '../engine/engine-error.js';
+import { labels } from '../inventory/find.js';
 import { hasImage, runDocker, type TransferOptions } from './docker-program.js';
 import { copyInstalledPackages } from './installed-packages.js';
 

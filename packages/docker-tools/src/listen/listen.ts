@@ -1,9 +1,9 @@
 import { setMaxListeners } from 'node:events';
 import { Keyring } from '@tserf/core/pure';
 import type Docker from 'dockerode';
-import { findCluster, labels } from '../cluster/find.js';
 import { hasSecrets, readSecrets } from '../cluster/secrets.js';
-import { toOperationError } from '../engine-error.js';
+import { toOperationError } from '../engine/engine-error.js';
+import { findCluster, labels } from '../inventory/find.js';
 import type { Frame } from './capture-reader.js';
 import { type GossipNote, readGossip } from './gossip.js';
 import { GossipStreams } from './gossip-streams.js';

@@ -1,7 +1,7 @@
 import type Docker from 'dockerode';
-import { type ClusterNode, inspectContainer, labels, requireCluster } from '../cluster/find.js';
-import { statusOf } from '../engine-error.js';
-import { inParallel } from '../in-parallel.js';
+import { statusOf } from '../engine/engine-error.js';
+import { inParallel } from '../engine/in-parallel.js';
+import { type ClusterNode, inspectContainer, labels, requireCluster } from '../inventory/find.js';
 import { hostInterfaces } from './host-interfaces.js';
 
 /** One network interface of a container. A container without a network has one row, too. */

@@ -1,6 +1,6 @@
 import { Networks, OperationError } from '@tserf/core/internal';
 import type Docker from 'dockerode';
-import { statusOf } from '../engine-error.js';
+import { statusOf } from '../engine/engine-error.js';
 
 /** The beginning of the engine's names for the settings of a bridge network. */
 const bridgeOption = 'com.docker.network.bridge.';

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { OperationError, refuseAborted } from '@tserf/core/internal';
 import type Docker from 'dockerode';
-import { inspectContainer, labels } from '../cluster/find.js';
+import { inspectContainer, labels } from '../inventory/find.js';
 import { findNetwork } from './networks.js';
 
 export interface PingOptions {

@@ -4,8 +4,8 @@ import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { replaceFile } from '@tserf/core/internal';
 import type Docker from 'dockerode';
-import { type Cluster, requireCluster } from '../cluster/find.js';
-import { toOperationError } from '../engine-error.js';
+import { toOperationError } from '../engine/engine-error.js';
+import { type Cluster, requireCluster } from '../inventory/find.js';
 import { mapContainers, vethOf } from '../network/container-map.js';
 import { formatSetupDate, formatSetupDb, parseSetupDb, type Setup } from './setup-db.js';
 

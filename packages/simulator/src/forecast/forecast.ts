@@ -1,8 +1,8 @@
 import type { ProfileName } from '@tserf/core/pure';
-import type { NetworkCounters } from '../network.js';
-import type { Delivery, Observation } from '../result.js';
-import { nodeNames } from '../scenario.js';
-import { Simulation } from '../simulation.js';
+import type { NetworkCounters } from '../network/network.js';
+import { Simulation } from '../run/simulation.js';
+import type { Delivery, Observation } from '../scenario/result.js';
+import { nodeNames } from '../scenario/scenario.js';
 
 /** A cluster to simulate. */
 export interface Plan {

@@ -2,7 +2,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, test } from 'vitest';
 import { nodeNames, RandomSource, type Scenario, type Step } from '../../src/index.js';
-import { Simulation } from '../../src/simulation.js';
+import { Simulation } from '../../src/run/simulation.js';
 import { eventsOf, play } from '../runs.js';
 
 test('100 nodes lose half of all packets for 30 s, and no live member fails', () => {

@@ -1,6 +1,6 @@
 import { parentPort } from 'node:worker_threads';
 import { largeBuffer } from '../../wire/free-bytes.js';
-import type { EngineCommand, EngineNotice } from './protocol.js';
+import type { EngineCommand, EngineNotice } from '../protocol.js';
 import { EngineServer } from './serve.js';
 
 // The entry of the engine's thread: connects the thread's port to an `EngineServer`.

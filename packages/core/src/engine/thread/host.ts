@@ -1,6 +1,6 @@
 import { largeBuffer } from '../../wire/free-bytes.js';
+import type { EngineCommand, EngineNotice } from '../protocol.js';
 import { openThread } from './open-thread.js';
-import type { EngineCommand, EngineNotice } from './protocol.js';
 
 /** The application's side of the engine. */
 export interface EngineHost {

@@ -1,5 +1,5 @@
+import type { EngineNotice } from '../protocol.js';
 import { DroppingQueue } from './dropping-queue.js';
-import type { EngineNotice } from './protocol.js';
 
 export interface OutboxLimits {
   /** Events that wait for a busy application. Beyond it, the oldest are dropped and counted. */

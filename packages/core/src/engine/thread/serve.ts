@@ -2,8 +2,8 @@ import { remedyOf } from '../../common/remedy.js';
 import { after, type Timer } from '../../common/timer.js';
 import { Engine } from '../engine.js';
 import { EngineStartError } from '../engine-parts.js';
+import { type EngineCommand, type EngineNotice, shutdownRequest } from '../protocol.js';
 import { Outbox } from './outbox.js';
-import { type EngineCommand, type EngineNotice, shutdownRequest } from './protocol.js';
 
 /** The engine's side of the connection to the application. Batches cost less than half as much as single messages. */
 export interface EnginePort {

@@ -1,11 +1,11 @@
 import { expect, test, vi } from 'vitest';
-import { inlineHost, workerHost } from '../../../src/engine/thread/host.js';
 import {
   type EngineCommand,
   type EngineNotice,
   type EngineOptions,
   shutdownRequest,
-} from '../../../src/engine/thread/protocol.js';
+} from '../../../src/engine/protocol.js';
+import { inlineHost, workerHost } from '../../../src/engine/thread/host.js';
 import { EngineServer } from '../../../src/engine/thread/serve.js';
 
 const options: EngineOptions = {

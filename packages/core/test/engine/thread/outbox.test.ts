@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import type { EngineNotice } from '../../../src/engine/protocol.js';
 import { Outbox } from '../../../src/engine/thread/outbox.js';
-import type { EngineNotice } from '../../../src/engine/thread/protocol.js';
 import type { MemberStatus, SerfMember } from '../../../src/serf/member.js';
 
 function member(name: string, status: MemberStatus): SerfMember {

@@ -1,0 +1,19 @@
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { agentUserData } from '../../src/launch/agent-user-data.js';
+
+test('the script is valid, and writes the configuration to the letter', () => {
+  const folder = mkdtempSync(join(tmpdir(), 'tserf-user-data-'));
+  const config = `tags: { price: "$5 \`date\` 'x'" }\nEND\nlog_level: debug`;
+  const script = agentUserData({ config, cluster: 'lab', packages: ["it's"] });
+  execFileSync('bash', ['-n'], { input: script });
+
+  const [, write = ''] = /(cat > \/etc\/tserf\/agent\.yaml[\s\S]*?)\nchgrp/.exec(script) ?? [];
+  execFileSync('bash', ['-e'], { input: write.replace('/etc/tserf', folder) });
+
+  expect(readFileSync(join(folder, 'agent.yaml'), 'utf8')).toBe(`${config}\n`);
+  rmSync(folder, { recursive: true });
+});

@@ -1,0 +1,399 @@
+import { once } from 'node:events';
+import { connect, type Socket } from 'node:net';
+import { DecodeError } from '@msgpack/msgpack';
+import {
+  commandsWithReply,
+  encodeMessage,
+  type Fields,
+  protocolVersion,
+  refusals,
+  text,
+  unsigned64,
+} from '../protocol.js';
+import { ObjectReader } from '../wire/object-reader.js';
+import { defaultAddress, isSocketPath, serviceFolder, socketsFor } from '../wire/sockets.js';
+import { checkRequest } from './check-request.js';
+import { checkPortOwner } from './port-owner.js';
+import { clientClosed, RpcError } from './rpc-error.js';
+
+/** A member list is one object, with 7 MB for 10,000 members with the longest tags. */
+const objectLimitBytes = 64 * 1024 * 1024;
+
+/** Serf's timeout for writing a request. */
+const writeTimeoutMs = 10_000;
+
+const defaultPort = 7373;
+
+/** Node runs a timer with a longer delay at once. */
+const longestTimerMs = 2 ** 31 - 1;
+
+export interface CallOptions {
+  /** Ends the wait, with the signal's reason as the error. The agent may still carry out the request. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface OpenOptions extends CallOptions {
+  readonly address: string | undefined;
+  readonly authKey: string;
+  readonly connectTimeoutMs: number;
+  readonly replyTimeoutMs: number | undefined;
+}
+
+/** An agent's answer. `error` is empty on success. `reply` is undefined when the agent sent no body. */
+export interface Answer {
+  readonly error: string;
+  readonly reply?: unknown;
+}
+
+/** Takes the records that an agent pushes. */
+export interface RecordSink {
+  /** Takes one record. Returns `true` after the last one. */
+  record(record: unknown): boolean;
+  /** The connection was lost and made again, so records may be missing here. */
+  gap?(): void;
+  /** No more records will follow. `error` is the reason, unless the end was requested. */
+  end(error: Error | undefined): void;
+}
+
+/** Ends a subscription, and tells the agent so if the protocol allows it. Calling twice is harmless. */
+export type Unsubscribe = () => Promise<void>;
+
+/** Sends requests to an agent, over one connection or over several in turn. */
+export interface Link {
+  /** Sends a request and resolves to the answer, even if it is an error. */
+  call(command: string, body?: unknown, options?: CallOptions): Promise<Answer>;
+  /**
+   * Requests pushed records. Resolves, when the agent has accepted, to a function that unsubscribes; rejects with an
+   * RpcError REFUSED otherwise. Records may arrive before it resolves.
+   */
+  subscribe(
+    command: string,
+    body: unknown,
+    sink: RecordSink,
+    options?: CallOptions,
+  ): Promise<Unsubscribe>;
+  /** Closes the connection: requests fail, and subscriptions end. Closing twice is harmless. */
+  close(): Promise<void>;
+}
+
+/** A request without an answer, or a subscription. */
+interface Waiting {
+  readonly command: string;
+  /** Called with the first answer. */
+  answer(answer: Answer): void;
+  /** Called when no answer or no more records will come. Without an error, the client was closed. */
+  fail(error: Error | undefined): void;
+  /** For a subscription. */
+  readonly sink?: RecordSink;
+  isAnswered?: boolean;
+}
+
+/** A header whose body has not arrived. */
+interface Expected {
+  readonly seq: number;
+  readonly error: string;
+  /** Undefined when the body is to be skipped. */
+  readonly waiting: Waiting | undefined;
+}
+
+/** These errors have no body for any command. */
+const bodilessRefusals: ReadonlySet<string> = new Set([
+  refusals.authRequired,
+  refusals.handshakeRequired,
+  refusals.unsupportedCommand,
+]);
+
+/** One connection. Passes each incoming object to the request or subscription that it belongs to (protocol/rpc §16). */
+export class Connection implements Link {
+  readonly #socket: Socket;
+  readonly #replyTimeoutMs: number | undefined;
+  #tellEnded = () => {};
+  /** Resolves when the connection has ended for any reason. */
+  readonly ended = new Promise<void>((resolve) => {
+    this.#tellEnded = resolve;
+  });
+  readonly #waiting = new Map<number, Waiting>();
+  #expected: Expected | undefined;
+  #lastSeq = 0;
+  readonly #reader = new ObjectReader(objectLimitBytes);
+
+  private constructor(socket: Socket, replyTimeoutMs: number | undefined) {
+    this.#socket = socket;
+    this.#replyTimeoutMs = replyTimeoutMs;
+    socket.on('data', (chunk) => this.#receive(chunk));
+    socket.on('end', () => this.#fail(clientClosed()));
+    socket.on('close', () => this.#fail(clientClosed()));
+    // `close` follows and ends all requests.
+    socket.on('error', () => {});
+  }
+
+  /** Connects and authenticates. */
+  static async open(options: OpenOptions): Promise<Connection> {
+    const { address, authKey, signal, connectTimeoutMs, replyTimeoutMs } = options;
+    signal?.throwIfAborted();
+    // The system of a suspended agent still accepts connections, so the timeout includes the handshake.
+    const attempt = new AbortController();
+    const late = timeout(`no reply within ${connectTimeoutMs} ms`);
+    const stop = limit({ signal, timeoutMs: connectTimeoutMs }, (reason = late) =>
+      attempt.abort(reason),
+    );
+    let connection: Connection | undefined;
+    try {
+      const greet = async (socket: Socket) => {
+        const before = connection;
+        connection = new Connection(socket, replyTimeoutMs);
+        await before?.close();
+        refuse(await connection.call('handshake', { Version: protocolVersion }, attempt));
+        return connection;
+      };
+      const local = await dialLocal(address, attempt.signal);
+      connection = await greet(local ?? (await dial(address ?? defaultAddress, attempt.signal)));
+      // An agent that starts opens its port first, and its socket before it answers there.
+      const opened = local ? undefined : await dialLocal(address, attempt.signal);
+      if (opened !== undefined) connection = await greet(opened);
+      else if (!local && address === undefined)
+        await checkPortOwner(connection.#socket, serviceFolder);
+      if (authKey !== '') refuse(await connection.call('auth', { AuthKey: authKey }, attempt));
+      return connection;
+    } catch (error) {
+      await connection?.close();
+      throw error;
+    } finally {
+      stop();
+    }
+  }
+
+  async call(command: string, body?: unknown, options?: CallOptions): Promise<Answer> {
+    options?.signal?.throwIfAborted();
+    return new Promise((resolve, reject) => {
+      const fail = (error = clientClosed()) => reject(error);
+      this.#send(body, { command, answer: resolve, fail }, options);
+    });
+  }
+
+  async subscribe(
+    command: string,
+    body: unknown,
+    sink: RecordSink,
+    options?: CallOptions,
+  ): Promise<Unsubscribe> {
+    options?.signal?.throwIfAborted();
+    return new Promise((resolve, reject) => {
+      const seq = this.#send(
+        body,
+        {
+          command,
+          sink,
+          answer({ error }) {
+            if (error === '') resolve(unsubscribe);
+            else reject(new RpcError('REFUSED', error));
+          },
+          fail(error) {
+            // One of these has no effect, depending on whether the agent has accepted.
+            reject(error ?? clientClosed());
+            sink.end(error);
+          },
+        },
+        options,
+      );
+      const unsubscribe = () => this.#unsubscribe(command, seq);
+    });
+  }
+
+  async close(): Promise<void> {
+    this.#fail(undefined);
+    if (!this.#socket.closed) await once(this.#socket, 'close');
+  }
+
+  #send(body: unknown, waiting: Waiting, { signal }: CallOptions = {}): number {
+    checkRequest(body);
+    const seq = ++this.#lastSeq;
+    const { command } = waiting;
+    const stop = limit({ signal, timeoutMs: this.#replyTimeoutMs }, (reason) => {
+      // A later reply is skipped.
+      this.#waiting.delete(seq);
+      waiting.fail(reason ?? timeout(`no reply to ${command} within ${this.#replyTimeoutMs} ms`));
+    });
+    this.#waiting.set(seq, {
+      ...waiting,
+      answer: (answer) => [stop(), waiting.answer(answer)],
+      fail: (error) => [stop(), waiting.fail(error)],
+    });
+    if (this.#socket.destroyed) {
+      this.#fail(clientClosed());
+      return seq;
+    }
+    const written = limit({ timeoutMs: writeTimeoutMs }, () => {
+      const silence = `the agent has read nothing for ${writeTimeoutMs / 1000} s`;
+      this.#fail(timeout(`cannot send the request: ${silence}`));
+    });
+    this.#socket.write(encodeMessage({ Command: command, Seq: seq }, body), written);
+    return seq;
+  }
+
+  async #unsubscribe(command: string, seq: number): Promise<void> {
+    // Records that are still on their way are skipped.
+    const isOver = !this.#waiting.delete(seq);
+    // The protocol cannot stop a query (protocol/rpc §8.9).
+    if (isOver || this.#socket.destroyed || command === 'query') return;
+    // Without a connection, the stream has ended, too.
+    await this.call('stop', { Stop: seq }).catch(() => undefined);
+  }
+
+  #receive(chunk: Buffer): void {
+    try {
+      this.#reader.push(chunk);
+      for (let next = this.#reader.next(); next !== undefined; next = this.#reader.next()) {
+        this.#take(next.object);
+      }
+    } catch (error) {
+      // Serf closes the connection when it cannot read a header, and reports this message.
+      const isHeader = this.#expected === undefined;
+      this.#fail(
+        isHeader ? new RpcError('PROTOCOL', 'client closed', { cause: error }) : foreignBody(error),
+      );
+    }
+  }
+
+  #take(object: unknown): void {
+    const isHeader = isResponseHeader(object);
+    // Reset only after the body was read, because an error in between is an error in the body.
+    if (this.#expected !== undefined) {
+      if (!isHeader) this.#takeBody(this.#expected, object);
+      else this.#bodyIsMissing(this.#expected);
+      this.#expected = undefined;
+    } else if (!isHeader) {
+      throw new DecodeError('expected a response header');
+    }
+    if (isHeader) this.#takeHeader(Number(unsigned64(object['Seq'])), text(object['Error']));
+  }
+
+  #takeHeader(seq: number, error: string): void {
+    const waiting = this.#waiting.get(seq);
+    const hasBody =
+      waiting === undefined ||
+      waiting.isAnswered ||
+      (commandsWithReply.has(waiting.command) && !bodilessRefusals.has(error));
+    if (hasBody) this.#expected = { seq, error, waiting };
+    else this.#answer(seq, waiting, { error });
+  }
+
+  #takeBody({ seq, error, waiting }: Expected, body: unknown): void {
+    if (waiting?.sink === undefined) {
+      if (waiting !== undefined) this.#answer(seq, waiting, { error, reply: body });
+    } else if (waiting.sink.record(body)) {
+      this.#waiting.delete(seq);
+    }
+  }
+
+  /** Some errors have no body, such as a second `Authentication required`. */
+  #bodyIsMissing({ seq, error, waiting }: Expected): void {
+    if (waiting === undefined || waiting.sink !== undefined) return;
+    if (error === '') throw new DecodeError('a reply has no body');
+    this.#answer(seq, waiting, { error });
+  }
+
+  #answer(seq: number, waiting: Waiting, answer: Answer): void {
+    waiting.isAnswered = true;
+    if (waiting.sink === undefined || answer.error !== '') this.#waiting.delete(seq);
+    waiting.answer(answer);
+  }
+
+  /** Ends the connection and everything that waits for it. Without an error, the client was closed. */
+  #fail(error: RpcError | undefined): void {
+    this.#socket.destroy();
+    this.#tellEnded();
+    const cutShort = this.#expected?.waiting;
+    const waiting = [...this.#waiting.values()];
+    this.#waiting.clear();
+    for (const each of waiting) {
+      const isCutShort = each === cutShort && error?.code === 'CLOSED';
+      each.fail(isCutShort ? new RpcError('CLOSED', 'EOF') : error);
+    }
+  }
+}
+
+/** An object from the agent is a header exactly if it has these two keys and no others (protocol/rpc §4). */
+function isResponseHeader(object: unknown): object is Fields {
+  const keys = typeof object === 'object' && object !== null ? Object.keys(object) : [];
+  return keys.length === 2 && keys.includes('Error') && keys.includes('Seq');
+}
+
+export function foreignBody(cause: unknown): RpcError {
+  return new RpcError('PROTOCOL', `not the RPC protocol: ${(cause as Error).message}`, { cause });
+}
+
+function refuse({ error }: Answer): void {
+  if (error !== '') throw new RpcError('REFUSED', error);
+}
+
+const timeout = (message: string) => new RpcError('TIMEOUT', message);
+
+/** Connects to the Unix socket of the agent at this address, if it has one that this user may open. */
+async function dialLocal(address: string | undefined, signal: AbortSignal) {
+  for (const path of socketsFor(address)) {
+    const socket = await dial(path, signal).catch(() => undefined);
+    if (socket !== undefined) return socket;
+  }
+  return undefined;
+}
+
+/** Opens a connection to `host:port`, or to the path of a socket. */
+async function dial(address: string, signal: AbortSignal): Promise<Socket> {
+  const socket = isSocketPath(address) ? connect(address) : connectTcp(parse(address));
+  try {
+    await once(socket, 'connect', { signal });
+    return socket;
+  } catch (error) {
+    // A second error of this socket must not end the process.
+    socket.on('error', () => {}).destroy();
+    const cause = signal.aborted ? signal.reason : error;
+    if (signal.aborted && !(cause instanceof RpcError)) throw cause;
+    throw new RpcError(
+      'CONNECT_FAILED',
+      `cannot connect to ${address}: ${cause.message || cause.code}`,
+      { cause },
+    );
+  }
+}
+
+function connectTcp({ hostname, port }: URL): Socket {
+  return connect({
+    // The name also stands for ::1, where any user can listen while the agent runs.
+    host: hostname === 'localhost' ? '127.0.0.1' : hostname.replace(/^\[(.*)\]$/, '$1'),
+    port: Number(port || defaultPort),
+    noDelay: true,
+    // A stream may be silent for days, so TCP must detect that the agent is gone.
+    keepAlive: true,
+    keepAliveInitialDelay: 15_000,
+  });
+}
+
+function parse(address: string): URL {
+  try {
+    return new URL(`tcp://${address}`);
+  } catch (cause) {
+    const message = `invalid address "${address}" (example: 127.0.0.1:${defaultPort})`;
+    throw new RpcError('CONNECT_FAILED', message, { cause });
+  }
+}
+
+/**
+ * Calls `giveUp` when the signal is aborted, with its reason, or when the time is over. Returns a function that ends the
+ * watch.
+ */
+export function limit(
+  { signal, timeoutMs }: CallOptions & { readonly timeoutMs?: number | undefined },
+  giveUp: (reason?: Error) => void,
+): () => void {
+  const abort = () => giveUp(signal?.reason);
+  signal?.addEventListener('abort', abort, { once: true });
+  const timer =
+    timeoutMs === undefined
+      ? undefined
+      : setTimeout(() => giveUp(), Math.min(timeoutMs, longestTimerMs));
+  return () => {
+    signal?.removeEventListener('abort', abort);
+    clearTimeout(timer);
+  };
+}

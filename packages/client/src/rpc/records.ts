@@ -1,0 +1,266 @@
+import {
+  bool,
+  bytes,
+  count,
+  fields,
+  isMemberEventType,
+  list,
+  type MemberEventType,
+  map,
+  number,
+  optional,
+  text,
+} from '../protocol.js';
+
+/** A member as an agent lists it (protocol/rpc §8.4). `Cluster` shows members in the same shape. */
+export interface MemberRecord {
+  readonly name: string;
+  /** An IP address, such as `10.0.0.5`. Empty when unknown. */
+  readonly address: string;
+  readonly port: number;
+  readonly tags: Readonly<Record<string, string>>;
+  /** `alive`, `leaving`, `left`, `failed` or `none`. */
+  readonly status: string;
+  /** The member's versions of the gossip protocol and of Serf's own protocol ("delegate"). */
+  readonly versions: {
+    readonly protocolMin: number;
+    readonly protocolMax: number;
+    readonly protocolCurrent: number;
+    readonly delegateMin: number;
+    readonly delegateMax: number;
+    readonly delegateCurrent: number;
+  };
+}
+
+export function readMembers(reply: unknown): readonly MemberRecord[] {
+  return list(fields(reply)['Members'], readMember);
+}
+
+function readMember(record: unknown): MemberRecord {
+  const member = fields(record);
+  const version = (name: string) => count(member[name], 0xff);
+  return {
+    name: text(member['Name']),
+    address: addressText(bytes(member['Addr'])),
+    port: count(member['Port'], 0xffff),
+    tags: map(member['Tags'], text),
+    status: text(member['Status']),
+    versions: {
+      protocolMin: version('ProtocolMin'),
+      protocolMax: version('ProtocolMax'),
+      protocolCurrent: version('ProtocolCur'),
+      delegateMin: version('DelegateMin'),
+      delegateMax: version('DelegateMax'),
+      delegateCurrent: version('DelegateCur'),
+    },
+  };
+}
+
+/** An IPv4 address may come in 16 bytes. Bytes of any other length are shown in hex, as in Serf. */
+function addressText(address: Uint8Array = new Uint8Array()): string {
+  if (address.length === 4) return address.join('.');
+  const hex = Buffer.from(address).toString('hex');
+  if (/^0{20}ffff.{8}$/.test(hex)) return address.subarray(12).join('.');
+  if (address.length !== 16) return hex && `?${hex}`;
+  return new URL(`tcp://[${hex.replace(/.{4}(?!$)/g, '$&:')}]`).hostname.slice(1, -1);
+}
+
+/** Bytes, text, or a value that is sent as JSON. */
+export type Payload = Uint8Array | string | number | boolean | object;
+
+/** What a member sent with an event, a query or a response. */
+export interface Received {
+  /** Serf distinguishes no payload (`undefined`) from an empty one. */
+  readonly payload: Uint8Array | undefined;
+  /** The payload as text; empty without a payload. */
+  readonly text: string;
+  /** The payload parsed as JSON. Throws a SyntaxError when it is not JSON. */
+  json(): unknown;
+}
+
+export function readPayload(value: unknown): Received {
+  const payload = bytes(value);
+  return {
+    payload,
+    get text() {
+      return text(payload);
+    },
+    json: () => JSON.parse(text(payload)),
+  };
+}
+
+/** An event of the cluster, in the shape that `Cluster` uses (protocol/rpc §9.1). */
+export type EventRecord = MemberEventRecord | UserEventRecord | QueryEventRecord;
+
+/** One or more members changed. `status` is their status at that moment. */
+export interface MemberEventRecord {
+  readonly type: MemberEventType;
+  readonly members: readonly MemberRecord[];
+}
+
+export interface UserEventRecord extends Received {
+  readonly type: 'user';
+  /** The event's Lamport time. */
+  readonly ltime: number;
+  readonly name: string;
+  readonly coalesce: boolean;
+}
+
+export interface QueryEventRecord extends Received {
+  readonly type: 'query';
+  /** The number of the query on this connection. */
+  readonly id: number;
+  readonly ltime: number;
+  readonly name: string;
+  /** Answers the query. Each node can answer once, until the query ends. */
+  respond(payload?: Payload): Promise<void>;
+}
+
+/** Returns `undefined` for an event of an unknown type. */
+export function readEvent(
+  record: unknown,
+  respond: (id: number, payload?: Payload) => Promise<void>,
+): EventRecord | undefined {
+  const event = fields(record);
+  const type = text(event['Event']);
+  if (isMemberEventType(type)) return { type, members: readMembers(event) };
+  if (type !== 'user' && type !== 'query') return undefined;
+  const sent = {
+    name: text(event['Name']),
+    ltime: number(event['LTime']),
+    ...readPayload(event['Payload']),
+  };
+  if (type === 'user') return { type, ...sent, coalesce: bool(event['Coalesce']) };
+  const id = count(event['ID']);
+  return { type, ...sent, id, respond: (payload) => respond(id, payload) };
+}
+
+/** A node acknowledged a query or responded to it. */
+export type QueryUpdate =
+  | { readonly type: 'ack'; readonly from: string }
+  | ({ readonly type: 'response'; readonly from: string } & Received);
+
+/**
+ * Returns `null` at the end of the query, and `undefined` for a record to skip: one of an unknown type, or one without a
+ * sender.
+ */
+export function readQueryUpdate(record: unknown): QueryUpdate | undefined | null {
+  const update = fields(record);
+  const type = text(update['Type']);
+  if (type === 'done') return null;
+  const from = text(update['From']);
+  // At the end of a query, Serf sometimes sends hundreds of records without a sender (protocol/rpc §9.2).
+  if (from === '') return undefined;
+  if (type === 'ack') return { type, from };
+  return type === 'response' ? { type, from, ...readPayload(update['Payload']) } : undefined;
+}
+
+/** An agent's statistics: texts by section and key (protocol/rpc §8.14). */
+export type Stats = Readonly<Record<string, Readonly<Record<string, string>>>>;
+
+/** A network coordinate (protocol/coordinates §1). All values are in seconds, except `error`, which has no unit. */
+export interface CoordinateRecord {
+  readonly vec: readonly number[];
+  readonly error: number;
+  readonly adjustment: number;
+  readonly height: number;
+}
+
+export function readCoordinate(reply: unknown): CoordinateRecord | undefined {
+  const { Coord, Ok } = fields(reply);
+  const { Vec, Error: error, Adjustment, Height } = fields(Coord);
+  const coordinate = {
+    vec: list(Vec, number),
+    error: number(error),
+    adjustment: number(Adjustment),
+    height: number(Height),
+  };
+  return bool(Ok) ? coordinate : undefined;
+}
+
+/** The result of a change or a listing of keys on all nodes (protocol/rpc §8.13). */
+export interface KeyReport {
+  /** Messages by node. Most nodes have none. */
+  readonly messages: Readonly<Record<string, string>>;
+  /** The number of nodes that have each key (base64). Only for a listing. */
+  readonly keys: Readonly<Record<string, number>> | undefined;
+  readonly numNodes: number;
+  readonly numErrors: number;
+  readonly numResponses: number;
+  /** The number of nodes that have each key as their primary key. Only for a listing by a tserf agent. */
+  readonly primaryKeys: Readonly<Record<string, number>> | undefined;
+}
+
+export function readKeyReport(reply: unknown): KeyReport {
+  const report = fields(reply);
+  const counts = (value: unknown) => map(value, (each) => count(each));
+  return {
+    messages: map(report['Messages'], text),
+    keys: optional(report['Keys'], counts),
+    numNodes: count(report['NumNodes']),
+    numErrors: count(report['NumErr']),
+    numResponses: count(report['NumResp']),
+    primaryKeys: optional(report['PrimaryKeys'], counts),
+  };
+}
+
+/** An event handler of an agent: a script or a plugin. Times are milliseconds since the epoch. */
+export interface HandlerRecord {
+  readonly name: string;
+  /** `script` or `plugin`. */
+  readonly kind: string;
+  /**
+   * `idle`, `running`, `hung`; `inactive` when the handler's `where` does not select the node; for plugins also `starting`,
+   * `setup failed`, `problem` and `thread ended`.
+   */
+  readonly state: string;
+  /** Why `where` does not select the node, such as `role=web does not match db`. */
+  readonly mismatch?: string | undefined;
+  /** Why the setup failed, or the problem that the plugin reports. */
+  readonly problem: string | undefined;
+  /** Events in progress. */
+  readonly running: number;
+  /** When the oldest event in progress began. */
+  readonly runningSince: number | undefined;
+  readonly waiting: number;
+  readonly succeeded: number;
+  readonly failed: number;
+  readonly timedOut: number;
+  readonly retried: number;
+  readonly dropped: number;
+  /** `succeeded`, `failed` or `timed out`. */
+  readonly lastResult: string | undefined;
+  readonly lastResultAt: number | undefined;
+  readonly lastError: string | undefined;
+  readonly lastErrorAt: number | undefined;
+  /** The plugin's own counters. */
+  readonly counters: Readonly<Record<string, number>>;
+}
+
+/** Reads a reply to `handlers`, or the JSON with which an agent answers `handlersQuery`. */
+export function readHandlers(value: unknown): readonly HandlerRecord[] {
+  return list(value, (record) => {
+    const handler = fields(record);
+    const total = (name: string) => number(handler[name]);
+    return {
+      name: text(handler['name']),
+      kind: text(handler['kind']),
+      state: text(handler['state']),
+      mismatch: optional(handler['mismatch'], text),
+      problem: optional(handler['problem'], text),
+      running: total('running'),
+      runningSince: optional(handler['runningSince'], number),
+      waiting: total('waiting'),
+      succeeded: total('succeeded'),
+      failed: total('failed'),
+      timedOut: total('timedOut'),
+      retried: total('retried'),
+      dropped: total('dropped'),
+      lastResult: optional(handler['lastResult'], text),
+      lastResultAt: optional(handler['lastResultAt'], number),
+      lastError: optional(handler['lastError'], text),
+      lastErrorAt: optional(handler['lastErrorAt'], number),
+      counters: map(handler['counters'], number),
+    };
+  });
+}

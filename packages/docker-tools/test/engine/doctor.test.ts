@@ -1,0 +1,64 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type Docker from 'dockerode';
+import { expect, test } from 'vitest';
+import { checkEngine, checkMachine } from '../../src/index.js';
+
+test('names what is missing, and what it is for', async () => {
+  const path = mkdtempSync(join(tmpdir(), 'tserf-path-'));
+  writeFileSync(join(path, 'tcpdump'), '');
+  const info = {
+    Driver: 'vfs',
+    IPv4Forwarding: true,
+    Warnings: ['WARNING: No swap limit support'],
+  };
+  const docker = {
+    version: async () => ({ Version: '28.0.1', ApiVersion: '1.48' }),
+    info: async () => info,
+  } as unknown as Docker;
+
+  const machine = { path, processStatus: '' };
+  const checks = [...(await checkEngine(docker)), ...(await checkMachine(machine))];
+  rmSync(path, { recursive: true });
+
+  expect(checks.map(({ isOk, text }) => `${isOk} ${text}`)).toEqual([
+    'true Docker 28.0.1, API 1.48, vfs',
+    'false the storage driver is vfs: every container copies its whole image',
+    'false WARNING: No swap limit support',
+    'false no permission: map needs CAP_SYS_PTRACE, listen needs CAP_NET_RAW, firewall needs CAP_NET_ADMIN (root usually has all of them)',
+    'false docker is missing, which "tserf docker run" needs',
+    'true tcpdump is installed',
+    'false iptables-save is missing, which "tserf docker firewall" needs',
+    'false nsenter is missing, which "tserf docker cluster chaos" needs',
+  ]);
+});
+
+const allowed = 'map, listen and firewall may look at this machine';
+
+test.each([
+  ['root', 0, '000001ffffffffff', '0000000000000000', allowed],
+  ['root in a container', 0, '00000000a80425fb', '0000000000000000', /: map needs \S+, firewall /],
+  ['a user with all that is needed', 1000, '0000000000083000', '0000000000083000', allowed],
+  [
+    'a user with one capability',
+    1000,
+    '0000000000001000',
+    '0000000000001000',
+    /map .*, listen \S+ \S+ \(/,
+  ],
+  [
+    'a user whose programs inherit nothing',
+    1000,
+    '0000000000083000',
+    '0000000000000000',
+    /map .*firewall/,
+  ],
+])('says what %s may not do', async (_, user, effective, ambient, text) => {
+  const ids = [user, user, user, user].join('\t');
+  const processStatus = `Name:\tnode\nUid:\t${ids}\nCapEff:\t${effective}\nCapAmb:\t${ambient}\n`;
+
+  const [permissions] = await checkMachine({ processStatus, path: '' });
+
+  expect(permissions).toEqual({ isOk: text === allowed, text: expect.stringMatching(text) });
+});

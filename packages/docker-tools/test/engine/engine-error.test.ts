@@ -1,0 +1,64 @@
+import { OperationError } from '@tserf/core/internal';
+import { expect, test } from 'vitest';
+import { toOperationError } from '../../src/engine/engine-error.js';
+
+/** An error as dockerode throws it for an answer of the engine. */
+function answer(statusCode: number, message: string): Error {
+  return Object.assign(new Error(`(HTTP code ${statusCode}) some reason - ${message} `), {
+    statusCode,
+  });
+}
+
+const system = (code: string, syscall = 'connect') =>
+  Object.assign(new Error(`${syscall} ${code}`), { code, syscall });
+
+test.each([
+  [system('ENOENT'), 'UNREACHABLE', 'no Docker Engine answers (connect ENOENT)'],
+  [system('EACCES'), 'UNREACHABLE', 'no permission to use the Docker Engine'],
+  [system('ECONNRESET', 'read'), 'UNREACHABLE', 'no Docker Engine answers (read ECONNRESET)'],
+  [system('ENOSPC', 'write'), 'FAILED', 'write ENOSPC'],
+  [answer(404, 'No such container: x'), 'NOT_FOUND', 'No such container: x'],
+  [answer(409, 'name is in use'), 'CONFLICT', 'name is in use'],
+  [answer(500, 'disk is full'), 'FAILED', 'disk is full'],
+  [answer(500, ''), 'FAILED', 'some reason'],
+  [
+    answer(400, 'runc create failed: exec: "agent": executable file not found in $PATH: unknown'),
+    'FAILED',
+    'the image has no executable "agent"',
+  ],
+  [
+    answer(403, 'Pool overlaps with other one on this address space'),
+    'CONFLICT',
+    'another network has addresses of this subnet',
+  ],
+  [
+    answer(500, 'endpoint web (1a2b): Bind for 0.0.0.0:8080 failed: port is already allocated'),
+    'CONFLICT',
+    'port 8080 is in use on the machine of the engine',
+  ],
+  [
+    answer(500, 'failed to bind host port for [::]:8080:172.17.0.2:80/tcp: address already in use'),
+    'CONFLICT',
+    'port 8080 is in use on the machine of the engine',
+  ],
+  [new DOMException('stop', 'AbortError'), 'ABORTED', 'interrupted'],
+  [new DOMException('late', 'TimeoutError'), 'TIMEOUT', 'it takes too long'],
+  [
+    new Error('aborted', { cause: new DOMException('late', 'TimeoutError') }),
+    'TIMEOUT',
+    'it takes too long',
+  ],
+])('%s becomes %s: %s', (error, code, message) => {
+  expect(toOperationError(error)).toMatchObject({
+    name: 'OperationError',
+    code,
+    message,
+    cause: error,
+  });
+});
+
+test('an error that is translated already stays as it is', () => {
+  const error = new OperationError('TIMEOUT', 'too late');
+
+  expect(toOperationError(error)).toBe(error);
+});

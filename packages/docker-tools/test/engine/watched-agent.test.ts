@@ -1,0 +1,53 @@
+import { createServer, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import Docker from 'dockerode';
+import { expect, onTestFinished, test } from 'vitest';
+import { watchedAgent } from '../../src/engine/watched-agent.js';
+
+/** An engine that answers nothing but `GET /_ping`, and that only as long as `isAlive`. */
+async function slowEngine() {
+  const state = { isAlive: true, pings: 0 };
+  const waiting: ServerResponse[] = [];
+  const server = createServer((request, response) => {
+    if (request.url !== '/_ping') waiting.push(response);
+    else if (state.isAlive) response.end(`OK ${++state.pings}`);
+  });
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  onTestFinished(() => {
+    server.closeAllConnections();
+    server.close();
+  });
+  const { port } = server.address() as AddressInfo;
+  const address = { protocol: 'http', host: '127.0.0.1', port } as const;
+  const prompt = new Docker({ ...address, timeout: 1_000 });
+  const watched = { ...address, agent: watchedAgent('http', () => prompt.ping(), 20) };
+  return { docker: new Docker(watched), state, waiting };
+}
+
+test('a request may take long while the engine answers others', async () => {
+  const { docker, state, waiting } = await slowEngine();
+
+  const answer = docker.info();
+  await expect.poll(() => state.pings).toBeGreaterThan(3);
+  waiting[0]?.setHeader('content-type', 'application/json').end('{"Name":"slow"}');
+
+  expect(await answer).toEqual({ Name: 'slow' });
+  // No request is in progress any more.
+  const { pings } = state;
+  await new Promise((resolve) => setTimeout(resolve, 100));
+  expect(state.pings - pings).toBeLessThan(2);
+});
+
+test('all requests fail when the engine has stopped answering', async () => {
+  const { docker, state } = await slowEngine();
+  const answers = Promise.allSettled([docker.info(), docker.getEvents(), docker.listContainers()]);
+  await expect.poll(() => state.pings).toBeGreaterThan(0);
+
+  state.isAlive = false;
+
+  const error = expect.objectContaining({
+    code: 'UNREACHABLE',
+    message: 'the Docker Engine has stopped answering',
+  });
+  expect(await answers).toEqual([1, 2, 3].map(() => ({ status: 'rejected', reason: error })));
+});

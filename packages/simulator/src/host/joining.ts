@@ -1,0 +1,65 @@
+import type { Endpoint, PushPullNode } from '@tserf/core/pure';
+import type { Machine } from '../network/streams.js';
+import type { World } from './world.js';
+
+/** Dials all seeds, as an application's join does. If none answers, it tries again later. */
+export function join(host: Machine, world: World): void {
+  const { life } = host;
+  const { time, retryJoinMs } = world;
+  const seeds = world.seedsFor(host);
+  let open = seeds.length;
+  let contacted = 0;
+  const finished = (success: boolean): void => {
+    open -= 1;
+    if (success) contacted += 1;
+    if (open > 0) return;
+    soon(host, world, () => {
+      if (contacted > 0) host.feed({ type: 'joinCompleted', contacted });
+      else time.at(time.nowMs + retryJoinMs, () => host.whenRunning(life, () => join(host, world)));
+    });
+  };
+  for (const seed of seeds) world.streams.pushPull(host, seed, true, finished);
+}
+
+/** Dials the members from before a restart one after another until one answers. After that, healing takes over. */
+export function rejoin(host: Machine, world: World, [to, ...others]: readonly Endpoint[]): void {
+  if (to === undefined) return;
+  world.streams.pushPull(host, to, true, (success) =>
+    soon(host, world, () => {
+      if (success) host.feed({ type: 'joinCompleted', contacted: 1 });
+      else rejoin(host, world, others);
+    }),
+  );
+}
+
+/** Looks up a seed for the healing of a node. */
+export function lookUpSeed(host: Machine, world: World, address: string): void {
+  soon(host, world, () => {
+    host.feed({ type: 'seedFound', address, endpoints: [world.lookUp(address)] });
+  });
+}
+
+/** Contacts a seed for the healing of a node. */
+export function contactSeed(host: Machine, world: World, to: Endpoint): void {
+  world.streams.pushPull(host, to, true, (success) => {
+    if (success) soon(host, world, () => host.feed({ type: 'seedReached' }));
+  });
+}
+
+/** Runs `action` at the same virtual time, but after all outputs of the node's last input. */
+export function soon(host: Machine, { time }: World, action: () => void): void {
+  const { life } = host;
+  time.at(time.nowMs, () => host.whenRunning(life, action));
+}
+
+/** Adds members as if the node had known them for long: it has nothing to gossip about them. */
+export function introduce(host: Machine, world: World, members: readonly PushPullNode[]): void {
+  const { packetBudgetBytes, packetOverheadBytes } = host.options.swim;
+  const state = { join: true, nodes: members, userState: new Uint8Array() };
+  // Messages that don't fit into a packet are not gossiped.
+  host.feed({ type: 'packetOverhead', bytes: packetBudgetBytes });
+  host.feed({ type: 'pushPullAnswer', exchange: 0, join: true, state });
+  // A large state is merged in several turns.
+  while (world.time.step(world.time.nowMs));
+  host.feed({ type: 'packetOverhead', bytes: packetOverheadBytes });
+}

@@ -1,0 +1,52 @@
+import type {
+  Endpoint,
+  Keyring,
+  PacketSeal,
+  SerfEffect,
+  SerfNotice,
+  SerfOptions,
+  SerfReport,
+  Tags,
+} from '@tserf/core/pure';
+import type { RandomSource } from '../determinism/random-source.js';
+import type { TraceHash } from '../determinism/trace-hash.js';
+import type { VirtualTime } from '../determinism/virtual-time.js';
+import type { StepChecks } from '../invariants/step-checks.js';
+import type { Network } from '../network/network.js';
+import type { Machine, Streams } from '../network/streams.js';
+
+export type Packet = Extract<SerfEffect, { type: 'packet' }>;
+
+/** The address of a machine, and its form in messages. */
+export interface Address {
+  readonly endpoint: Endpoint;
+  /** 4 bytes, or 16 for the IPv4-mapped form. */
+  readonly bytes: Uint8Array;
+}
+
+/** The environment of a host. */
+export interface World {
+  readonly time: VirtualTime;
+  readonly network: Network;
+  readonly streams: Streams;
+  readonly random: RandomSource;
+  readonly hash: TraceHash;
+  readonly checks: StepChecks;
+  /** Each machine has its own keyring. */
+  readonly seal: PacketSeal;
+  readonly retryJoinMs: number;
+  /** Whether nodes keep snapshots. */
+  readonly keepsSnapshots: boolean;
+  optionsFor(name: string, address: Address, tags: Tags): SerfOptions;
+  /** The keys of a new machine; `undefined` without encryption. */
+  keyring(): Keyring | undefined;
+  /** The present addresses of the other seeds, as DNS would return them. */
+  seedsFor(host: Machine): Endpoint[];
+  /** The present address of a node, as DNS would return it. */
+  lookUp(name: string): Endpoint;
+  send(from: Machine, packet: Packet): void;
+  started(host: Machine): void;
+  stopped(host: Machine): void;
+  /** Called with every notice and report of a node. */
+  observe(host: Machine, told: SerfNotice | SerfReport): void;
+}

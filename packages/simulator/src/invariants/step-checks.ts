@@ -1,0 +1,280 @@
+import {
+  type Endpoint,
+  type MembershipView,
+  queueDepthLimit,
+  type SerfInput,
+  type SerfOptions,
+  type SerfOutput,
+  type SerfTimer,
+  sameEndpoint,
+} from '@tserf/core/pure';
+import type { VirtualTime } from '../determinism/virtual-time.js';
+import type { Rule, Violation } from './violation.js';
+
+/** What the rules need to know about a running host. */
+export interface Checked {
+  readonly name: string;
+  readonly life: number;
+  readonly endpoint: Endpoint;
+  readonly options: SerfOptions;
+  readonly outstandingTimers: ReadonlyMap<string, number>;
+  readonly node: {
+    readonly membership: Pick<MembershipView, 'member' | 'memberCount' | 'queuedBroadcasts'>;
+    readonly memberCount: number;
+    stats(): Record<string, string>;
+  };
+}
+
+/** What a node last knew about a member. */
+interface Held {
+  readonly incarnation: number;
+  readonly isGone: boolean;
+}
+
+/** The state of a process after its last step. */
+interface Ledger {
+  readonly life: number;
+  readonly held: Map<string, Held>;
+  /** A smaller number of entries in the next step means that some were removed. */
+  memberCount: number;
+  /** When indirect pings arrived during the last probe timeout. Each explains two timers. */
+  relays: number[];
+}
+
+/** The CRC wrapper, which may exceed the packet budget. */
+const checksumBytes = 5;
+
+/**
+ * Checks the rules that hold after every step. It checks only the node that handled an input, and only what the input
+ * can have changed, which is cheap.
+ */
+export class StepChecks {
+  readonly violations: Violation[] = [];
+  readonly #time: VirtualTime;
+  readonly #isOn: boolean;
+  readonly #ledgers = new Map<Checked, Ledger>();
+  #steps = 0;
+
+  /** With `isOn` false, it only catches errors and counts steps. */
+  constructor(time: VirtualTime, isOn = true) {
+    this.#time = time;
+    this.#isOn = isOn;
+  }
+
+  /** The number of inputs that all nodes have handled. */
+  get steps(): number {
+    return this.#steps;
+  }
+
+  /** Runs one step. A node must not throw. */
+  guard(host: Checked, input: SerfInput, step: () => SerfOutput[]): SerfOutput[] | undefined {
+    this.#steps += 1;
+    try {
+      return step();
+    } catch (error) {
+      const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
+      this.report('threw', host, `on ${describeInput(input)}: ${text}`);
+      return undefined;
+    }
+  }
+
+  afterStep(host: Checked, input: SerfInput, outputs: readonly SerfOutput[]): void {
+    if (!this.#isOn) return;
+    const ledger = this.#ledgerOf(host);
+    if (input.type === 'message' && input.message.type === 'indirectPing') {
+      ledger.relays.push(this.#time.nowMs);
+    }
+    this.#forgetReaped(host, ledger);
+    for (const name of touchedNames(host, input)) this.#compare(host, ledger, name);
+    if (input.type === 'timer') this.#afterTimer(host, input.timer.type);
+    for (const output of outputs) this.#checkOutput(host, ledger, output);
+  }
+
+  /** A sent packet must be within the budget, framing included. */
+  packet(host: Checked, sealedBytes: number, parts: number): void {
+    const budgetBytes = host.options.swim.packetBudgetBytes;
+    if (sealedBytes <= budgetBytes + checksumBytes) return;
+    const detail = `${sealedBytes} bytes in ${parts} parts; the budget is ${budgetBytes} without the checksum`;
+    this.report('packet-over-budget', host, detail);
+  }
+
+  unreadable(host: Checked, error: Error): void {
+    this.report('unreadable', host, error.message);
+  }
+
+  report(rule: Rule, host: Checked | undefined, detail: string): void {
+    this.violations.push({ rule, atMs: this.#time.nowMs, node: host?.name, detail });
+  }
+
+  /** A restarted process may know less, so steps are compared within one life. */
+  #ledgerOf(host: Checked): Ledger {
+    const known = this.#ledgers.get(host);
+    if (known?.life === host.life) return known;
+    const fresh: Ledger = { life: host.life, held: new Map(), memberCount: 0, relays: [] };
+    this.#ledgers.set(host, fresh);
+    return fresh;
+  }
+
+  /** Any step that ends a probe round may begin a new cycle, which removes members. */
+  #forgetReaped(host: Checked, ledger: Ledger): void {
+    const { membership } = host.node;
+    const before = ledger.memberCount;
+    ledger.memberCount = membership.memberCount;
+    if (membership.memberCount >= before) return;
+    for (const name of ledger.held.keys()) {
+      if (membership.member(name) === undefined) ledger.held.delete(name);
+    }
+  }
+
+  #compare(host: Checked, ledger: Ledger, name: string): void {
+    const entry = host.node.membership.member(name);
+    const before = ledger.held.get(name);
+    if (entry === undefined) {
+      ledger.held.delete(name);
+      return;
+    }
+    const now = {
+      incarnation: entry.incarnation,
+      isGone: entry.state === 'dead' || entry.state === 'left',
+    };
+    ledger.held.set(name, now);
+    if (before === undefined) return;
+    const change = `${name} went from incarnation ${before.incarnation} to ${now.incarnation}`;
+    if (now.incarnation < before.incarnation) this.report('incarnation-fell', host, change);
+    else if (before.isGone && !now.isGone && now.incarnation === before.incarnation) {
+      this.report('resurrected', host, `${change}, from gone to ${entry.state}`);
+    }
+  }
+
+  /** Queues are pruned by timers. */
+  #afterTimer(host: Checked, kind: SerfTimer['type']): void {
+    const { membership } = host.node;
+    const limit = host.options.swim.broadcastQueueLimit;
+    if (membership.queuedBroadcasts > limit) {
+      const detail = `${membership.queuedBroadcasts} membership broadcasts, more than ${limit}`;
+      this.report('queue-over-limit', host, detail);
+    }
+    if (kind === 'queueCheckTick') this.#checkPrunedQueues(host);
+  }
+
+  #checkPrunedQueues(host: Checked): void {
+    const limit = queueDepthLimit(host.options, host.node.memberCount);
+    const stats = host.node.stats();
+    for (const queue of ['intent_queue', 'event_queue', 'query_queue']) {
+      const depth = Number(stats[queue]);
+      if (depth <= limit) continue;
+      this.report('queue-over-limit', host, `${depth} in ${queue} after pruning to ${limit}`);
+    }
+  }
+
+  #checkOutput(host: Checked, ledger: Ledger, output: SerfOutput): void {
+    switch (output.type) {
+      case 'packet':
+      case 'streamProbe':
+      case 'pushPull':
+      case 'contact':
+        if (sameEndpoint(output.to, host.endpoint)) {
+          this.report('sent-to-itself', host, `a ${output.type}`);
+        }
+        break;
+      case 'schedule':
+        if (!Number.isFinite(output.atMs)) {
+          this.report('bad-timer', host, `${JSON.stringify(output.timer)} at ${output.atMs}`);
+        }
+        this.#checkTimers(host, ledger);
+        break;
+      default:
+    }
+  }
+
+  #checkTimers(host: Checked, ledger: Ledger): void {
+    const sinceMs = this.#time.nowMs - host.options.swim.probeTimeoutMs;
+    ledger.relays = ledger.relays.filter((atMs) => atMs >= sinceMs);
+    for (const [kind, waiting] of host.outstandingTimers) {
+      const bound = timerBound(
+        kind,
+        host.options,
+        host.node.membership.memberCount,
+        ledger.relays.length,
+      );
+      if (waiting > bound)
+        this.report('timers-leak', host, `${waiting} ${kind}, more than the expected ${bound}`);
+    }
+  }
+}
+
+/** The members that this input can have changed. */
+function touchedNames(host: Checked, input: SerfInput): string[] {
+  switch (input.type) {
+    case 'message': {
+      const { message } = input;
+      if (message.type === 'alive' || message.type === 'suspect' || message.type === 'dead') {
+        return [message.node];
+      }
+      return [];
+    }
+    case 'pushPullRequest':
+    case 'pushPullAnswer':
+      return input.state.nodes.map(({ name }) => name);
+    case 'timer':
+      if (input.timer.type === 'swim' && input.timer.timer.type === 'suspicion') {
+        return [input.timer.timer.node];
+      }
+      return [];
+    default:
+      return [host.name];
+  }
+}
+
+function describeInput(input: SerfInput): string {
+  switch (input.type) {
+    case 'message':
+      return `${input.message.type} from ${input.from.host}:${input.from.port}`;
+    case 'timer':
+      return `timer ${JSON.stringify(input.timer)}`;
+    default:
+      return input.type;
+  }
+}
+
+/**
+ * The largest number of timers of one kind that a node can explain. Timers are never cancelled, so outdated ones are
+ * still waiting; but each kind is scheduled at a limited rate and for a limited time.
+ */
+function timerBound(
+  kind: string,
+  { swim }: SerfOptions,
+  members: number,
+  recentRelays: number,
+): number {
+  switch (kind) {
+    // Loops have one next tick.
+    case 'swim.probeTick':
+    case 'swim.gossipTick':
+    case 'swim.pushPullTick':
+    case 'reapTick':
+    case 'reconnectTick':
+    case 'healTick':
+    case 'queueCheckTick':
+    case 'leavePropagated':
+      return 1;
+    // One round in each interval. After a stall, two more rounds may begin at once.
+    case 'swim.probeTimeout':
+      return Math.ceil(swim.probeTimeoutMs / swim.probeIntervalMs) + 2;
+    case 'swim.probeDeadline':
+      return 3 * swim.awarenessMaxMultiplier;
+    case 'swim.relayNack':
+    case 'swim.relayDeadline':
+      return recentRelays + 1;
+    // A suspicion schedules one timer at its start, one for each confirmation and one for a stall. A member that
+    // refutes may be suspected again in each probe interval while its earlier timers are still waiting.
+    case 'swim.suspicion': {
+      const armings = swim.suspicionMult;
+      const longestMs = swim.suspicionMaxTimeoutMult * swim.suspicionMult * swim.probeIntervalMs;
+      return members * armings * Math.ceil(longestMs / swim.probeIntervalMs);
+    }
+    // Requests of the application, of which a scenario has a few at a time.
+    default:
+      return 16;
+  }
+}

@@ -1,0 +1,396 @@
+import {
+  type Endpoint,
+  Keyring,
+  type PacketSeal,
+  packetOverheadBytes,
+  profiles,
+  type SerfEvent,
+  type SerfNotice,
+  type SerfOptions,
+  type SerfReport,
+  sameEndpoint,
+  sealPacket,
+  serfDefaults,
+  serfVersions,
+  type Tags,
+} from '@tserf/core/pure';
+import { RandomSource } from '../determinism/random-source.js';
+import { TraceHash } from '../determinism/trace-hash.js';
+import { VirtualTime } from '../determinism/virtual-time.js';
+import { Host } from '../host/host.js';
+import { introduce } from '../host/joining.js';
+import type { Address, Packet, World } from '../host/world.js';
+import { StepChecks } from '../invariants/step-checks.js';
+import { calmNetwork, Network } from '../network/network.js';
+import { Streams } from '../network/streams.js';
+import type {
+  Delivery,
+  KeyOutcome,
+  Observation,
+  QueryOutcome,
+  Result,
+} from '../scenario/result.js';
+import { keyOf, nodeNames, type Scenario, type Step } from '../scenario/scenario.js';
+import { firstDisagreement } from './agreement.js';
+import { Faults } from './faults.js';
+
+/** How often the views are compared after the faults have ended. */
+const agreementCheckMs = 500;
+
+/** No cluster needs more steps at one time. Beyond it, the nodes are in an endless loop. */
+const stepsPerMoment = 1_000_000;
+
+/** The ticks of nodes that started at the same time would coincide for ever. */
+const formingMs = 1_000;
+
+/** What a simulation tells while it runs. */
+export interface Listeners {
+  /** Gets a line for each important event. */
+  readonly log?: ((line: string) => void) | undefined;
+  /** Gets every member event, whether the result records it or not. */
+  readonly memberEvent?: (event: Observation) => void;
+  readonly delivery?: (delivery: Delivery) => void;
+}
+
+/** One run of a scenario with a seed. */
+export class Simulation implements World {
+  readonly time = new VirtualTime();
+  readonly hash: TraceHash;
+  readonly checks: StepChecks;
+  readonly random: RandomSource;
+  readonly network: Network;
+  readonly streams: Streams;
+  readonly seal: PacketSeal;
+  readonly retryJoinMs: number;
+  readonly keepsSnapshots: boolean;
+  readonly #scenario: Scenario;
+  readonly #seed: number;
+  readonly #listeners: Listeners;
+  readonly #faults = new Faults(this);
+  readonly #hosts = new Map<string, Host>();
+  /** By IP address. All hosts have the same port. */
+  readonly #byAddress = new Map<string, Host>();
+  readonly #events: Observation[] = [];
+  readonly #deliveries: Delivery[] = [];
+  /** From processes that have ended. */
+  readonly #queries: QueryOutcome[] = [];
+  readonly #keys: KeyOutcome[] = [];
+  #addresses = 0;
+
+  constructor(scenario: Scenario, seed: number, listeners: Listeners = {}) {
+    this.#scenario = scenario;
+    this.#seed = seed;
+    this.#listeners = listeners;
+    const { isChecked = true } = scenario;
+    this.hash = new TraceHash(isChecked);
+    this.checks = new StepChecks(this.time, isChecked);
+    this.random = new RandomSource(seed);
+    this.network = new Network({ ...calmNetwork, ...scenario.network }, this.random.fork(1));
+    const hostAt = (endpoint: Endpoint) => this.#hostAt(endpoint);
+    this.streams = new Streams(this.time, this.network, hostAt, isChecked);
+    this.retryJoinMs = scenario.retryJoinMs ?? 2_000;
+    this.keepsSnapshots = scenario.snapshots ?? false;
+    this.seal = {
+      compression: scenario.compression ?? false,
+      keyring: undefined,
+      label: '',
+      verifyIncoming: true,
+      verifyOutgoing: true,
+    };
+  }
+
+  run(): Result {
+    const { runMs, settleMs = 180_000, holdMs = 5_000, steps = [] } = this.#scenario;
+    this.start();
+    this.plan(steps);
+    this.runUntil(runMs);
+    this.#faults.endAll();
+    this.#say(`--- ${this.time.nowMs} ms: end of the faults`);
+    let agreedAfterMs: number | undefined;
+    if (settleMs > 0 && !this.#isBroken) agreedAfterMs = this.#settle(settleMs, holdMs);
+    return this.#result(agreedAfterMs);
+  }
+
+  host(name: string): Host {
+    const known = this.#hosts.get(name);
+    if (known !== undefined) return known;
+    const place = { name, index: this.#hosts.size, tags: this.#scenario.tags ?? {} };
+    const host = new Host(place, this.newAddress(), this);
+    this.#hosts.set(name, host);
+    this.#byAddress.set(host.endpoint.host, host);
+    return host;
+  }
+
+  newAddress(): Address {
+    this.#addresses += 1;
+    const number = this.#addresses;
+    const bytes = Uint8Array.of(10, (number >> 16) & 255, (number >> 8) & 255, number & 255);
+    const endpoint = { host: bytes.join('.'), port: 7946 };
+    const { addressBytes = 'mixed' } = this.#scenario;
+    const isLong = addressBytes === 16 || (addressBytes === 'mixed' && number % 2 === 0);
+    return { endpoint, bytes: isLong ? mappedIntoIPv6(bytes) : bytes };
+  }
+
+  optionsFor(name: string, address: Address, tags: Tags): SerfOptions {
+    const { profile = 'lan', swim, serf, mixedWithSerf = false } = this.#scenario;
+    return {
+      ...serfDefaults,
+      disableBursts: mixedWithSerf && this.host(name).index % 2 === 1,
+      ...serf,
+      tags,
+      seeds: this.#scenario.returnToSeeds === false ? [] : this.#seedNames(name),
+      swim: {
+        ...profiles[profile],
+        name,
+        address: address.bytes,
+        port: address.endpoint.port,
+        versions: serfVersions(5),
+        packetBudgetBytes: 1_400,
+        packetOverheadBytes: packetOverheadBytes({ ...this.seal, keyring: this.keyring() }),
+        disableStreamProbes: false,
+        broadcastQueueLimit: 4_096,
+        memberLimit: 100_000,
+        allowedNetworks: [],
+        ...swim,
+      },
+    };
+  }
+
+  keyring(): Keyring | undefined {
+    if (this.#scenario.encryption !== true) return undefined;
+    return new Keyring([keyOf(1)], keyOf(1));
+  }
+
+  seedsFor(host: Host): Endpoint[] {
+    return this.#seedNames(host.name).map((name) => this.lookUp(name));
+  }
+
+  lookUp(name: string): Endpoint {
+    return this.host(name).endpoint;
+  }
+
+  /** All seeds except for the node itself. */
+  #seedNames(self: string): string[] {
+    const { nodes, seeds = 3 } = this.#scenario;
+    return nodeNames(Math.min(nodes, seeds)).filter((name) => name !== self);
+  }
+
+  send(from: Host, packet: Packet): void {
+    const { counters } = this.network;
+    const sealed = sealPacket(packet.parts, packet.checksum, from.seal);
+    // An encrypted packet begins with a random nonce, which does not depend on the seed.
+    if (from.keyring === undefined) from.trace(sealed);
+    else for (const part of packet.parts) from.trace(part);
+    this.checks.packet(from, sealed.length, packet.parts.length);
+    counters.sent += 1;
+    counters.bytes += sealed.length;
+    const target = this.#hostAt(packet.to);
+    const cut = target && this.network.cutBetween(from.name, target.name);
+    if (target === undefined) counters.unheard += 1;
+    else if (cut === undefined) this.#deliver(sealed, from.endpoint, packet.to);
+    else {
+      counters.cut += 1;
+      if (cut.sendErrors) this.#reportSendError(from, packet.probe);
+    }
+  }
+
+  started(host: Host): void {
+    this.#byAddress.set(host.endpoint.host, host);
+    this.#tell(host, `starts at ${host.endpoint.host}`);
+  }
+
+  stopped(host: Host): void {
+    this.#gather(host);
+    this.#tell(host, host.fate === 'left' ? 'has left and stops' : 'crashes');
+  }
+
+  observe(host: Host, told: SerfNotice | SerfReport): void {
+    switch (told.type) {
+      case 'event':
+        this.#observeEvent(host, told.event);
+        break;
+      case 'report':
+        this.hash.text(told.code);
+        if (this.#listeners.log !== undefined) this.#tell(host, JSON.stringify(told));
+        break;
+      default:
+        this.hash.text(told.type);
+    }
+  }
+
+  /** Plans further steps. Each begins at its time, or now if that has passed. */
+  plan(steps: readonly Step[]): void {
+    this.#faults.plan(steps);
+  }
+
+  get #isBroken(): boolean {
+    return this.checks.violations.length > 0;
+  }
+
+  /** Plans the starts of the nodes. */
+  start(): void {
+    const { nodes, startOverMs = 2_000 } = this.#scenario;
+    const random = this.random.fork(2);
+    for (const name of nodeNames(nodes)) {
+      const host = this.host(name);
+      this.time.at(random.between(0, startOverMs), () => host.start());
+    }
+  }
+
+  /** Starts nodes as a cluster that has existed for long: all of them know each other. */
+  startFormed(names: readonly string[]): void {
+    const random = this.random.fork(2);
+    const hosts = names.map((name) => this.host(name));
+    for (const host of hosts)
+      this.time.at(random.between(0, formingMs), () => void host.startAlone());
+    this.runUntil(formingMs);
+    const members = hosts.flatMap(({ name, node }) => node.membership.member(name) ?? []);
+    const [first, ...others] = hosts;
+    if (first === undefined) return;
+    introduce(first, this, members);
+    for (const host of others) host.feed({ type: 'adoptMembers', from: first.node.memberLists });
+  }
+
+  runUntil(untilMs: number): void {
+    let momentMs = this.time.nowMs;
+    let stepsBefore = this.checks.steps;
+    while (!this.#isBroken && this.time.step(untilMs)) {
+      if (this.time.nowMs > momentMs) {
+        momentMs = this.time.nowMs;
+        stepsBefore = this.checks.steps;
+      } else if (this.checks.steps - stepsBefore > stepsPerMoment) {
+        this.checks.report('time-stands-still', undefined, `${stepsPerMoment} steps at one time`);
+      }
+    }
+  }
+
+  /**
+   * Runs until all views agree, for `holdMs` longer, and until they agree again: a suspicion of the last seconds may still
+   * have to spread. Returns how long the first agreement took.
+   */
+  #settle(settleMs: number, holdMs: number): number | undefined {
+    const healedMs = this.time.nowMs;
+    if (!this.#hasAgreedWithin(settleMs)) return undefined;
+    const agreedAfterMs = this.time.nowMs - healedMs;
+    this.#say(`--- ${this.time.nowMs} ms: all views agree`);
+    this.runUntil(this.time.nowMs + holdMs);
+    this.#hasAgreedWithin(settleMs);
+    return agreedAfterMs;
+  }
+
+  #hasAgreedWithin(limitMs: number): boolean {
+    const startMs = this.time.nowMs;
+    while (!this.#isBroken) {
+      const difference = firstDisagreement(this.#hosts.values());
+      if (difference === undefined) return true;
+      if (this.time.nowMs >= startMs + limitMs)
+        this.checks.report('disagreement', undefined, `after ${limitMs} ms: ${difference}`);
+      else this.runUntil(this.time.nowMs + agreementCheckMs);
+    }
+    return false;
+  }
+
+  #deliver(packet: Uint8Array, from: Endpoint, to: Endpoint): void {
+    const { counters } = this.network;
+    for (const delayMs of this.network.datagram()) {
+      this.time.at(this.time.nowMs + delayMs, () => {
+        const host = this.#hostAt(to);
+        if (host?.isUp) host.receive(packet, from);
+        else counters.unheard += 1;
+      });
+    }
+  }
+
+  #reportSendError(host: Host, probe: number | undefined): void {
+    if (probe === undefined) return;
+    const { life } = host;
+    this.time.at(this.time.nowMs, () =>
+      host.whenRunning(life, () => host.feed({ type: 'sendFailed', sequence: probe })),
+    );
+  }
+
+  #hostAt(endpoint: Endpoint): Host | undefined {
+    const host = this.#byAddress.get(endpoint.host);
+    // A machine that moved is no longer at its old address.
+    return host !== undefined && sameEndpoint(host.endpoint, endpoint) ? host : undefined;
+  }
+
+  #observeEvent(host: Host, event: SerfEvent): void {
+    this.hash.text(event.type);
+    if (!('members' in event)) {
+      this.hash.text(event.name);
+      const { nowMs: atMs } = this.time;
+      if (event.type === 'user') {
+        const delivery = { atMs, node: host.name, name: event.name };
+        this.#deliveries.push(delivery);
+        this.#listeners.delivery?.(delivery);
+      }
+      if (this.#listeners.log !== undefined) this.#tell(host, `${event.type} ${event.name}`);
+      return;
+    }
+    const { type } = event;
+    for (const { name: member } of event.members) {
+      this.hash.text(member);
+      const observation = { atMs: this.time.nowMs, node: host.name, type, member };
+      if (this.#scenario.record?.includes(type) ?? true) this.#events.push(observation);
+      this.#listeners.memberEvent?.(observation);
+      if (this.#listeners.log !== undefined) this.#tell(host, `${type} ${member}`);
+    }
+  }
+
+  #tell(host: Host, text: string): void {
+    this.#say(`${this.time.nowMs.toFixed(1).padStart(10)} ${host.name.padEnd(5)} ${text}`);
+  }
+
+  #say(line: string): void {
+    this.#listeners.log?.(line);
+  }
+
+  #gather(host: Host): void {
+    this.#queries.push(...host.conversation.requests.outcomes(host.name));
+    this.#keys.push(...host.conversation.requests.keys);
+  }
+
+  #checkOverdue(host: Host): void {
+    const name = host.isPaused ? undefined : host.conversation.requests.overdue(this.time.nowMs);
+    if (name !== undefined) this.checks.report('query-end', host, `${name} did not end`);
+  }
+
+  #result(agreedAfterMs: number | undefined): Result {
+    const running = [...this.#hosts.values()].filter((host) => host.isUp);
+    for (const host of running) {
+      this.#checkOverdue(host);
+      this.#gather(host);
+    }
+    return {
+      scenario: this.#scenario,
+      seed: this.#seed,
+      hash: this.hash.digest(),
+      endMs: this.time.nowMs,
+      steps: this.checks.steps,
+      agreedAfterMs,
+      violations: this.checks.violations,
+      events: this.#events,
+      deliveries: this.#deliveries,
+      queries: this.#queries,
+      keys: this.#keys,
+      views: new Map(running.map((host) => [host.name, host.node.members()])),
+      network: { ...this.network.counters },
+    };
+  }
+}
+
+function mappedIntoIPv6(bytes: Uint8Array): Uint8Array {
+  const mapped = new Uint8Array(16);
+  mapped.set([255, 255], 10);
+  mapped.set(bytes, 12);
+  return mapped;
+}
+
+/**
+ * Runs a scenario in virtual time. The same scenario and seed always give the same history. `log` is called with a line
+ * for each important event.
+ */
+export function simulate(scenario: Scenario, seed: number, log?: (line: string) => void): Result {
+  return new Simulation(scenario, seed, { log }).run();
+}

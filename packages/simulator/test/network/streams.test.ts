@@ -1,0 +1,54 @@
+import { profiles } from '@tserf/core/pure';
+import { expect, test } from 'vitest';
+import { RandomSource } from '../../src/determinism/random-source.js';
+import { VirtualTime } from '../../src/determinism/virtual-time.js';
+import type { Host } from '../../src/host/host.js';
+import { calmNetwork, Network, partition } from '../../src/network/network.js';
+import { Streams } from '../../src/network/streams.js';
+
+const address = { host: '10.0.0.2', port: 7946 };
+
+/** Two minimal hosts, of which the first dials the second for a push/pull. */
+function dialOnce(target: Partial<Host> | undefined, network: (own: Network) => void = () => {}) {
+  const time = new VirtualTime();
+  const lines = new Network({ ...calmNetwork, latencyMs: 5, jitterMs: 0 }, new RandomSource(1));
+  network(lines);
+  const told: string[] = [];
+  const common = { life: 1, isUp: true, isSilent: false };
+  const whenRunning = (_: number, action: () => void): void => action();
+  const feed = (input: { readonly type: string }): void => {
+    told.push(`${input.type} at ${time.nowMs}`);
+  };
+  const options = { swim: profiles.lan };
+  const dialler = { ...common, name: 'a', options, whenRunning, feed } as unknown as Host;
+  const accepter = { ...common, name: 'b', whenRunning, ...target } as unknown as Host;
+  const streams = new Streams(time, lines, () => (target === undefined ? undefined : accepter));
+  streams.pushPull(dialler, address, true, (success) => {
+    told.push(`${success ? 'succeeded' : 'failed'} at ${time.nowMs}`);
+  });
+  while (time.step(60_000));
+  return told;
+}
+
+test('a dial takes a round trip', () => {
+  expect(dialOnce({})[0]).toBe('pushPullReady at 10');
+});
+
+test('a stopped process refuses after a round trip', () => {
+  expect(dialOnce({ isUp: false })).toEqual(['failed at 10']);
+});
+
+test('a silent machine, or an unknown address, lets the dial time out', () => {
+  expect(dialOnce({ isUp: false, isSilent: true })).toEqual(['failed at 10000']);
+  expect(dialOnce(undefined)).toEqual(['failed at 10000']);
+});
+
+test('a cut lets the dial time out too', () => {
+  expect(dialOnce({}, (network) => network.cut(partition([['a'], ['b']])))).toEqual([
+    'failed at 10000',
+  ]);
+});
+
+test('a stream without a state ends at its deadline', () => {
+  expect(dialOnce({})).toEqual(['pushPullReady at 10', 'failed at 10000']);
+});
