@@ -6,6 +6,7 @@ export { type AclAuditOptions, auditAcls } from './acl/audit.js';
 export { listAcls } from './acl/read-acls.js';
 export type { ChangeOptions } from './api/change.js';
 export { type Aws, type AwsOptions, connectAws, listRegions } from './api/client.js';
+export type { QuotaSource } from './api/quotas.js';
 export { refuseForeign } from './api/tags.js';
 export { type ClusterParts, findClusterParts } from './cluster/find.js';
 export { type RemoveOptions, removeClusterParts } from './cluster/remove.js';
@@ -44,7 +45,6 @@ export {
   type LimitService,
   limitServices,
   percentUsed,
-  type QuotaSource,
 } from './limits/limit.js';
 export { readLimits } from './limits/read-limits.js';
 export type { Audit, AuditOptions, Fix, RuleFinding } from './network/audit.js';
