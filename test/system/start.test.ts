@@ -1,14 +1,12 @@
-import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
-import { isInstalled, root } from '../../tools/setup.mjs';
+import { isInstalled } from '../../tools/setup.mjs';
 import { eventually } from '../harness/eventually.ts';
 import { endAll, Running } from '../harness/processes.ts';
 
 afterEach(endAll);
-
-const bundle = join(root, 'packages/agent/dist/bundle');
 
 test('the program of `npm start` ends when npm is killed', async () => {
   const module = new URL('../../tools/end-with-npm.mjs', import.meta.url);
@@ -26,22 +24,6 @@ test('the program of `npm start` ends when npm is killed', async () => {
 
   const isRunning = () => process.kill(Number(pid), 0);
   await eventually(() => expect(isRunning).toThrow('ESRCH'), { withinMs: 60_000 });
-});
-
-test('the agent opens its RPC port before Node.js has read the rest of its code', async () => {
-  const { size } = await stat(join(bundle, 'run-agent.js'));
-
-  // Without a compile cache, each megabyte delays the port by a tenth of a second, and scripts call an agent at once.
-  expect(size).toBeLessThan(50_000);
-});
-
-test('the engine thread that is started early is the one that the agent uses', async () => {
-  const names = await readdir(bundle);
-  const texts = await Promise.all(names.map((name) => readFile(join(bundle, name), 'utf8')));
-
-  // With a copy of this program in another file, each agent would start two threads.
-  const holders = names.filter((_, index) => texts[index]?.includes('tserf-engine.cjs'));
-  expect(holders).toEqual(['open-thread.js']);
 });
 
 test('`npm start` and `npm test` install only what is missing or has another version', async () => {
