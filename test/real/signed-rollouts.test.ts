@@ -72,12 +72,12 @@ test.for<[string, () => string]>([
   ['is not signed', () => JSON.stringify(backTo())],
   ['is not in the operators file', () => bob.order(backTo())],
   ['does not match', () => byAda({})().replace('"1.0"', '"1.1"')],
-  ["for the cluster 'staging'", byAda({ cluster: 'staging' })],
+  ["for the trust domain 'staging'", byAda({ cluster: 'staging' })],
   ['for something else', byAda({ action: 'event' })],
   ['for something else', byAda({ resource: 'blog' })],
   ['not for this node', byAda({ to: { role: 'db' } }, Date.now())],
   ['in the future', byAda({}, Date.now() + 3_600_000)],
-  ['is not its time', byAda({ number: Date.now() + 900_000 })],
+  ['differs from its timestamp', byAda({ number: Date.now() + 900_000 })],
   ['has signed the content', () => `${byAda(otherFile)()}\n${first}`],
   ['for these nodes', () => `${byAda({ isRollback: true, to: {} })()}\n${first}`],
 ])('a member cannot have a node carry out an order: %s', async ([reason, order]) => {
@@ -99,7 +99,7 @@ test('a member cannot use real orders to bring an old release back, also after a
   expect(await force(first, 'apply', false)).toMatch(/used before|expired/);
   expect(await force(first, 'apply', true)).toContain('a newer spec requires 1.1');
   expect(await force(current, 'undo', false)).toMatch(/used before|expired/);
-  expect(await force(current, 'undo', true)).toContain('undoes nothing');
+  expect(await force(current, 'undo', true)).toContain('cannot roll back');
   await site.serves('1.1 hello', 'web-1', 'web-2');
 });
 

@@ -11,7 +11,7 @@ export {
   errorCode,
   errorText,
   formatGoDuration,
-  isFolderRefusal,
+  isDirRefusal,
   joinHostPort,
   type MemberSelector,
   memberMismatch,
@@ -57,8 +57,8 @@ export {
 } from './plugins/define-handler.js';
 export { problemText } from './plugins/problem-text.js';
 export { reasonOf } from './plugins/reason-of.js';
-export { createFolder } from './system/create-dir.js';
-export { diskUsage, fromDisk, removeFolder } from './system/disk.js';
+export { createDir } from './system/create-dir.js';
+export { diskUsage, fromDisk, removeDir } from './system/disk.js';
 export { isDiskFull, writingTo } from './system/disk-full.js';
 export {
   type CommandOptions,

@@ -1,7 +1,7 @@
 import { appendFileSync, readFileSync, renameSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { systemErrorText } from '@tserf/core/internal';
-import { createFolder } from '../system/create-dir.js';
+import { createDir } from '../system/create-dir.js';
 import type { Log } from '../system/log/log-record.js';
 import { RareLog } from '../system/log/rare-log.js';
 
@@ -53,7 +53,7 @@ export class EventJournal {
   #add(key: string): void {
     this.#keys.add(key);
     try {
-      createFolder(dirname(this.#file), 0o700);
+      createDir(dirname(this.#file), 0o700);
       // The line end comes first: it ends a line that a crash has left incomplete.
       appendFileSync(this.#file, `\n${key}`, { mode: 0o600 });
       if (this.#keys.size >= this.#fileLimit) renameSync(this.#file, this.#olderFile);

@@ -66,7 +66,7 @@ export const checkSchema = z.preprocess(
 
 export type Check = Readonly<z.output<typeof checkSchema>>;
 
-interface RunOptions extends Pick<CommandOptions, 'signal' | 'file' | 'folder' | 'environment'> {
+interface RunOptions extends Pick<CommandOptions, 'signal' | 'file' | 'dir' | 'environment'> {
   readonly refusal?: Refusal;
 }
 

@@ -2,7 +2,7 @@ import { setMaxListeners } from 'node:events';
 import type { ClusterEvent, LogLevel, Payload, Query, QueryOptions, SerfMember } from '@tserf/core';
 import { after, formatGoDuration, printable, within, withSignal } from '@tserf/core/internal';
 import type { Operators } from '@tserf/signing';
-import { createFolder } from '../system/create-dir.js';
+import { createDir } from '../system/create-dir.js';
 import {
   type EventContext,
   type HandlerContext,
@@ -108,7 +108,7 @@ export class PluginRunner {
       get dir() {
         const folder = host.folder(name);
         // Only once, because it blocks the agent until the disk answers.
-        if (folder !== created) createFolder(folder, 0o700);
+        if (folder !== created) createDir(folder, 0o700);
         created = folder;
         return folder;
       },

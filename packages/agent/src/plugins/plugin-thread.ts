@@ -2,7 +2,7 @@ import { MessageChannel, parentPort, workerData } from 'node:worker_threads';
 import { type ClusterEvent, QueryEvent, QueryResponse, UserEvent } from '@tserf/core';
 import { RunningQuery } from '@tserf/core/internal';
 import { createBirpc } from 'birpc';
-import { createFolder } from '../system/create-dir.js';
+import { createDir } from '../system/create-dir.js';
 import { type HandlerContext, type HandlerFunctions, HandlerRequest } from './define-handler.js';
 import { checkedPayload, handleEvent } from './handle-event.js';
 import { type LoadedPlugin, loadPlugin, type PluginConfig, PluginError } from './load-plugin.js';
@@ -172,7 +172,7 @@ const context: HandlerContext = {
   setTag: (name, value) => limited(() => agent.setTag(name, value)),
   signal: stopping.signal,
   get dir() {
-    createFolder(folder, 0o700);
+    createDir(folder, 0o700);
     return folder;
   },
   count: (counter, by = 1) => void limited(() => agent.count(counter, by)).catch(() => undefined),

@@ -6,7 +6,7 @@ import { dirname, resolve } from 'node:path';
  *
  * @throws {Error} also when another user has created a part of the path in a public folder, such as /tmp
  */
-export function createFolder(path: string, mode?: number): void {
+export function createDir(path: string, mode?: number): void {
   try {
     mkdirSync(path, { recursive: true, mode });
   } catch (error) {

@@ -68,7 +68,7 @@ async function awaitSlowRead(path: string): Promise<void> {
  *
  * @throws {Error} `the disk of PATH does not answer`; the folder is then deleted when the disk is back. Or why it cannot be deleted
  */
-export async function removeFolder(path: string): Promise<void> {
+export async function removeDir(path: string): Promise<void> {
   const removal = new Promise<boolean>((resolve) =>
     detach(execFile('rm', ['-rf', '--', path], (error) => resolve(error === null))),
   );

@@ -2,18 +2,18 @@ import { chmodSync, chownSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { createFolder } from '../../src/system/create-dir.js';
+import { createDir } from '../../src/system/create-dir.js';
 
 test('refuses a folder that another user has prepared in a public one', () => {
   const shared = mkdtempSync(join(tmpdir(), 'tserf-public-'));
   onTestFinished(() => rmSync(shared, { recursive: true }));
   chmodSync(shared, 0o1777);
   const data = join(shared, 'data');
-  createFolder(data);
+  createDir(data);
 
   using user = vi.spyOn(process as Required<typeof process>, 'geteuid');
   if (process.getuid?.() === 0) chownSync(data, 1_234, 1_234);
   else user.mockReturnValue(0);
 
-  expect(() => createFolder(join(data, 'web-1'))).toThrow('belongs to another user');
+  expect(() => createDir(join(data, 'web-1'))).toThrow('belongs to another user');
 });

@@ -9,13 +9,13 @@ export async function signNodeKey(config: AgentConfig, user: User): Promise<stri
     ({ runs }) => typeof runs === 'object' && 'use' in runs && runs.use === pushPlugin,
   );
   if (entry === undefined) return undefined;
-  const { createFolder, dataFolder } = await import('@tserf/agent');
+  const { createDir, dataFolder } = await import('@tserf/agent');
   const secret = await import('@tserf/handlers/config-push/secret');
   const { node, trustDomain: cluster = '', dataDir = serviceState } = config;
   const folder = dataFolder({ ...config, dataDir }, entry.name ?? 'config-push');
   try {
     const { publicKey: key } = await asUser(user, () => {
-      createFolder(folder, 0o700);
+      createDir(folder, 0o700);
       return secret.nodeKeyIn(folder)();
     });
     const statement = secret.keyStatement({ cluster, node, key });

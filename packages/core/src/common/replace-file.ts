@@ -31,7 +31,7 @@ export async function replaceFile(path: string, content: string, mode: number): 
     await syncFolder(dirname(target));
   } catch (error) {
     await rm(draft, { force: true }).catch(() => undefined);
-    if (existing === undefined || !isFolderRefusal(error)) throw error;
+    if (existing === undefined || !isDirRefusal(error)) throw error;
     await writeFile(target, content);
   }
 }
@@ -98,6 +98,6 @@ async function syncFolder(path: string): Promise<void> {
 }
 
 /** Systems answer like this where a file is mounted into a container, or where only the file itself may be written. */
-export function isFolderRefusal(error: unknown): boolean {
+export function isDirRefusal(error: unknown): boolean {
   return ['EACCES', 'EPERM', 'EBUSY', 'EXDEV', 'EROFS'].includes(errorCode(error) ?? '');
 }

@@ -14,7 +14,7 @@ import {
   errorCode,
   fromDisk,
   type HandlerContext,
-  isFolderRefusal,
+  isDirRefusal,
   runCommand,
   writingTo,
 } from '@tserf/agent/plugin';
@@ -61,7 +61,7 @@ export class Draft {
     const name = `.tserf-${sha256Of(host.dir).slice(0, 8)}.${basename(file)}`;
     const writeIn = (folder: string) => new Draft(join(folder, name), file, content, host).#write();
     return writeIn(dirname(file)).catch((error) => {
-      if (!isFolderRefusal(error)) throw error;
+      if (!isDirRefusal(error)) throw error;
       return writeIn(host.dir);
     });
   }
@@ -87,7 +87,7 @@ export class Draft {
       // Only root may give files away.
       if (isOwned) return await rename(this.path, this.#target);
     } catch (cause) {
-      if (!isFolderRefusal(cause)) throw cause;
+      if (!isDirRefusal(cause)) throw cause;
       if (existing === undefined)
         throw new Error(`this agent may not create files in ${dirname(this.#target)}`, { cause });
     }

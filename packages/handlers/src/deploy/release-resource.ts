@@ -1,14 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { access, mkdir, readdir, readlink, rename, rm, symlink } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
-import {
-  createFolder,
-  errorCode,
-  fromDisk,
-  removeFolder,
-  runCommand,
-  z,
-} from '@tserf/agent/plugin';
+import { createDir, errorCode, fromDisk, removeDir, runCommand, z } from '@tserf/agent/plugin';
 import type { Spec, Version } from '@tserf/rollout';
 import {
   fileRefSchema,
@@ -97,7 +90,7 @@ export class ReleaseResource implements Resource {
     // A power cut may have left empty files in a release that was unpacked just before.
     const isTrusted = known?.state !== 'prepared' || [this.#unpacked, running].includes(version);
     if (isTrusted && versionSha256(known) === file.sha256 && (await this.#exists(folder))) return;
-    await this.#createFolder();
+    await this.#createDir();
     await this.#deleteDrafts();
     // Before the directory exists: one that is not in the list would not be ours.
     await this.#list.add({ version, content }, running);
@@ -181,10 +174,10 @@ export class ReleaseResource implements Resource {
       : `${this.#current} leads to ${target}`;
   }
 
-  async #createFolder(): Promise<void> {
+  async #createDir(): Promise<void> {
     try {
-      // `createFolder` blocks the agent, but has the better errors.
-      await mkdir(this.#folder, { recursive: true }).catch(() => createFolder(this.#folder));
+      // `createDir` blocks the agent, but has the better errors.
+      await mkdir(this.#folder, { recursive: true }).catch(() => createDir(this.#folder));
     } catch (cause) {
       if (errorCode(cause) !== 'EACCES') throw cause;
       const { dir } = this.#options;
@@ -245,7 +238,7 @@ export class ReleaseResource implements Resource {
   }
 
   #runOptions({ version, folder }: Running) {
-    return { folder, environment: { DEPLOY_APP: this.#app, DEPLOY_VERSION: version } };
+    return { dir: folder, environment: { DEPLOY_APP: this.#app, DEPLOY_VERSION: version } };
   }
 
   /** The directory loses its name first: after a crash, no half of a release has it. */
@@ -262,6 +255,6 @@ export class ReleaseResource implements Resource {
   /** Deletes also what a crash left behind. A thread that was ended may still write there for a moment. */
   async #deleteDrafts(): Promise<void> {
     for (const name of await fromDisk(this.#options.dir, () => readdir(this.#folder)))
-      if (name.startsWith(draftPrefix)) await removeFolder(join(this.#folder, name));
+      if (name.startsWith(draftPrefix)) await removeDir(join(this.#folder, name));
   }
 }

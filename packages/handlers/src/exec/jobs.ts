@@ -64,7 +64,7 @@ export class Jobs {
     const { commandLine, timeoutMs = options.time_limit } = termsSchema.parse(command);
     const how = {
       timeoutMs: Math.min(timeoutMs, options.time_limit),
-      folder: '/',
+      dir: '/',
       environment: { TSERF_SIGNER: signer, SERF_SELF_NAME: this.#context.self.name },
     };
     const job = new Job(commandLine, how, (end) => {

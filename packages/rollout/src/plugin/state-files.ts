@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { createFolder, oneAtATime, readJson, replaceFile, z } from '@tserf/agent/plugin';
+import { createDir, oneAtATime, readJson, replaceFile, z } from '@tserf/agent/plugin';
 
 const entrySchema = z.object({ name: z.string(), text: z.string() });
 
@@ -14,7 +14,7 @@ export class StateFiles {
 
   static async open(dir: string): Promise<StateFiles> {
     const store = new StateFiles(dir);
-    createFolder(dir);
+    createDir(dir);
     for (const file of await readdir(dir)) {
       const entry = readJson(entrySchema, await readFile(join(dir, file)));
       if (entry !== undefined) store.saved.set(entry.name, entry.text);

@@ -41,7 +41,7 @@ type ServiceSettings = z.output<z.ZodObject<typeof serviceShape>>;
  */
 export function healthOf(
   settings: ServiceSettings,
-  where?: () => Promise<Pick<CommandOptions, 'file' | 'folder' | 'environment'>>,
+  where?: () => Promise<Pick<CommandOptions, 'file' | 'dir' | 'environment'>>,
   printed = '',
 ): HealthCheck | undefined {
   const { health } = settings;

@@ -9,7 +9,7 @@ import {
 } from '@tserf/signing';
 import type { AgentConfig } from '../../main/config/agent-config.js';
 import type { Agent } from '../../node/agent.js';
-import { createFolder } from '../../system/create-dir.js';
+import { createDir } from '../../system/create-dir.js';
 import { AgentStartError } from '../../system/start-error.js';
 import { Syslog } from '../../system/syslog/syslog.js';
 import { AuditLog } from './audit-log.js';
@@ -46,7 +46,7 @@ export async function openOperators(agent: Agent, folder: string): Promise<Opera
 
 async function openReplayLog(folder: string): Promise<ReplayLog> {
   try {
-    createFolder(folder, 0o700);
+    createDir(folder, 0o700);
     return await ReplayLog.open(join(folder, '.replay-log'));
   } catch (cause) {
     const message = `Cannot record signed commands in data_dir: ${errorText(cause)}`;

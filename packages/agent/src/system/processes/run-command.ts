@@ -8,8 +8,8 @@ export interface CommandOptions extends Pick<ProcessOptions, 'onOutput'> {
   readonly timeoutMs: number;
   /** Replaces each `{}` in the command: the path of a file. It is quoted where necessary. */
   readonly file?: string;
-  /** The folder in which the command runs. Default: that of the agent. */
-  readonly folder?: string;
+  /** The directory in which the command runs. Default: that of the agent. */
+  readonly dir?: string;
   /** Variables in addition to those of the agent. */
   readonly environment?: Readonly<Record<string, string>>;
   /** Whether background processes go on after a success, such as a server that the command started. Default: false. */
@@ -53,10 +53,10 @@ const quotedCharacters = 1_000;
  */
 export async function runCommand(
   command: string,
-  { signal, timeoutMs, file, folder, environment, leavesGroup, onOutput }: CommandOptions,
+  { signal, timeoutMs, file, dir, environment, leavesGroup, onOutput }: CommandOptions,
 ): Promise<string> {
   const script = file === undefined ? command : command.replaceAll('{}', () => quoted(file));
-  const program = shellProgram(script, folder);
+  const program = shellProgram(script, dir);
   return withSignal([signal], timeoutMs, async (limited) => {
     const options = {
       program,

@@ -43,7 +43,7 @@ async function startNode(
 }
 
 test.for([
-  [{ cluster: 'staging' }, "for the cluster 'staging', and this is 'test'"],
+  [{ cluster: 'staging' }, "for the trust domain 'staging', and this is 'test'"],
   [{ resource: 'blog' }, 'for something else'],
   [{ to: { role: 'db' } }, 'role=web does not match db'],
   [{ to: { role: '(' } }, 'invalid pattern'],
@@ -88,7 +88,7 @@ test('a forged order brings no control characters into the audit log', async () 
   await refusal('\x1b[2J\x9b2J');
 
   expect(readFileSync(join(folder, 'audit'), 'utf8')).toMatch(/^[ -~]+\n$/);
-  expect(records()).toMatchObject([{ order: '\x1b[2J\x9b2J' }]);
+  expect(records()).toMatchObject([{ command: '\x1b[2J\x9b2J' }]);
 });
 
 test('a padded signature is refused', async () => {

@@ -20,7 +20,7 @@ test('{} is replaced by the file, whatever its path contains', async () => {
 });
 
 test('a command gets its folder and additional variables', async () => {
-  const given = { ...options, folder: '/usr', environment: { VERSION: '1.2.3' } };
+  const given = { ...options, dir: '/usr', environment: { VERSION: '1.2.3' } };
 
   expect(await runCommand('pwd; echo "$VERSION"', given)).toBe('/usr\n1.2.3\n');
 });
