@@ -1,7 +1,48 @@
-import { defineConfig } from 'vitest/config';
+import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
+import { BaseSequencer, type TestSpecification } from 'vitest/node';
+import { type Suite, suites } from './tools/suites.mjs';
+import { tags } from './vitest.shared.ts';
 
-// The tests of packages need the source only. Those in test/ start real processes and take long, so they run when a
-// path picks them: `npx vitest run test/system/healing.test.ts`.
-const picksTest = process.argv.some((argument) => /^(\.\/)?test(\/|$)/.test(argument));
+/** Vitest runs one group of projects after another. The unit tests are group 0. */
+const lanes = {
+  parallel: { sequence: { groupOrder: 1 }, maxWorkers: 4 },
+  serial: { sequence: { groupOrder: 2 }, maxWorkers: 1 },
+};
 
-export default defineConfig({ test: { projects: picksTest ? ['test'] : ['packages/*'] } });
+/** Starts the suites in their listed order instead of alphabetically, so that no long file starts last. */
+class SuiteOrder extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const position = ({ project }: TestSpecification) =>
+      suites.findIndex(({ name }) => name === project.name);
+    return (await super.sort(files)).sort((a, b) => position(a) - position(b));
+  }
+}
+
+export default defineConfig({
+  test: {
+    projects: ['packages/*', ...suites.map(projectOf)],
+    sequence: { sequencer: SuiteOrder },
+    coverage: {
+      include: ['packages/*/src/**/*.{ts,tsx}'],
+      reporter: ['text', 'html'],
+      reportOnFailure: true,
+    },
+  },
+});
+
+function projectOf({ name, lane, include, env = {} }: Suite): TestProjectInlineConfiguration {
+  return {
+    test: {
+      ...lanes[lane],
+      name,
+      dir: 'test',
+      include: [...(include ?? [`${name}/**/*.test.ts`])],
+      env,
+      tags,
+      globalSetup: './test/harness/global-setup.ts',
+      // The machine is busy with what the tests start: these limits only stop a test that hangs.
+      testTimeout: 240_000,
+      hookTimeout: 240_000,
+    },
+  };
+}

@@ -1,9 +1,15 @@
+import { isNightly } from './tools/suites.mjs';
+
+/** `test('…', { tags: ['nightly'] }, …)` runs only in `npm run test:nightly`. `describe` takes the same option. */
+export const tags = [{ name: 'nightly', description: 'Too slow for every change.', skip: !isNightly }];
+
 /** Tests read every workspace package from source, in workers too. */
 export const fromSource = {
   // Vite's own conditions include `module`, with which the AWS SDK has files for bundlers only.
   ssr: { resolve: { conditions: ['@tserf/source', 'node'] } },
   test: {
     include: ['test/**/*.test.ts'],
+    tags,
     // Files share their worker: starting one for each takes four times as long as the tests.
     isolate: false,
     setupFiles: [new URL('./tools/fresh-modules.ts', import.meta.url).pathname],

@@ -38,8 +38,13 @@ export function isInstalled(folder) {
     );
 }
 
-/** Builds all packages, and names each when it is done. What did not change comes from Nx's cache. */
+/**
+ * Builds all packages, and names each when it is done. What did not change comes from Nx's cache. Child processes don't
+ * build again: that would replace `dist` while other tests run agents from it.
+ */
 export async function build() {
+  if (process.env['TSERF_IS_BUILT']) return;
+  process.env['TSERF_IS_BUILT'] = 'yes';
   console.log('Building …');
   const nx = join(root, 'node_modules', 'nx', 'dist', 'bin', 'nx.js');
   const child = spawn(process.execPath, [nx, 'run-many', '-t', 'build', '--outputStyle=static'], {

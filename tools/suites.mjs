@@ -1,4 +1,4 @@
-// Every suite, in the order in which they start. A new suite is one more row.
+// The end-to-end suites. vitest.config.ts makes a Vitest project of each one, and tools/nx-suites.mjs an Nx project.
 import {
   awsIsMissing,
   browserIsMissing,
@@ -6,139 +6,72 @@ import {
   dockerIsMissing,
   labIsMissing,
   mountsAreMissing,
-  newestNode,
+  newestNodeIsMissing,
+  newestNodePath,
   serfBinaries,
+  serfIsMissing,
   serversAreMissing,
-  shells,
+  shellsAreMissing,
 } from './components.mjs';
 
 /**
  * @typedef {object} Suite
- * @property {string} name picks the suite on the command line: `npm test -- system`
- * @property {string} set `npm test` runs `quick`; `npm run test:all` runs `quick` and `all`
- * @property {readonly string[]} files test files or folders, by the beginning of their path; none means all packages
- * @property {string} [exclude] a pattern of files to leave out
- * @property {boolean} [waits] its tests mostly wait, so it runs beside a suite that computes
- * @property {boolean} [oneByOne] its files use the same server or measure time, so they run one after another
- * @property {string} [on] the program that it runs with, where there are several
- * @property {string | undefined} [node] the path of another Node to run it with
- * @property {Readonly<Record<string, string | undefined>>} [environment]
- * @property {string | undefined} [missing] what has to be installed before it can run on this machine
+ * @property {string} name Its directory in `test/`, and its name in `npm test -- NAME` and `vitest --project NAME`.
+ * @property {'parallel' | 'serial'} lane Parallel files mostly wait for timers, so several run at once. Serial files
+ *   saturate the machine, measure time or need the Docker Engine for themselves, so they run one at a time.
+ * @property {readonly string[]} [include] Globs relative to `test/`, for a suite that repeats the files of others with
+ *   another version of a component. Default: all test files of its directory.
+ * @property {Readonly<Record<string, string | undefined>>} [env]
+ * @property {() => string | undefined} [missing] What must be installed before it can run on this machine.
  */
 
-const [olderSerf, newestSerf] = serfBinaries();
-const node = newestNode();
-/** Everything from source, 30 random simulations included, but not the scenarios that simulate large clusters. */
-const unit = { files: [], exclude: '**/scenarios/**' };
-const interop = (/** @type {readonly string[]} */ ...names) =>
-  names.map((name) => `test/interop/${name}`);
+/** `npm run test:nightly` sets this. It adds the tests tagged `nightly`, and the full version matrix. */
+export const isNightly = Boolean(process.env['NIGHTLY']);
 
-/** @type {readonly Suite[]} */
+const [stableSerf, newestSerf] = serfBinaries;
+
+/**
+ * Suites start in this order, so those with the longest files come first.
+ * @type {readonly Suite[]}
+ */
 export const suites = [
-  { name: 'quick', set: 'quick', files: ['test/quick/', 'test/answers/'], waits: true },
-  { name: 'unit', set: 'quick', ...unit },
+  { name: 'real', lane: 'parallel', missing: serversAreMissing },
   {
     name: 'interop',
-    set: 'all',
-    files: ['test/interop/', 'test/answers/'],
-    waits: true,
-    ...withSerf(newestSerf),
+    lane: 'parallel',
+    // With SERF_UNDER_TEST, `answers` compares with the running Serf instead of its recordings.
+    include: ['{interop,answers}/**/*.test.ts'],
+    env: { SERF_UNDER_TEST: newestSerf.path },
+    missing: () => serfIsMissing(newestSerf),
   },
+  { name: 'system', lane: 'parallel' },
   {
-    name: 'interop',
-    set: 'all',
-    files: interop(
-      'mixed-cluster',
-      'events-queries',
-      'handlers',
-      'snapshots',
-      'rpc-records',
-      'signed',
-    ),
-    waits: true,
-    ...withSerf(olderSerf),
+    name: 'interop-stable',
+    lane: 'parallel',
+    include: [
+      'interop/{events-queries,rpc-records}.test.ts',
+      ...(isNightly ? ['interop/{mixed-cluster,handlers,snapshots,signed-events}.test.ts'] : []),
+    ],
+    env: { SERF_UNDER_TEST: stableSerf.path },
+    missing: () => serfIsMissing(stableSerf),
   },
-  { name: 'system', set: 'all', files: ['test/system/'], waits: true },
-  {
-    name: 'real',
-    set: 'all',
-    files: ['test/real/'],
-    exclude: '**/{aws,docker,user-data}*.test.ts',
-    waits: true,
-    missing: serversAreMissing(),
-  },
-  {
-    name: 'aws',
-    set: 'all',
-    files: ['test/aws/'],
-    waits: true,
-    missing: awsIsMissing() ?? labIsMissing(),
-  },
-  {
-    name: 'user-data',
-    set: 'all',
-    files: ['test/user-data/'],
-    missing: awsIsMissing() ?? mountsAreMissing(),
-  },
-  {
-    name: 'docker',
-    set: 'all',
-    files: ['test/docker/'],
-    waits: true,
-    oneByOne: true,
-    missing: dockerIsMissing(),
-  },
-  { name: 'simulation', set: 'all', files: ['packages/simulator/test/scenarios/'] },
-  { name: 'packages', set: 'all', files: ['test/packages/'], exclude: '**/debian.test.ts' },
-  {
-    name: 'debian',
-    set: 'all',
-    files: ['test/debian/'],
-    waits: true,
-    missing: debianIsMissing(),
-  },
-  {
-    name: 'browser',
-    set: 'all',
-    files: ['test/browser/'],
-    oneByOne: true,
-    missing: browserIsMissing(),
-  },
-  { name: 'pages', set: 'all', files: ['test/pages/'], missing: labIsMissing() },
-  ...shells().map(({ path, version, remedy, ...shell }) => ({
-    name: 'shells',
-    set: 'all',
-    files: ['test/shells/'],
-    on: `${shell.name} ${version ?? ''}`,
-    environment: { SHELL_UNDER_TEST: path },
-    missing: path ? undefined : remedy,
-  })),
+  { name: 'aws', lane: 'parallel', missing: () => awsIsMissing() ?? labIsMissing() },
+  { name: 'quick', lane: 'parallel' },
   {
     name: 'newest-node',
-    set: 'all',
-    files: [],
-    // The pure core uses nothing of Node.js.
-    exclude: '**/{scenarios,seeds,forecast,fuzz,coordinates,serf,swim}/**',
-    ...withNode(),
+    lane: 'parallel',
+    include: ['quick/*.test.ts', ...(isNightly ? ['interop/mixed-cluster.test.ts'] : [])],
+    env: { NODE_UNDER_TEST: newestNodePath },
+    missing: newestNodeIsMissing,
   },
-  {
-    name: 'newest-node',
-    set: 'all',
-    files: ['test/quick/', ...interop('mixed-cluster')],
-    waits: true,
-    ...withSerf(newestSerf),
-    ...withNode(),
-  },
+  { name: 'answers', lane: 'parallel' },
+  { name: 'shells', lane: 'parallel', missing: shellsAreMissing },
+
+  { name: 'docker', lane: 'serial', missing: dockerIsMissing },
+  { name: 'debian', lane: 'serial', missing: debianIsMissing },
+  { name: 'examples', lane: 'serial', missing: serversAreMissing },
+  { name: 'user-data', lane: 'serial', missing: () => awsIsMissing() ?? mountsAreMissing() },
+  { name: 'packages', lane: 'serial' },
+  { name: 'pages', lane: 'serial', missing: labIsMissing },
+  { name: 'browser', lane: 'serial', missing: browserIsMissing },
 ];
-
-function withSerf(/** @type {ReturnType<typeof serfBinaries>[number] | undefined} */ serf) {
-  return {
-    on: serf?.version ?? serf?.name,
-    environment: { SERF_UNDER_TEST: serf?.path },
-    missing: serf?.path ? undefined : serf?.remedy,
-  };
-}
-
-function withNode() {
-  return { on: node.version ?? 'the newest Node', node: node.path, missing: node.missing };
-}

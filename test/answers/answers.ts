@@ -60,7 +60,7 @@ export class SerfAnswers {
   }
 
   #write(): void {
-    const binary = serfBinaries().find(({ path }) => path === serfUnderTest().command);
+    const binary = serfBinaries.find(({ path }) => path === serfUnderTest().command);
     const name = `${this.#subject}-${binary?.id}.json`;
     const sorted = Object.entries(this.#liveAnswers).sort(([a], [b]) => (a < b ? -1 : 1));
     mkdirSync(folder, { recursive: true });

@@ -15,17 +15,17 @@ export interface CommandLine {
   readonly before: readonly string[];
 }
 
-/** The built tserf, run by the Node that runs the tests. */
+/** The built tserf, run by `NODE_UNDER_TEST` or by the Node.js that runs the tests. */
 export const tserf: CommandLine = {
   kind: 'tserf',
-  command: process.execPath,
+  command: process.env['NODE_UNDER_TEST'] ?? process.execPath,
   before: [join(root, 'packages', 'cli', 'bin', 'tserf.js')],
 };
 
 /** The Serf to compare with: `SERF_UNDER_TEST`, or the newest one on this machine. */
 export function serfUnderTest(): CommandLine {
-  const path = process.env['SERF_UNDER_TEST'] ?? serfBinaries().findLast((each) => each.path)?.path;
-  if (!path) throw new Error(`this test needs Serf: ${serfBinaries()[0]?.remedy}`);
+  const path = process.env['SERF_UNDER_TEST'] ?? serfBinaries.findLast((each) => each.path)?.path;
+  if (!path) throw new Error(`this test needs Serf: ${serfBinaries[0].remedy}`);
   return { kind: 'serf', command: path, before: [] };
 }
 

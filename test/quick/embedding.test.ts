@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import { tserf } from '../harness/agents.ts';
 import { endAll, Running, run } from '../harness/processes.ts';
 
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
@@ -49,7 +50,7 @@ test.each(programs)('the program under "$heading" runs as printed', async ({ hea
   const file = join(home, 'try.mjs');
   writeFileSync(file, code);
 
-  const finished = await run(process.execPath, [file]);
+  const finished = await run(tserf.command, [file]);
 
   expect(finished.code, finished.stderr).toBe(0);
   expect(finished.stderr).toBe('');
@@ -58,9 +59,9 @@ test.each(programs)('the program under "$heading" runs as printed', async ({ hea
 
 test('two services of the embedding example exchange events and queries, and one sees the other leave', async () => {
   const main = join(root, 'examples/embed/main.js');
-  const first = new Running(process.execPath, [main, 'api-1', '127.0.0.1:0'], {}, 'pipe');
+  const first = new Running(tserf.command, [main, 'api-1', '127.0.0.1:0'], {}, 'pipe');
   const [, address = ''] = await first.printed(/api-1 listens on (\S+)/);
-  const second = new Running(process.execPath, [main, 'api-2', '127.0.0.1:0', address], {}, 'pipe');
+  const second = new Running(tserf.command, [main, 'api-2', '127.0.0.1:0', address], {}, 'pipe');
 
   await first.printed(/member-join api-2/);
   second.child.stdin?.write('hello\n');

@@ -94,7 +94,7 @@ test('a program passed to `node -e` can start a cluster member', async () => {
     await cluster.shutdown();
   `;
 
-  const answer = await run(process.execPath, ['--input-type=module', '-e', program]);
+  const answer = await run(tserf.command, ['--input-type=module', '-e', program]);
 
   expect(answer).toEqual({ code: 0, stdout: 'one-liner alive\n', stderr: '' });
 });

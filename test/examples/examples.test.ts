@@ -8,7 +8,7 @@ import { endAll, Running } from '../harness/processes.ts';
 
 const examples = readdirSync(join(root, 'examples'))
   .filter((name) => existsSync(join(root, 'examples', name, 'run.mjs')))
-  // It runs until Ctrl-C: see http-api.test.ts.
+  // It runs until Ctrl-C: see test/real/http-api.test.ts.
   .filter((name) => name !== 'dashboard')
   .filter((name) => name !== 'containers' || dockerIsMissing() === undefined);
 

@@ -1,0 +1,54 @@
+// `npm run test:nightly` runs everything that is too slow for every change, which takes hours on two cores.
+// `npm run test:nightly -- fuzz soak` runs the named steps. A step that fails doesn't stop the others.
+import { spawnSync } from 'node:child_process';
+import { delimiter, dirname } from 'node:path';
+import { newestNodeIsMissing, newestNodePath } from './components.mjs';
+import { prepare, root } from './setup.mjs';
+
+/** .github/workflows/nightly.yml has a job for each step. */
+const steps = {
+  suites: () => npmRun(['test', 'all'], { NIGHTLY: 'yes' }),
+  'newest-node': unitTestsOnNewestNode,
+  'simulate-clusters': () => npmRun(['simulate', '--seeds=1000']),
+  'simulate-rollouts': () => npmRun(['simulate', '--seeds=1000', '--rollouts']),
+  fuzz: () => npmRun(['fuzz', '--seconds=600']),
+  'fuzz-commands': () => npmRun(['fuzz:orders', '1000000']),
+  soak: () => npmRun(['soak']),
+};
+
+const chosen = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(steps);
+const unknown = chosen.find((name) => !Object.hasOwn(steps, name));
+if (unknown !== undefined) {
+  console.error(`There is no step '${unknown}'. Use any of: ${Object.keys(steps).join(', ')}`);
+  process.exit(2);
+}
+await prepare();
+
+const failed = [];
+for (const name of chosen) {
+  console.log(`\n━━ ${name} ━━`);
+  if (!steps[name]()) failed.push(name);
+}
+console.log('');
+for (const name of chosen) console.log(`${failed.includes(name) ? 'FAILED' : 'passed'}  ${name}`);
+process.exitCode = failed.length > 0 ? 1 : 0;
+
+function unitTestsOnNewestNode() {
+  const remedy = newestNodeIsMissing();
+  if (remedy !== undefined) {
+    console.error(`The newest Node.js is not installed: ${remedy}`);
+    return false;
+  }
+  const PATH = `${dirname(newestNodePath)}${delimiter}${process.env['PATH']}`;
+  return npmRun(['test'], { PATH });
+}
+
+/** Returns whether the script succeeded. */
+function npmRun([script, ...args], env = {}) {
+  const { status } = spawnSync('npm', ['run', '--silent', script, '--', ...args], {
+    cwd: root,
+    stdio: 'inherit',
+    env: { ...process.env, ...env },
+  });
+  return status === 0;
+}

@@ -1,0 +1,78 @@
+// The Vitest reporter of `npm test`. It prints each failure at once and each file with its duration, and sends the counts
+// to tools/test.mjs, which adds up those of all Vitest processes.
+import { relative } from 'node:path';
+import { root } from './setup.mjs';
+import { isNightly } from './suites.mjs';
+
+/** Tests that take longer are listed under their file. */
+const slowTestMs = 20_000;
+
+/** @typedef {{ passed: number, skipped: number, nightly: number, failures: string[] }} Counts */
+
+/** @implements {import('vitest/node').Reporter} */
+export default class TestReporter {
+  #logger;
+
+  onInit(vitest) {
+    this.#logger = vitest.logger;
+  }
+
+  onUserConsoleLog({ content }) {
+    console.log(content.trimEnd());
+  }
+
+  onTestCaseResult(test) {
+    const { state, errors } = test.result();
+    if (state === 'failed') this.#fail(`${titleOf(test.module)} > ${test.fullName}`, errors, test);
+  }
+
+  onTestModuleEnd(module) {
+    // These are errors of imports and of hooks such as `beforeAll`.
+    for (const group of [module, ...module.children.allSuites()]) {
+      if (group.errors().length === 0) continue;
+      const title = group === module ? titleOf(module) : `${titleOf(module)} > ${group.fullName}`;
+      this.#fail(title, group.errors(), group);
+    }
+
+    const passed = [...module.children.allTests('passed')];
+    const notRun = [...module.children.allTests('skipped')];
+    const nightly = isNightly ? 0 : notRun.filter(({ tags }) => tags.includes('nightly')).length;
+    const skipped = notRun.length - nightly;
+    send({ passed: passed.length, skipped, nightly });
+    if (nightly > 0 && nightly === [...module.children.allTests()].length) return;
+
+    const { duration, collectDuration } = module.diagnostic();
+    const counts = `${passed.length} passed${skipped > 0 ? `, ${skipped} skipped` : ''}`;
+    const mark = module.ok() ? '✓' : '✗';
+    console.log(`${mark} ${seconds(collectDuration + duration)}  ${titleOf(module)} (${counts})`);
+    for (const test of passed) {
+      const ms = test.diagnostic()?.duration ?? 0;
+      if (ms > slowTestMs) console.log(`  ${seconds(ms)}    ${test.fullName}`);
+    }
+  }
+
+  onTestRunEnd(_modules, unhandledErrors) {
+    for (const error of unhandledErrors) {
+      const file = error.VITEST_TEST_PATH ? relative(root, error.VITEST_TEST_PATH) : 'Vitest';
+      this.#fail(`${file}: unhandled error: ${error.message?.split('\n')[0]}`, [error]);
+    }
+  }
+
+  #fail(title, errors, { project } = {}) {
+    console.log(`\nFAILED  ${title}`);
+    for (const error of errors) this.#logger.printError(error, { project });
+    send({ failures: [title] });
+  }
+}
+
+function send(/** @type {Partial<Counts>} */ counts) {
+  process.send?.(counts);
+}
+
+function titleOf({ project, moduleId }) {
+  return `[${project.name}] ${relative(root, moduleId)}`;
+}
+
+function seconds(ms) {
+  return `${(ms / 1_000).toFixed(1).padStart(5)} s`;
+}
