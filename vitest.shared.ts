@@ -1,7 +1,9 @@
 import { isNightly } from './tools/suites.mjs';
 
 /** `test('…', { tags: ['nightly'] }, …)` runs only in `npm run test:nightly`. `describe` takes the same option. */
-export const tags = [{ name: 'nightly', description: 'Too slow for every change.', skip: !isNightly }];
+export const tags = [
+  { name: 'nightly', description: 'Too slow for every change.', skip: !isNightly },
+];
 
 /** Tests read every workspace package from source, in workers too. */
 export const fromSource = {

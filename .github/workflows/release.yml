@@ -1,18 +1,25 @@
-# Publishes a version when its tag, such as v1.2.3, is pushed: packages for Linux servers, the container image, and the packages on npm.
+# Publishes a version when its tag, such as v1.2.3, is pushed and all tests pass: packages for Linux servers,
+# the container image, and the packages on npm.
 name: Release
 on:
   push:
     tags: ["v*"]
 
 permissions:
-  contents: write # the release
-  packages: write # the image
-  id-token: write # proves to npm and to whoever checks a signature that this workflow built it
-  attestations: write
+  contents: read
 
 jobs:
+  test:
+    uses: ./.github/workflows/ci.yml
+
   release:
+    needs: test
     runs-on: ubuntu-24.04
+    permissions:
+      contents: write # the release
+      packages: write # the image
+      id-token: write # proves to npm and to whoever checks a signature that this workflow built it
+      attestations: write
     env:
       GH_TOKEN: ${{ github.token }}
       IMAGE: ghcr.io/${{ github.repository }}

@@ -23,11 +23,11 @@ beforeAll(async () => {
   const program = `#!/bin/sh\nexec '${tserf.command}' '${tserf.before.join("' '")}' "$@"\n`;
   writeFileSync(join(folder, 'tserf'), program, { mode: 0o755 });
   writeFileSync(join(folder, 'deploy.yaml'), '');
-for (const shell of shells) {
-  const printed = await call(tserf, 'completion', shell);
-  expect(printed).toMatchObject({ code: 0, stderr: '' });
-  writeFileSync(scriptFor(shell), printed.stdout);
-}
+  for (const shell of shells) {
+    const printed = await call(tserf, 'completion', shell);
+    expect(printed).toMatchObject({ code: 0, stderr: '' });
+    writeFileSync(scriptFor(shell), printed.stdout);
+  }
   agent = await Agent.start(tserf, { node: 'web-1' });
 });
 
@@ -37,60 +37,60 @@ afterAll(async () => {
 });
 
 describe.each(shells)('%s', (shell) => {
-test.each([
-  ['tserf mem', ['members']],
-  ['tserf re', ['reachability']],
-  ['tserf members -det', ['-detailed']],
-  ['tserf members -format=', ['json', 'text']],
-  ['tserf members -format ', ['json', 'text']],
-  ['tserf members -format=j', ['json']],
-  ['tserf members -detailed -format=j', ['json']],
-  ['tserf members -status=', ['alive', 'failed', 'leaving', 'left']],
-  ['tserf query -encod', ['-encoding']],
-  ['tserf completion ', ['bash', 'fish', 'zsh']],
-  ['tserf completion z', ['zsh']],
-  ['tserf members -name=', []],
-  ['tserf nosuch -', []],
-])('%s<Tab>', async (line, offers) => {
-  expect(await offered(shell, line)).toEqual(offers);
-});
+  test.each([
+    ['tserf mem', ['members']],
+    ['tserf re', ['reachability']],
+    ['tserf members -det', ['-detailed']],
+    ['tserf members -format=', ['json', 'text']],
+    ['tserf members -format ', ['json', 'text']],
+    ['tserf members -format=j', ['json']],
+    ['tserf members -detailed -format=j', ['json']],
+    ['tserf members -status=', ['alive', 'failed', 'leaving', 'left']],
+    ['tserf query -encod', ['-encoding']],
+    ['tserf completion ', ['bash', 'fish', 'zsh']],
+    ['tserf completion z', ['zsh']],
+    ['tserf members -name=', []],
+    ['tserf nosuch -', []],
+  ])('%s<Tab>', async (line, offers) => {
+    expect(await offered(shell, line)).toEqual(offers);
+  });
 
-test('the command in the README enables completion', async () => {
-  const [before, after] =
-    {
+  test('the command in the README enables completion', async () => {
+    const [before, after] = {
       bash: ['', 'complete -p tserf'],
       zsh: ['autoload -U compinit; compinit -u; ', 'print $_comps[tserf]'],
       fish: ['', 'complete -c tserf'],
     }[shell];
-  const [line] = blocksOf('packages/cli/README.md')
-    .flatMap(({ text }) => text.split('\n'))
-    .filter((each) => each.includes(`tserf completion ${shell}`));
+    const [line] = blocksOf('packages/cli/README.md')
+      .flatMap(({ text }) => text.split('\n'))
+      .filter((each) => each.includes(`tserf completion ${shell}`));
 
-  expect(await askShell(shell, ['-c', `${before}${line}\n${after}`])).toContain('tserf');
-});
+    expect(await askShell(shell, ['-c', `${before}${line}\n${after}`])).toContain('tserf');
+  });
 
-test('the shell offers every command', async () => {
-  const listed = await call(tserf, '-h');
-  const commands = [...listed.stderr.matchAll(/^ {4}(\S+) /gm)].map(([, name]) => name);
+  test('the shell offers every command', async () => {
+    const listed = await call(tserf, '-h');
+    const commands = [...listed.stderr.matchAll(/^ {4}(\S+) /gm)].map(([, name]) => name);
 
-  expect(commands.length).toBeGreaterThan(15);
-  expect(await offered(shell, 'tserf ')).toEqual(commands);
-});
+    expect(commands.length).toBeGreaterThan(15);
+    expect(await offered(shell, 'tserf ')).toEqual(commands);
+  });
 
-test('the shell offers files for flags that take a file', async () => {
-  expect(await offered(shell, `tserf agent -config-file=${folder}/dep`)).toEqual(['deploy.yaml']);
-  expect(await offered(shell, `tserf event -payload-file ${folder}/dep`)).toEqual(['deploy.yaml']);
-});
+  test('the shell offers files for flags that take a file', async () => {
+    expect(await offered(shell, `tserf agent -config-file=${folder}/dep`)).toEqual(['deploy.yaml']);
+    expect(await offered(shell, `tserf event -payload-file ${folder}/dep`)).toEqual([
+      'deploy.yaml',
+    ]);
+  });
 
-test('the shell offers the members of the agent at -rpc-addr', async () => {
-  expect(await offered(shell, `tserf rtt -rpc-addr=${agent.rpc} `)).toEqual(['web-1']);
-  expect(await offered(shell, `tserf query -rpc-addr=${agent.rpc} -node=w`)).toEqual(['web-1']);
-});
+  test('the shell offers the members of the agent at -rpc-addr', async () => {
+    expect(await offered(shell, `tserf rtt -rpc-addr=${agent.rpc} `)).toEqual(['web-1']);
+    expect(await offered(shell, `tserf query -rpc-addr=${agent.rpc} -node=w`)).toEqual(['web-1']);
+  });
 
-test('without an agent, the shell offers no members and prints no error', async () => {
-  expect(await offered(shell, 'tserf rtt -rpc-addr=127.0.0.1:1 ')).toEqual([]);
-});
-
+  test('without an agent, the shell offers no members and prints no error', async () => {
+    expect(await offered(shell, 'tserf rtt -rpc-addr=127.0.0.1:1 ')).toEqual([]);
+  });
 });
 
 /** The shell's completions at the end of `line`, without the part that is already typed, sorted and unique. */
@@ -137,7 +137,11 @@ async function askZsh(line: string): Promise<string[]> {
 
 /** `complete -C` prints one completion per line, followed by its description. */
 async function askFish(line: string): Promise<string[]> {
-  const answer = await askShell('fish', ['--no-config', '-c', `source ${scriptFor('fish')}; complete -C '${line}'`]);
+  const answer = await askShell('fish', [
+    '--no-config',
+    '-c',
+    `source ${scriptFor('fish')}; complete -C '${line}'`,
+  ]);
   return answer
     .split('\n')
     .map((row) => row.split('\t')[0] ?? '')

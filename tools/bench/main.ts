@@ -7,7 +7,7 @@ import { writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { type CommandLine, tserf } from '../../test/harness/agents.ts';
+import { type CommandLine, call, tserf } from '../../test/harness/agents.ts';
 import { endAll } from '../../test/harness/processes.ts';
 import { serfBinaries } from '../components.mjs';
 import { root } from '../setup.mjs';
@@ -38,9 +38,9 @@ const { values, positionals: wanted } = parseArgs({
     picture: { type: 'boolean', default: false },
   },
 });
-const newest = serfBinaries().findLast(({ path }) => path !== undefined);
+const newest = serfBinaries.findLast(({ path }) => path !== undefined);
 if (!newest?.path) {
-  console.error(`No Serf to compare with: ${serfBinaries()[1]?.remedy}`);
+  console.error(`No Serf to compare with: ${serfBinaries[1].remedy}`);
   process.exit(1);
 }
 const serf: CommandLine = { kind: 'serf', command: newest.path, before: [] };
@@ -51,7 +51,8 @@ if (unknown !== undefined) {
   process.exit(1);
 }
 
-const conditions = `tserf on Node ${process.version}, Serf ${newest.version}, ${availableParallelism()} cores`;
+const [serfVersion] = (await call(serf, 'version')).stdout.split('\n');
+const conditions = `tserf on Node ${process.version}, Serf ${serfVersion}, ${availableParallelism()} cores`;
 const figures: Figure[] = [];
 if (!values.json) console.log(`${conditions}; ratio is tserf / Serf\n`);
 try {

@@ -1,0 +1,53 @@
+# Checks every pull request and every commit on main. The nightly run and the release call this workflow, too.
+name: CI
+on:
+  pull_request:
+  push:
+    branches: [main]
+  workflow_call:
+    inputs:
+      arguments:
+        description: Arguments of .ci/run
+        type: string
+        default: ""
+      timeout-minutes:
+        type: number
+        default: 60
+
+permissions:
+  contents: read
+
+# A new commit in a pull request cancels the run of the previous one.
+concurrency:
+  group: ci-${{ github.event.pull_request.number || github.run_id }}-${{ inputs.arguments }}
+  cancel-in-progress: true
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: ${{ inputs.timeout-minutes || 60 }}
+    env:
+      ARGUMENTS: ${{ inputs.arguments }}
+    steps:
+      - uses: actions/checkout@v5
+        with: { persist-credentials: false }
+      - uses: actions/setup-go@v6
+        with: { go-version: "1.26", cache: false }
+      - uses: actions/cache@v4
+        with:
+          path: |
+            .cache/serf-newest
+            .cache/nfpm
+            .cache/actionlint
+          key: go-programs-${{ hashFiles('.ci/install') }}
+      # Ubuntu forbids the user namespaces in which the commands of the docs run.
+      - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      # The suites need Debian's packages and root, and start a Docker Engine of their own, whose storage needs a volume.
+      # The Node.js is the oldest that tserf supports.
+      - name: .ci/run on Debian 12
+        run: >-
+          docker run --rm --init --privileged
+          --volume "$PWD:/tserf" --workdir /tserf --volume /var/lib/docker
+          --volume "$(go env GOROOT):/opt/go:ro" --env ARGUMENTS
+          node:20-bookworm
+          bash -c 'git config --global --add safe.directory /tserf && PATH="$PATH:/opt/go/bin" .ci/run $ARGUMENTS'

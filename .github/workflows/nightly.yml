@@ -1,0 +1,20 @@
+# The tests that are too slow for every change, with one job for each step of tools/nightly.mjs.
+name: Nightly
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  nightly:
+    strategy:
+      fail-fast: false
+      matrix:
+        step: [suites, newest-node, simulate-clusters, simulate-rollouts, fuzz, fuzz-commands, soak]
+    uses: ./.github/workflows/ci.yml
+    with:
+      arguments: nightly ${{ matrix.step }}
+      timeout-minutes: 240
