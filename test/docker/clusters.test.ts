@@ -44,7 +44,7 @@ afterAll(() => {
   docker('image', 'rm', '-f', nodeImage, serfImage);
 });
 
-test('ten nodes form a cluster, and twenty do', async () => {
+test('ten nodes form a cluster, and twenty do', { tags: ['nightly'] }, async () => {
   const ten = await succeed('cluster', 'up', name, '-n=10', '-timeout=3m');
   const twenty = await succeed('cluster', 'scale', name, '-n=20', '-timeout=3m');
 

@@ -1,3 +1,4 @@
+// @module-tag nightly
 import { afterAll, expect, type TestContext, test, vi } from 'vitest';
 import { eventually } from '../harness/eventually.ts';
 import { closeNats, Nat } from '../harness/nat.ts';

@@ -1,3 +1,4 @@
+// @module-tag nightly
 import { expect, test } from 'vitest';
 import { type Scenario, simulate } from '../../src/index.js';
 import { eventsOf, median, play, seedsFrom, witnesses } from '../runs.js';

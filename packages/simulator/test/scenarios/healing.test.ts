@@ -1,3 +1,4 @@
+// @module-tag nightly
 import { describe, expect, test } from 'vitest';
 import { nodeNames, type Scenario, type Step } from '../../src/index.js';
 import { eventsOf, play, seedsFrom, witnesses } from '../runs.js';

@@ -1,3 +1,4 @@
+// @module-tag nightly
 import { expect, test } from 'vitest';
 import type { Scenario } from '../../src/index.js';
 import { median, play } from '../runs.js';

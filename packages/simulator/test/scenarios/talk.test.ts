@@ -1,3 +1,4 @@
+// @module-tag nightly
 import { expect, test } from 'vitest';
 import { nodeNames, type Result, type Scenario, type Step } from '../../src/index.js';
 import { play, seedsFrom } from '../runs.js';

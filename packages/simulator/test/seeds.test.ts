@@ -1,0 +1,16 @@
+import { expect, test } from 'vitest';
+import { describeFailure, randomScenario, simulate } from '../src/index.js';
+import { seedsFrom } from './runs.js';
+
+// The seeds are fixed, so that a change fails only for its own faults. `npm run test:nightly` also tries 1,000 new ones.
+const title = 'seed %i breaks no rule, and all nodes agree at the end';
+
+test.each(seedsFrom(1, 6))(title, checkSeed);
+test.each(seedsFrom(7, 24))(title, { tags: ['nightly'] }, checkSeed);
+
+function checkSeed(seed: number): void {
+  const result = simulate(randomScenario(seed), seed);
+
+  if (result.violations.length > 0) expect.fail(describeFailure(result));
+  expect(result.agreedAfterMs).toBeDefined();
+}

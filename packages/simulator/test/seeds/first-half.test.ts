@@ -1,3 +1,0 @@
-import { checkSeeds } from './check-seeds.js';
-
-checkSeeds(0);
