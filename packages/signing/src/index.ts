@@ -24,7 +24,7 @@ export {
   auditSubject,
   recordedResource,
 } from './verifier/audit.js';
-export type { OperatorsReport } from './verifier/operators.js';
+export type { OperatorsHost, OperatorsReport } from './verifier/operators.js';
 export {
   type Expected,
   expiry,

@@ -1,10 +1,9 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { auditSubject, newTickets, Operators, type OperatorsHost } from '@tserf/signing';
 import { expect, test } from 'vitest';
-import { newTickets } from '../../../../signing/src/commands/tickets.js';
-import { Operators, type OperatorsHost } from '../../../../signing/src/verifier/operators.js';
 import { TestKey } from '../../../../signing/test/keys.js';
-import { auditResponder, auditSubject } from '../../../src/auth/operators/audit-page.js';
+import { auditResponder } from '../../../src/auth/operators/audit-page.js';
 import { temporaryFolder } from '../../http/served-agent.js';
 
 test('the audit log is sent only for a fresh order, with the ticket for this node', async () => {

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { devNull, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { UserEvent } from '@tserf/core';
-import { Operators, payloadHash, wrapPayload } from '../../../../signing/src/index.js';
+import { Operators, payloadHash, wrapPayload } from '@tserf/signing';
 import { TestKey } from '../../../../signing/test/keys.js';
 import { AuditLog } from '../../../src/auth/operators/audit-log.js';
 import type { HandlerQueue } from '../../../src/handlers/handler-queue.js';
