@@ -12,9 +12,10 @@ export { readSettings, resolveConfig } from './main/config/resolve-config.js';
 export { type ShowOptions, showConfig } from './main/config/show-config.js';
 export type { TextSink } from './main/console/console.js';
 export { type RunOptions, runAgent } from './main/run-agent.js';
+export type { Agent } from './main/services.js';
 export type { SignalSource } from './main/signals.js';
 export { type AgentOptions, type StartOptions, startAgent } from './main/start-agent.js';
-export type { Agent, AgentEnd } from './node/agent.js';
+export type { AgentEnd } from './node/agent.js';
 export {
   isProviderAddress,
   type JoinProvider,

@@ -1,9 +1,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { after } from '@tserf/core/internal';
-import type { AgentConfig } from '../main/config/agent-config.js';
 import { type Action, isRight, Rights, unknownRight } from './rights.js';
-
-export type AccessConfig = Pick<AgentConfig, 'rpcAuth' | 'rpcAnonymous' | 'tokens'>;
+import type { AccessConfig } from './settings.js';
 
 /** A token that only the running agent knows. */
 export interface TemporaryToken {

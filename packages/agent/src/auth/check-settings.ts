@@ -1,8 +1,8 @@
 import { badValue, type Problems } from '../config/config-error.js';
-import type { Settings } from '../main/config/agent-config.js';
+import type { AccessSettings } from './settings.js';
 
 /** Of two entries for one token, only the first would count. Equal names are allowed, for replacing a token. */
-export function* accessProblems({ tokens = [] }: Settings): Problems {
+export function* accessProblems({ tokens = [] }: AccessSettings): Problems {
   for (const [index, token] of tokens.entries()) {
     const first = tokens.find(({ sha256 }) => sha256 === token.sha256);
     if (first === token) continue;

@@ -1,4 +1,4 @@
-import type { SettingPath } from '../main/config/agent-config.js';
+import type { SettingPath } from './setting.js';
 
 /**
  * The configuration cannot be used. The message is for the operator: Serf's text, followed by a remedy. No file or socket

@@ -2,12 +2,11 @@ import { createReadStream } from 'node:fs';
 import { readdir, realpath, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { errorCode, systemErrorText } from '@tserf/core/internal';
-import { type Settings, settingRows } from '../main/config/agent-config.js';
-import type { Problem } from '../main/config/decode-settings.js';
 import { ConfigError } from './config-error.js';
 import type { Layer } from './origin.js';
 import { placeText } from './origin.js';
-import { SourceSyntaxError } from './source-tree.js';
+import type { SettingPath } from './setting.js';
+import { type Position, type Problem, SourceSyntaxError } from './source-tree.js';
 
 /** Larger than any configuration, and small enough to be read at a start. */
 const sizeLimitBytes = 4 * 1024 * 1024;
@@ -15,10 +14,28 @@ const sizeLimitBytes = 4 * 1024 * 1024;
 /** Begins the name of a file that `tserf push` has written beside its target, and has not validated yet. */
 export const draftPrefix = /^\.tserf-[0-9a-f]{8}\./;
 
+/** What the files of a program contain. */
+export interface ConfigFormat<Settings> {
+  /** The decoder throws a `SourceSyntaxError` for text that is not valid YAML or JSON. */
+  loadDecoder(): Promise<
+    (text: string, language: { readonly isYaml: boolean }) => Decoded<Settings>
+  >;
+  /** The paths that these settings name, such as a keyring. */
+  filesNamedBy(settings: Settings): string[];
+}
+
+export interface Decoded<Settings> {
+  /** The settings whose values have the right types. */
+  readonly settings: Settings;
+  /** Finds the place of a value, or of the value that contains it. */
+  readonly placeOf: (path: SettingPath) => Position;
+  readonly problems: readonly Problem[];
+}
+
 /** A configuration file. With an `error`, an agent does not start; the layer then has the settings without mistakes. */
-export interface ReadFile {
+export interface ReadFile<Settings extends object> {
   readonly file: string;
-  readonly layer?: Layer;
+  readonly layer?: Layer<Settings>;
   readonly error?: ConfigError | undefined;
 }
 
@@ -28,11 +45,12 @@ export interface ReadFile {
  * of their names. A directory may contain other files of the agent too: files that a setting names, such as the
  * keyring, the JSON Schema for editors and drafts are not configuration. `ofFlags` are the settings of the command line.
  */
-export async function readConfigFiles(
+export async function readConfigFiles<Settings extends object>(
   paths: readonly string[],
-  ofFlags: Settings = {},
-): Promise<ReadFile[]> {
-  const files: (ReadFile & { readonly identity: string | undefined })[] = [];
+  format: ConfigFormat<Settings>,
+  ofFlags?: Settings,
+): Promise<ReadFile<Settings>[]> {
+  const files: (ReadFile<Settings> & { readonly identity: string | undefined })[] = [];
   for (const path of paths) {
     const found = await attempt(() => configFilesAt(path));
     if (found instanceof ConfigError) {
@@ -41,23 +59,16 @@ export async function readConfigFiles(
     }
     for (const file of found) {
       const identity = file === path ? undefined : await identityOf(file);
-      const read = await attempt(() => readConfigFile(file));
+      const read = await attempt(() => readConfigFile(file, format));
       files.push({ file, identity, ...(read instanceof ConfigError ? { error: read } : read) });
     }
   }
   const ofFiles = files.flatMap(({ layer }) => (layer ? [layer.settings] : []));
   const others: string[] = [];
   // One after another: on a dead disk, each call would occupy a thread.
-  for (const path of [ofFlags, ...ofFiles].flatMap(filesNamedBy))
+  for (const path of [...(ofFlags ? [ofFlags] : []), ...ofFiles].flatMap(format.filesNamedBy))
     others.push(await identityOf(path));
   return files.filter(({ identity }) => identity === undefined || !others.includes(identity));
-}
-
-function filesNamedBy(settings: Settings): string[] {
-  return settingRows.flatMap(([key, { type }]) => {
-    const path = settings[key];
-    return type === 'file' && path ? [String(path)] : [];
-  });
 }
 
 /** One text for each file, also when a link leads to it. */
@@ -92,18 +103,15 @@ async function configFilesAt(path: string): Promise<string[]> {
  *
  * @throws {ConfigError} when the file cannot be read at all
  */
-async function readConfigFile(path: string): Promise<Pick<ReadFile, 'layer' | 'error'>> {
+async function readConfigFile<Settings extends object>(
+  path: string,
+  format: ConfigFormat<Settings>,
+): Promise<Pick<ReadFile<Settings>, 'layer' | 'error'>> {
   const text = await textOf(path);
   const isYaml = /\.ya?ml$/.test(path);
-  // Loaded here, so that a start without files is faster.
-  const [{ decodeSettings }, { readSource }] = await Promise.all([
-    import('../main/config/decode-settings.js'),
-    import('./yaml-source.js'),
-  ]);
-
+  const decode = await format.loadDecoder();
   try {
-    const source = readSource(text, { isYaml });
-    const { settings, placeOf, problems } = decodeSettings(source, { isYaml });
+    const { settings, placeOf, problems } = decode(text, { isYaml });
     return {
       layer: { settings, origin: (at) => ({ type: 'file', file: path, at: placeOf(at) }) },
       error: problems.length === 0 ? undefined : badFile(path, problems),

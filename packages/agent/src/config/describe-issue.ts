@@ -1,21 +1,16 @@
-import { nearestWord } from '@tserf/core/internal';
 import type { z } from 'zod';
-import { settingRows, settingsByKey } from '../main/config/agent-config.js';
 import { aboutKey, expectation, kindOf, typeText } from './issue-text.js';
-import { flagOf } from './setting.js';
-import { childOf, type Position, type SourceValue } from './source-tree.js';
-
-/** What is wrong in a file, and where. */
-export interface Problem {
-  readonly at: Position;
-  readonly text: string;
-}
+import type { Setting } from './setting.js';
+import { childOf, type Problem, type SourceValue } from './source-tree.js';
 
 export interface IssueContext {
   readonly root: SourceValue;
   readonly isYaml: boolean;
   /** The known keys of the object at a path. */
   keysAt(path: Path): readonly string[];
+  /** What follows "is not a known key": a similar key, or where this one belongs. `parent` is the object that has it. */
+  hintFor(path: Path, parent: SourceValue | undefined): string;
+  settingOf(key: string): Setting | undefined;
 }
 
 type Issue = z.core.$ZodIssue;
@@ -33,38 +28,34 @@ export function describeIssue(issue: Issue, context: IssueContext, above: Path =
     if (meant !== undefined) return meant.flatMap((inner) => describeIssue(inner, context, path));
   }
   const { at, found } = look(path, context.root);
-  return [{ at, text: wording(issue, path, found, context.isYaml) }];
+  return [{ at, text: wording(issue, path, found, context) }];
 }
 
-function unknownKey(path: Path, { root, keysAt }: IssueContext): Problem {
+function unknownKey(path: Path, context: IssueContext): Problem {
+  const { root, keysAt, hintFor } = context;
   const key = String(path.at(-1));
   const known = keysAt(path.slice(0, -1));
   const { keyAt } = look(path, root);
   const repeated = known.find((name) => name.toLowerCase() === key.toLowerCase());
   if (repeated !== undefined) {
-    return { at: keyAt, text: `'${pathText(path)}' sets '${repeated}' a second time` };
+    return { at: keyAt, text: `'${pathText(path, context)}' sets '${repeated}' a second time` };
   }
-  const meant = nearestKey(key, known);
-  const isOfPlugin =
-    path[0] === 'handlers' &&
-    path.length === 3 &&
-    childOf(look(path.slice(0, 2), root).found, 'use');
-  const otherwise = isOfPlugin ? " (options of a plugin belong under 'with')" : '';
-  const hint = meant === undefined ? otherwise : `, did you mean '${meant}'?`;
-  return { at: keyAt, text: `'${pathText(path)}' is not a known key${hint}` };
+  const hint = hintFor(path, look(path.slice(0, -1), root).found);
+  return { at: keyAt, text: `'${pathText(path, context)}' is not a known key${hint}` };
 }
 
 function wording(
   issue: Issue,
   path: Path,
   found: SourceValue | undefined,
-  isYaml: boolean,
+  context: IssueContext,
 ): string {
-  const name = pathText(path);
+  const { isYaml, settingOf } = context;
+  const name = pathText(path, context);
   if (issue.code === 'custom') return aboutKey(name, issue.message);
   if (issue.code === 'too_big' || issue.code === 'too_small') return range(issue, name);
   if (found === undefined) return aboutKey(name, typeText(issue, undefined));
-  const isSecret = settingsByKey.get(String(path[0]))?.isSecret === true;
+  const isSecret = settingOf(String(path[0]))?.isSecret === true;
   // `[::1]` is a list for YAML, and `echo a: b` an object.
   const isCollection = found.type === 'list' || found.type === 'map';
   const remedy =
@@ -96,11 +87,12 @@ export function nameOf(value: SourceValue): string {
 }
 
 /** As Serf writes a place inside a value: `start_join[0]`, `tags[role]`; and `handlers[0].on`. */
-function pathText(path: Path): string {
+function pathText(path: Path, { settingOf }: IssueContext): string {
   return path
     .map((step, index) => {
       if (index === 0) return String(step);
-      return typeof step === 'number' || path[index - 1] === 'tags' ? `[${step}]` : `.${step}`;
+      const isTag = settingOf(path.slice(0, index).join('.'))?.type === 'tags';
+      return typeof step === 'number' || isTag ? `[${step}]` : `.${step}`;
     })
     .join('');
 }
@@ -117,23 +109,4 @@ function look(path: Path, root: SourceValue) {
     at = found?.at ?? at;
   }
   return { found, at, keyAt };
-}
-
-/** People who know a flag may write its name as a key. */
-const keyOfFlag: ReadonlyMap<string, string> = new Map([
-  ...settingRows.map(([key, setting]) => [normal(flagOf(setting) ?? key), key] as const),
-  ['name', 'node_name'],
-  ['leave_on_interrupt', 'skip_leave_on_interrupt'],
-]);
-
-/** Finds the known key that was probably meant; undefined if no key is similar. */
-export function nearestKey(key: string, known: readonly string[]): string | undefined {
-  const word = normal(key);
-  const ofFlag = keyOfFlag.get(word)?.split('.')[0];
-  if (ofFlag !== undefined && known.includes(ofFlag)) return ofFlag;
-  return nearestWord(word, known);
-}
-
-function normal(word: string): string {
-  return word.toLowerCase().replaceAll(/[-. ]/g, '_');
 }

@@ -1,31 +1,6 @@
-import { type SettingPath, type Settings, settingsByKey } from '../main/config/agent-config.js';
-import { type AgentFlags, settingsOfFlags } from '../main/config/flags.js';
-import { instanceLayer } from '../main/config/instance-layer.js';
-import { ConfigError, throwAll } from './config-error.js';
-import { readConfigFiles } from './config-files.js';
+import { ConfigError } from './config-error.js';
 import { type Layer, type Origin, originText } from './origin.js';
-import { flagOf } from './setting.js';
-
-/**
- * Reads all sources of a configuration: the files in their order, then the flags (protocol/agent §4). Flags are checked
- * first, so that a mistake in them is reported before any file is opened. What the settings `ec2.…` ask for comes before
- * the files, so that these have priority.
- *
- * @throws {ConfigError} with the problems of all files
- */
-export async function readLayers(flags: AgentFlags): Promise<Layer[]> {
-  const ofFlags: Layer = { settings: settingsOfFlags(flags), origin: flagOrigin };
-  const files = await readConfigFiles(flags.configPaths ?? [], ofFlags.settings);
-  throwAll(files.flatMap(({ error }) => error ?? []));
-  const layers = files.flatMap(({ layer }) => layer ?? []);
-  const given = [...layers, ofFlags];
-  try {
-    const instance = await instanceLayer(mergeLayers(given));
-    return instance === undefined ? given : [instance, ...given];
-  } catch (error) {
-    throw error instanceof ConfigError ? located(error, given) : error;
-  }
-}
+import type { SettingPath } from './setting.js';
 
 /** Adds the place of the setting, if it comes from a file. */
 export function located(error: ConfigError, layers: readonly Layer[]): ConfigError {
@@ -36,8 +11,8 @@ export function located(error: ConfigError, layers: readonly Layer[]): ConfigErr
 }
 
 /** Merges all layers, later over earlier ones. */
-export function mergeLayers(layers: readonly Layer[]): Settings {
-  return layers.reduce<Settings>((merged, { settings }) => mergeSettings(merged, settings), {});
+export function mergeLayers<Settings extends object>(layers: readonly Layer<Settings>[]): Settings {
+  return layers.reduce((merged, { settings }) => mergeSettings(merged, settings), {} as Settings);
 }
 
 /**
@@ -46,7 +21,10 @@ export function mergeLayers(layers: readonly Layer[]): Settings {
  */
 export function originOf(layers: readonly Layer[], path: SettingPath): Origin | undefined {
   const [key, index] = path;
-  if (index !== undefined && layers.some(({ settings }) => Array.isArray(settings[key]))) {
+  if (
+    index !== undefined &&
+    layers.some(({ settings }) => Array.isArray(valueAt(settings, [key])))
+  ) {
     return itemOrigin(layers, path);
   }
   return layers.findLast(({ settings }) => sets(settings, path))?.origin(path);
@@ -55,7 +33,7 @@ export function originOf(layers: readonly Layer[], path: SettingPath): Origin | 
 function itemOrigin(layers: readonly Layer[], [key, index, ...rest]: SettingPath) {
   let before = 0;
   for (const layer of layers) {
-    const items = layer.settings[key];
+    const items = valueAt(layer.settings, [key]);
     if (!Array.isArray(items)) continue;
     const own = Number(index) - before;
     if (own < items.length) return layer.origin([key, String(own), ...rest]);
@@ -65,18 +43,18 @@ function itemOrigin(layers: readonly Layer[], [key, index, ...rest]: SettingPath
 }
 
 /** Whether these settings set the value when they are merged (protocol/agent §4). */
-function sets(settings: Settings, [key, ...rest]: SettingPath): boolean {
-  let value: unknown = settings[key];
-  for (const step of rest) value = (value as Record<string, unknown> | undefined)?.[step];
-  // An empty tag counts, and a protocol below 1 does not.
-  if (key === 'tags' && rest.length > 0) return value !== undefined;
-  if (key === 'protocol') return Number(value ?? 0) > 0;
+function sets(settings: object, path: SettingPath): boolean {
+  const value = valueAt(settings, path);
+  // An empty value in a map counts, such as an empty tag.
+  if (path.length > 1) return value !== undefined;
   if (typeof value === 'object' && value !== null) return Object.keys(value).length > 0;
   return Boolean(value);
 }
 
-function flagOrigin([key]: SettingPath): Origin {
-  return { type: 'flag', flag: flagOf(settingsByKey.get(key) ?? {}) ?? key };
+function valueAt(settings: object, path: SettingPath): unknown {
+  let value: unknown = settings;
+  for (const step of path) value = (value as Record<string, unknown> | undefined)?.[step];
+  return value;
 }
 
 /**
@@ -84,12 +62,13 @@ function flagOrigin([key]: SettingPath): Origin {
  * is empty, a number unless it is 0, and `true` replaces `false` but not the reverse; lists are appended, tags merged
  * by name. So a later source cannot empty a value or switch it off, as in Serf.
  */
-export function mergeSettings(earlier: Settings, later: Settings): Settings {
-  const merged: Record<string, unknown> = { ...earlier };
+export function mergeSettings<Settings extends object>(
+  earlier: Settings,
+  later: Settings,
+): Settings {
+  const merged: Record<string, unknown> = Object.fromEntries(Object.entries(earlier));
   for (const [key, value] of Object.entries(later)) merged[key] = mergeValue(merged[key], value);
-  // Unlike other numbers, a protocol below 1 means "not set".
-  if ((later.protocol ?? 0) < 1) merged['protocol'] = earlier.protocol;
-  return merged;
+  return merged as Settings;
 }
 
 function mergeValue(earlier: unknown, later: unknown): unknown {

@@ -1,4 +1,4 @@
-import type { SettingPath, Settings } from '../main/config/agent-config.js';
+import type { SettingPath } from './setting.js';
 import type { Position } from './source-tree.js';
 
 /** The source of a value. */
@@ -10,7 +10,7 @@ export type Origin =
   | { readonly type: 'instance'; readonly path: string };
 
 /** The settings of one source, and their places in it. */
-export interface Layer {
+export interface Layer<Settings extends object = object> {
   readonly settings: Settings;
   origin(path: SettingPath): Origin | undefined;
 }

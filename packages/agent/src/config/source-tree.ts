@@ -4,6 +4,12 @@ export interface Position {
   readonly column: number;
 }
 
+/** What is wrong in a file, and where. */
+export interface Problem {
+  readonly at: Position;
+  readonly text: string;
+}
+
 /**
  * The content of a JSON or YAML file: every value with its place, and scalars with their text in the file. One schema
  * checks both languages (`decodeSettings`).

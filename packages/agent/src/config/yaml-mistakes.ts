@@ -1,12 +1,5 @@
 import type { LineCounter, YAMLError } from 'yaml';
-import { handlerSchema } from '../handlers/handler-schema.js';
-import { settingRows } from '../main/config/agent-config.js';
 import { type Position, SourceSyntaxError } from './source-tree.js';
-
-const knownKeys: ReadonlySet<string> = new Set([
-  ...settingRows.flatMap(([key]) => key.split('.')),
-  ...Object.keys(handlerSchema.shape),
-]);
 
 export const quoteIt = 'put the value in quotes';
 
@@ -18,6 +11,7 @@ export function yamlMistake(
   text: string,
   counter: LineCounter,
   problem: YAMLError,
+  knownKeys: ReadonlySet<string>,
 ): SourceSyntaxError {
   const { line, col } = counter.linePos(problem.pos[0]);
   const lines = text.split('\n');
@@ -29,7 +23,7 @@ export function yamlMistake(
     case 'TAB_AS_INDENT':
       return fail('indent with spaces, not with tabs');
     case 'DUPLICATE_KEY':
-      return fail(`${quoted(/^[^\s:]*/.exec(here.slice(col - 1))?.[0])} is set twice`);
+      return fail(`${quoted(/^[^\s:]*/.exec(here.slice(col - 1))?.[0], knownKeys)} is set twice`);
     case 'MULTIPLE_DOCS':
       return fail('a file may hold one YAML document: remove this line');
     case 'BAD_DQ_ESCAPE':
@@ -45,9 +39,9 @@ export function yamlMistake(
   const bracket = /end with a ([\]}])/.exec(problem.message)?.[1];
   if (bracket !== undefined) return fail(`"${bracket}" is missing above this line`);
 
-  const separator = keyMistake(here);
+  const separator = keyMistake(here, knownKeys);
   if (separator !== undefined) return fail(separator);
-  const indented = wrongIndentation(lines, line, col);
+  const indented = wrongIndentation(lines, line, col, knownKeys);
   if (indented !== undefined) return indented;
   if (/^\s*(- )?[\w.$-]+:\s/.test(here) || /^\s*- /.test(here)) return fail(quoteIt);
   return fail('expected KEY: VALUE');
@@ -57,7 +51,7 @@ export function yamlMistake(
 const openQuote = /^((?:.*?[\s[{,])?)(["'])(?:(?!\2).)*$/;
 
 /** What is wrong between the key and the value of a line, if anything is. */
-export function keyMistake(line: string): string | undefined {
+export function keyMistake(line: string, knownKeys: ReadonlySet<string>): string | undefined {
   const [, key, sign] = /^[\s{[]*(?:- )?([\w.$-]+)(:(?=[^ \t\r\n])|\s*=)/.exec(line) ?? [];
   if (sign === undefined) return undefined;
   const name = key !== undefined && knownKeys.has(key) ? `"${key}:"` : 'the colon';
@@ -70,6 +64,7 @@ function wrongIndentation(
   lines: readonly string[],
   line: number,
   column: number,
+  knownKeys: ReadonlySet<string>,
 ): SourceSyntaxError | undefined {
   const here = lines[line - 1] ?? '';
   const hasColon = /:(\s|$)/.test(here.slice(column - 1));
@@ -94,6 +89,6 @@ function indentOf(line: string): number {
   return line.length - line.trimStart().length;
 }
 
-function quoted(key: string | undefined): string {
+function quoted(key: string | undefined, knownKeys: ReadonlySet<string>): string {
   return key !== undefined && knownKeys.has(key) ? `'${key}'` : 'this key';
 }

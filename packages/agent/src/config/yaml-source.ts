@@ -20,6 +20,12 @@ import {
 } from './source-tree.js';
 import { keyMistake, quoteIt, yamlMistake } from './yaml-mistakes.js';
 
+interface SourceOptions {
+  readonly isYaml: boolean;
+  /** The words that an error may quote. Any other text may be a secret. */
+  readonly knownKeys?: ReadonlySet<string>;
+}
+
 /**
  * Reads one YAML 1.2 document. Aliases, anchors and tags are errors, because most of them are texts without quotes, such as
  * `rpc_auth: *s3cret`. `%YAML 1.1`, where `on` is true and `010` is eight, is refused.
@@ -27,7 +33,10 @@ import { keyMistake, quoteIt, yamlMistake } from './yaml-mistakes.js';
  * JSON is YAML, but Serf accepts more in its files: the last of two equal keys counts, and what follows the first value is
  * ignored.
  */
-export function readSource(text: string, { isYaml }: { readonly isYaml: boolean }): SourceValue {
+export function readSource(
+  text: string,
+  { isYaml, knownKeys = new Set() }: SourceOptions,
+): SourceValue {
   const lines = new LineCounter();
   const document = parse(text, {
     lineCounter: lines,
@@ -41,7 +50,7 @@ export function readSource(text: string, { isYaml }: { readonly isYaml: boolean 
   const problem = document.errors.find(
     ({ code, pos }) => isYaml || code !== 'UNEXPECTED_TOKEN' || pos[0] < end,
   );
-  if (problem !== undefined) throw yamlMistake(text, lines, problem);
+  if (problem !== undefined) throw yamlMistake(text, lines, problem, knownKeys);
   const declared = document.directives?.yaml;
   if (declared?.explicit === true && declared.version !== '1.2') {
     throw new SourceSyntaxError(
@@ -60,9 +69,11 @@ export function readSource(text: string, { isYaml }: { readonly isYaml: boolean 
   }
   // A text alone is a line without a key, or a comment of another language.
   const first = isScalar(contents) ? text.slice(contents.range?.[0]) : '';
-  const mistake = first.startsWith('//') ? 'begin a comment with "#"' : keyMistake(first);
+  const mistake = first.startsWith('//')
+    ? 'begin a comment with "#"'
+    : keyMistake(first, knownKeys);
   if (mistake !== undefined) throw new SourceSyntaxError(mistake, { line: 1, column: 1 });
-  return new YamlReader(text, lines).value(contents, 0, 0);
+  return new YamlReader(text, lines, knownKeys).value(contents, 0, 0);
 }
 
 function parse(text: string, options: ParseOptions & DocumentOptions & SchemaOptions) {
@@ -78,10 +89,12 @@ function parse(text: string, options: ParseOptions & DocumentOptions & SchemaOpt
 class YamlReader {
   readonly #text: string;
   readonly #lines: LineCounter;
+  readonly #knownKeys: ReadonlySet<string>;
 
-  constructor(text: string, lines: LineCounter) {
+  constructor(text: string, lines: LineCounter, knownKeys: ReadonlySet<string>) {
     this.#text = text;
     this.#lines = lines;
+    this.#knownKeys = knownKeys;
   }
 
   /** `keyOffset` is the offset of the key, or of the list, that the value belongs to. */
@@ -135,7 +148,7 @@ class YamlReader {
     if (/^[^"'#]*:\s+#/.test(line)) {
       return `the value is missing: YAML reads "#" as the start of a comment; ${quoteIt}`;
     }
-    return keyMistake(line) ?? 'the value is missing: add it, or remove the key';
+    return keyMistake(line, this.#knownKeys) ?? 'the value is missing: add it, or remove the key';
   }
 
   /** Mistakes that YAML accepts as a text without quotes. */

@@ -1,10 +1,15 @@
 import { errorText, joinHostPort } from '@tserf/core/internal';
 import type { Agent } from '../node/agent.js';
 import type { Log } from '../system/log/log-record.js';
-import type { FoundHost } from './mdns/message.js';
 
 /** How many nodes are joined at once. Most of the others are members after that. */
 const joinedAtOnce = 3;
+
+/** The address at which an agent can be joined. */
+export interface FoundHost {
+  readonly host: string;
+  readonly port: number;
+}
 
 export interface HostJoinerParts {
   readonly join: (addresses: readonly string[], options: { replay: boolean }) => Promise<number>;

@@ -1,7 +1,7 @@
 import { ClusterError } from '@tserf/core';
 import { errorText, formatGoDuration, pause } from '@tserf/core/internal';
-import type { AgentConfig } from '../main/config/agent-config.js';
 import { type JoiningAgent, joinListed } from './providers/join-listed.js';
+import type { DiscoveryConfig } from './settings.js';
 
 export type RetryJoinEnd = 'joined' | 'gave up' | 'stopped';
 
@@ -17,7 +17,10 @@ const firstPauseMs = 1_000;
  */
 export async function retryJoin(
   agent: JoiningAgent,
-  config: Pick<AgentConfig, 'retryJoin' | 'retryIntervalMs' | 'retryMaxAttempts' | 'replayOnJoin'>,
+  config: Pick<
+    DiscoveryConfig,
+    'retryJoin' | 'retryIntervalMs' | 'retryMaxAttempts' | 'replayOnJoin'
+  >,
   signal: AbortSignal,
 ): Promise<RetryJoinEnd> {
   const { retryIntervalMs, retryMaxAttempts, replayOnJoin: replay } = config;

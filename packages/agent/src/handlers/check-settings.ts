@@ -1,13 +1,17 @@
 import { GoRegexError, memberSelector, servicesQuery } from '@tserf/core/internal';
 import { needsOperators } from '../auth/operators/check-settings.js';
+import type { OperatorSettings } from '../auth/operators/settings.js';
 import { badValue, type ConfigError, type Problems } from '../config/config-error.js';
 import { aboutKey } from '../config/issue-text.js';
-import type { SettingPath, Settings } from '../main/config/agent-config.js';
+import type { SettingPath } from '../config/setting.js';
 import { eventForms, keysWithoutEffect, parseEventPattern } from '../node/events/event-pattern.js';
 import type { PluginConfig } from '../plugins/load-plugin.js';
 import type { PluginShape } from '../plugins/plugin-shape.js';
 import { EventHandlerError, parseEventHandler } from './event-handler.js';
 import { type HandlerConfig, isPlugin } from './handler-config.js';
+import type { HandlersSettings } from './settings.js';
+
+type Settings = HandlersSettings & Pick<OperatorSettings, 'operators'>;
 
 /**
  * Checks the handlers and lets plugins check their options. With `isolatesPlugins`, each plugin is loaded in a thread of its own,

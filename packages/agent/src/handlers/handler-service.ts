@@ -9,16 +9,20 @@ import {
 import type { Payload } from '@tserf/core';
 import { servicesQuery } from '@tserf/core/internal';
 import type { Operators } from '@tserf/signing';
+import type { OperatorConfig } from '../auth/operators/settings.js';
 import { scriptTokens } from '../auth/script-tokens.js';
 import type { Agent } from '../node/agent.js';
 import type { Service } from '../node/service.js';
 import { dataFolder } from '../system/data-dir.js';
 import { collectServices } from './collect-services.js';
-import { Handlers, type HandlersConfig } from './handlers.js';
+import { Handlers } from './handlers.js';
 import { answerNodeQueries } from './node-report.js';
+import type { HandlersConfig } from './settings.js';
 
 /** Runs the handlers of an agent. */
-export async function startHandlers(agent: Agent): Promise<Service> {
+export async function startHandlers(
+  agent: Agent<HandlersConfig & OperatorConfig>,
+): Promise<Service> {
   const folder = dataFolder(agent.config);
   let operators: Operators | undefined;
   const tokenFor = scriptTokens(agent.access);
@@ -77,7 +81,7 @@ export async function startHandlers(agent: Agent): Promise<Service> {
   answerNodeQueries(agent);
   return {
     stop: () => handlers.stop(),
-    reload: configure,
+    reload: () => configure(agent.config),
     request: async (handler, payload) => bytesOf(await handlers.request(handler, payload)),
     reads: (handler) => handlers.reads(handler),
     handlers: () => handlers.states(),

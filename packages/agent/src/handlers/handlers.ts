@@ -2,7 +2,6 @@ import { setMaxListeners } from 'node:events';
 import type { HandlerRecord } from '@tserf/client';
 import type { ClusterEvent, Payload, QueryEvent } from '@tserf/core';
 import { memberMismatch, printable, within } from '@tserf/core/internal';
-import type { AgentConfig } from '../main/config/agent-config.js';
 import {
   eventText,
   isPluginQuery,
@@ -20,13 +19,8 @@ import { type HandlerConfig, handlerConfig, isPlugin } from './handler-config.js
 import { HandlerQueue, type QueueOptions, type RunHandler } from './handler-queue.js';
 import { OrderedHandlers, waitingLimit } from './ordered-handlers.js';
 import { type HandlerHost, type Script, ScriptRunner } from './script-runner.js';
+import type { HandlersConfig } from './settings.js';
 import { SignedEvents, unwrapEvent } from './signed-events.js';
-
-/** The part of the configuration that is about handlers. */
-export type HandlersConfig = Pick<
-  AgentConfig,
-  'eventHandlers' | 'eventHandlerTimeoutMs' | 'handlers'
->;
 
 /** What runs the events of a queue. */
 interface Runner {

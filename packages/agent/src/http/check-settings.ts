@@ -1,11 +1,16 @@
 import { isLoopback, parsePort, splitHostPort, textWithRemedy } from '@tserf/core/internal';
+import type { AccessSettings } from '../auth/settings.js';
 import { badValue, type Problems } from '../config/config-error.js';
-import type { Settings } from '../main/config/agent-config.js';
+import type { HttpSettings } from './settings.js';
 
 const usualPort = 7_380;
 
 /** Everybody who reaches the port can read what runs in the cluster. */
-export function* httpProblems({ http_addr: address, tokens, rpc_auth }: Settings): Problems {
+export function* httpProblems({
+  http_addr: address,
+  tokens,
+  rpc_auth,
+}: HttpSettings & AccessSettings): Problems {
   if (!address) return;
   try {
     const { host, port } = splitHostPort(address, usualPort);

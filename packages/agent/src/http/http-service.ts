@@ -17,13 +17,17 @@ import { dataFolder } from '../system/data-dir.js';
 import { AgentStartError } from '../system/start-error.js';
 import type { HttpHost, StartHttpApp } from './app.js';
 import { Connections } from './connections.js';
+import type { HttpConfig } from './settings.js';
 import type { Site } from './site.js';
 
 /** Browsers try both addresses for `localhost` and its subdomains, so another user must not get the second one. */
 const otherLoopback: Readonly<Record<string, string>> = { '127.0.0.1': '::1', '::1': '127.0.0.1' };
 
 /** Opens the HTTP listener and mounts the app. The code that answers is loaded by the first request. */
-export async function startHttp(agent: Agent, startApp?: StartHttpApp): Promise<Service> {
+export async function startHttp(
+  agent: Agent<HttpConfig>,
+  startApp?: StartHttpApp,
+): Promise<Service> {
   const { httpAddr } = agent.config;
   const server = createServer({ requestTimeout: 10_000, connectionsCheckingInterval: 10_000 });
   const connections = new Connections();

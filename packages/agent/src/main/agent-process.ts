@@ -1,26 +1,27 @@
 import { JoinError } from '@tserf/core';
 import { remedyOf, within } from '@tserf/core/internal';
 import { ConfigError } from '../config/config-error.js';
-import { mergeLayers, readLayers } from '../config/layers.js';
-import type { Layer } from '../config/origin.js';
+import { mergeLayers } from '../config/layers.js';
 import { joinListed } from '../discovery/providers/join-listed.js';
 import { hasEnded, retryJoin } from '../discovery/retry-join.js';
 import { isPlugin } from '../handlers/handler-config.js';
 import type { StartHttpApp } from '../http/app.js';
-import type { Agent } from '../node/agent.js';
 import { guardProcess } from '../plugins/process-guard.js';
 import { RpcListener } from '../rpc/rpc-listener.js';
 import { isAtLeast, type LogRecord } from '../system/log/log-record.js';
 import { AgentStartError } from '../system/start-error.js';
 import type { Syslog } from '../system/syslog/syslog.js';
+import type { SettingsLayer } from './config/agent-config.js';
 import { type AgentConfig, defaultConfig } from './config/agent-config.js';
 import type { AgentFlags } from './config/flags.js';
 import { handlersOf } from './config/make-config.js';
+import { readLayers } from './config/read-layers.js';
 import { type ConfigInUse, resolveLayers } from './config/resolve-config.js';
 import { bannerLines } from './console/banner.js';
 import { Console, type TextSink } from './console/console.js';
 import { removePidFile, writePidFile } from './pid-file.js';
 import { Reloader } from './reload/reloader.js';
+import type { Agent } from './services.js';
 import { type AgentSignal, type SignalQueue, signalWords } from './signals.js';
 import { startAgent } from './start-agent.js';
 
@@ -172,7 +173,7 @@ export class AgentProcess {
   }
 
   /** Prepares the process before the first plugin is loaded, because its module may already do harm. */
-  async #readLayers(): Promise<Layer[]> {
+  async #readLayers(): Promise<SettingsLayer[]> {
     const layers = await readLayers(this.#flags);
     const hasPlugins = handlersOf(layers).some(({ runs }) => isPlugin(runs));
     if (!this.#ownsProcess || !hasPlugins || this.#endGuard !== undefined) return layers;

@@ -1,7 +1,7 @@
 import type { StartHttpApp } from '../http/app.js';
 import { RpcListener } from '../rpc/rpc-listener.js';
+import { rpcSettings } from '../rpc/settings.js';
 import type { AgentFlags } from './config/flags.js';
-import { settings } from './config/settings.js';
 import type { TextSink } from './console/console.js';
 import { SignalQueue, type SignalSource } from './signals.js';
 
@@ -51,5 +51,5 @@ export async function runAgent(options: RunOptions): Promise<number> {
 /** Opens the RPC port at once, unless its address may stand in a configuration file. */
 function openEarly({ 'rpc-addr': address, configPaths = [] }: AgentFlags): RpcListener | undefined {
   if (address === undefined && configPaths.length > 0) return undefined;
-  return new RpcListener(address ?? settings.rpc_addr.default);
+  return new RpcListener(address ?? rpcSettings.rpc_addr.default);
 }

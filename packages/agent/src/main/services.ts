@@ -1,11 +1,16 @@
 import type { StartHttpApp } from '../http/app.js';
-import type { Agent } from '../node/agent.js';
+import type { Agent as NodeAgent } from '../node/agent.js';
 import { isProviderAddress } from '../node/provider-address.js';
 import type { Service } from '../node/service.js';
+import type { RpcListener } from '../rpc/rpc-listener.js';
 import type { AgentConfig } from './config/agent-config.js';
+
+/** A running agent. `startAgent` creates it. */
+export type Agent = NodeAgent<AgentConfig>;
 
 /** What the caller of `startAgent` contributes to the services. */
 interface ServiceParts {
+  readonly rpcListener: RpcListener;
   readonly httpApp: StartHttpApp | undefined;
 }
 
@@ -42,6 +47,9 @@ export const services: readonly ServiceEntry[] = [
   },
   {
     isEnabled: () => true,
-    load: async () => (await import('../rpc/rpc-server.js')).startRpc,
+    async load({ rpcListener }) {
+      const { startRpc } = await import('../rpc/rpc-server.js');
+      return (agent) => startRpc(agent, rpcListener);
+    },
   },
 ];

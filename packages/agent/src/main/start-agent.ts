@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import type { Logger } from '@tserf/core';
 import { KeyringFileError, readKeyringFile } from '@tserf/core/internal';
 import type { StartHttpApp } from '../http/app.js';
-import { Agent } from '../node/agent.js';
+import { Agent as NodeAgent } from '../node/agent.js';
 import { EventLoop } from '../node/events/event-loop.js';
 import { LocalTags } from '../node/tags/local-tags.js';
 import { TagsFileError } from '../node/tags/tags-file.js';
@@ -11,8 +11,8 @@ import { dataFolder } from '../system/data-dir.js';
 import { type Log, type LogRecord, logRecord } from '../system/log/log-record.js';
 import { LogRing } from '../system/log/log-ring.js';
 import { AgentStartError } from '../system/start-error.js';
-import { type AgentConfig, defaultConfig } from './config/agent-config.js';
-import { services } from './services.js';
+import { type AgentConfig, defaultConfig, reloadableOf } from './config/agent-config.js';
+import { type Agent, services } from './services.js';
 import { startCluster } from './start-cluster.js';
 
 /** The node's name, and all settings that differ from Serf's defaults. */
@@ -70,9 +70,20 @@ export async function startAgent(
         { onEvent: (event) => events.take(event), logger: engineLogger(log) },
       ),
       // The code of the services is loaded while the engine's thread starts.
-      ...services.filter(({ isEnabled }) => isEnabled(config)).map(({ load }) => load({ httpApp })),
+      ...services
+        .filter(({ isEnabled }) => isEnabled(config))
+        .map(({ load }) => load({ httpApp, rpcListener })),
     ]);
-    agent = new Agent({ config, logs, log, events, tags, cluster, rpcListener });
+    agent = new NodeAgent<AgentConfig>({
+      config,
+      reloadableOf,
+      logs,
+      log,
+      events,
+      tags,
+      cluster,
+      rpcListener,
+    });
     for (const start of starts) agent.addService(await start(agent));
     return agent;
   } catch (error) {

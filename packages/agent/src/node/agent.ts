@@ -19,21 +19,19 @@ import { unwrapPayload } from '@tserf/signing';
 import { Access } from '../auth/access.js';
 import { requestAction } from '../auth/actions.js';
 import type { Action } from '../auth/rights.js';
-import {
-  type AgentConfig,
-  type ReloadableConfig,
-  reloadableOf,
-} from '../main/config/agent-config.js';
+import type { AccessConfig } from '../auth/settings.js';
 import type { PluginGauge } from '../plugins/plugin-runner.js';
-import type { RpcListener } from '../rpc/rpc-listener.js';
 import type { Log } from '../system/log/log-record.js';
 import type { LogRing } from '../system/log/log-ring.js';
 import { limitedLog } from '../system/log/rare-log.js';
+import type { SystemConfig } from '../system/settings.js';
+import type { TelemetryConfig } from '../telemetry/settings.js';
 import { Telemetry } from '../telemetry/telemetry.js';
 import type { EventLoop } from './events/event-loop.js';
 import { eventText } from './events/event-pattern.js';
 import { isProviderAddress, maskSecrets } from './provider-address.js';
 import type { Service } from './service.js';
+import type { NodeConfig } from './settings.js';
 import type { LocalTags } from './tags/local-tags.js';
 
 /** Why an agent has ended: on request, or because its engine failed or lost its name to another member. */
@@ -41,21 +39,34 @@ export type AgentEnd =
   | { readonly type: 'shutdown' }
   | { readonly type: 'failed'; readonly error: Error };
 
-export interface AgentParts {
-  readonly config: AgentConfig;
+/** The settings of the node itself, and of the features that it is built on. */
+type BaseConfig = NodeConfig & AccessConfig & TelemetryConfig & SystemConfig;
+
+/** The RPC port, which is opened before the agent exists and closed with it. */
+interface RpcPort {
+  readonly address: { readonly host: string; readonly port: number };
+  close(): Promise<void>;
+}
+
+export interface AgentParts<Config> {
+  readonly config: BaseConfig & Config;
+  /** Picks the fields that may change while the agent runs. */
+  readonly reloadableOf: (config: object) => object;
   readonly logs: LogRing;
   readonly log: Log;
   readonly events: EventLoop;
   readonly tags: LocalTags;
   readonly cluster: Cluster;
-  readonly rpcListener: RpcListener;
+  readonly rpcListener: RpcPort;
 }
 
 /**
  * A running agent: one node of the cluster, with the operations that RPC clients, services and the command line call.
  * Each operation writes the log lines that Serf writes. `startAgent` creates it.
+ *
+ * `Config` is the further settings that its user reads: the RPC server takes an `Agent<RpcConfig>`.
  */
-export class Agent {
+export class Agent<Config = unknown> {
   /** The latest log records, for monitors. */
   readonly logs: LogRing;
   /** Writes a log record. `text` begins with its component: `agent: …`. */
@@ -63,11 +74,11 @@ export class Agent {
   readonly telemetry: Telemetry;
   /** The rights of clients. The methods of the agent do not check them: the service that takes a request does. */
   readonly access: Access;
-  /** The RPC port. The RPC service takes its clients from here. */
-  readonly rpcListener: RpcListener;
   /** Resolves when the agent has ended, for whatever reason. */
   readonly closed: Promise<AgentEnd>;
-  #config: AgentConfig;
+  #config: BaseConfig & Config;
+  readonly #reloadableOf: (config: object) => object;
+  readonly #rpcListener: RpcPort;
   readonly #cluster: Cluster;
   readonly #tags: LocalTags;
   readonly #events: EventLoop;
@@ -81,12 +92,14 @@ export class Agent {
   readonly #leaving = new AbortController();
   #shutdown: Promise<void> | undefined;
 
-  constructor({ config, logs, log, events, tags, cluster, rpcListener }: AgentParts) {
+  constructor(parts: AgentParts<Config>) {
+    const { config, logs, log, events, tags, cluster, rpcListener } = parts;
     this.#config = config;
+    this.#reloadableOf = parts.reloadableOf;
     this.access = new Access(config);
     this.logs = logs;
     this.log = log;
-    this.rpcListener = rpcListener;
+    this.#rpcListener = rpcListener;
     this.#events = events;
     this.#tags = tags;
     this.#cluster = cluster;
@@ -100,13 +113,13 @@ export class Agent {
   }
 
   /** The settings in use, including what a reload has changed. */
-  get config(): AgentConfig {
+  get config(): BaseConfig & Config {
     return this.#config;
   }
 
   /** Where RPC listens. The port is the real one, also when 0 was configured. */
   get rpcAddress(): { readonly host: string; readonly port: number } {
-    return this.rpcListener.address;
+    return this.#rpcListener.address;
   }
 
   /** Where gossip listens. The port is the real one, also when 0 was configured. */
@@ -232,11 +245,11 @@ export class Agent {
    * Applies those settings of a new configuration that can change while the agent runs. Tags that were set at run time
    * stay. Rejects when the new tags cannot be set; all other settings are applied in this case, too.
    */
-  async reload(config: ReloadableConfig): Promise<void> {
+  async reload(config: BaseConfig & Config): Promise<void> {
     const before = this.#config;
-    this.#config = { ...before, ...reloadableOf(config) };
+    this.#config = { ...before, ...this.#reloadableOf(config) };
     this.access.configure(this.#config);
-    await Promise.all(this.#services.map((service) => service.reload?.(config)));
+    await Promise.all(this.#services.map((service) => service.reload?.()));
     try {
       await this.#tags.reload(before.tags, config.tags, (changes) =>
         this.#cluster.updateTags(changes),
@@ -327,7 +340,7 @@ export class Agent {
     this.#events.stop();
     await Promise.all([
       ...this.#services.map((service) => service.stop()),
-      this.rpcListener.close(),
+      this.#rpcListener.close(),
       this.#cluster.shutdown(),
     ]);
     this.access.revokeIssued();

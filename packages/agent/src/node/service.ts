@@ -1,13 +1,12 @@
 import type { HandlerRecord, Stats } from '@tserf/client';
-import type { ReloadableConfig } from '../main/config/agent-config.js';
 import type { PluginGauge } from '../plugins/plugin-runner.js';
 
 /** Something that an agent runs beside its cluster node, such as the RPC server. */
 export interface Service {
   /** Called when the agent ends. Must be safe to call twice. */
   stop(): void | Promise<void>;
-  /** Called with the new settings when the agent reloads its configuration. */
-  reload?(config: ReloadableConfig): Promise<void>;
+  /** Called when the agent has reloaded its configuration. */
+  reload?(): Promise<void>;
   /** Hands a request of an RPC client to the handler of this name. */
   request?(handler: string, payload: Uint8Array | undefined): Promise<Uint8Array | undefined>;
   /** The types of requests that only read, for the handler of this name. */

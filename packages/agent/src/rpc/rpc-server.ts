@@ -10,6 +10,7 @@ import { AgentStartError } from '../system/start-error.js';
 import { RpcConnection } from './rpc-connection.js';
 import type { RpcListener } from './rpc-listener.js';
 import { RpcSocket } from './rpc-socket.js';
+import type { RpcConfig } from './settings.js';
 
 export interface RpcServerOptions {
   /** Called for each client and for each command. */
@@ -30,8 +31,11 @@ const guestLogLimit = 300;
 const closeTimeoutMs = 1_000;
 
 /** Starts the RPC service of an agent on its port and its socket. */
-export async function startRpc(agent: Agent): Promise<RpcServer> {
-  const { access, rpcListener, telemetry } = agent;
+export async function startRpc(
+  agent: Agent<RpcConfig>,
+  rpcListener: RpcListener,
+): Promise<RpcServer> {
+  const { access, telemetry } = agent;
   const server = new RpcServer(rpcListener, agent, {
     count: (what) => telemetry.metrics.add(`agent.ipc.${what}`),
   });
@@ -58,7 +62,7 @@ export class RpcServer {
   /** Resolves when clients are served. Rejects when the port or the configured socket cannot be opened. */
   readonly ready: Promise<void>;
   readonly #listener: RpcListener;
-  readonly #host: Agent;
+  readonly #host: Agent<RpcConfig>;
   readonly #options: RpcServerOptions;
   readonly #connections = new Map<Socket, RpcConnection>();
   readonly #budget = new Budget();
@@ -66,7 +70,7 @@ export class RpcServer {
   #socket: Promise<RpcSocket | undefined> | undefined;
   #stopWatching = () => {};
 
-  constructor(listener: RpcListener, host: Agent, options: RpcServerOptions = {}) {
+  constructor(listener: RpcListener, host: Agent<RpcConfig>, options: RpcServerOptions = {}) {
     this.#listener = listener;
     this.#host = host;
     this.#options = options;

@@ -1,9 +1,12 @@
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import type { AgentConfig } from '../main/config/agent-config.js';
+import type { SystemConfig } from './settings.js';
 
 /** Where the agent, or one of its handlers, keeps what must survive a restart. It may not exist yet. */
-export function dataFolder({ dataDir, node }: AgentConfig, handler = ''): string {
+export function dataFolder(
+  { dataDir, node }: Pick<SystemConfig, 'dataDir'> & { readonly node: string },
+  handler = '',
+): string {
   return join(dataDir ?? defaultDataDir(process.env), folderName(node), folderName(handler));
 }
 

@@ -1,17 +1,17 @@
 import { hostname } from 'node:os';
 import { after, type Metric, Metrics, type Timer } from '@tserf/core/internal';
-import type { AgentConfig } from '../main/config/agent-config.js';
 import { RareLog } from '../system/log/rare-log.js';
 import { agentMetrics, measureRuntime } from './agent-metrics.js';
 import { MetricLines, metricText } from './metric-lines.js';
 import { MetricsSink } from './metrics-sink.js';
+import type { TelemetryConfig } from './settings.js';
 import { dialTcp, dialUdp } from './wire.js';
 
 /** How often metrics are sent. */
 const sendMs = 1_000;
 
 export interface TelemetryParts {
-  readonly config: Pick<AgentConfig, 'statsdAddr' | 'statsiteAddr'>;
+  readonly config: TelemetryConfig;
   /** Reads the metrics of the engine. */
   readonly readEngine: () => Promise<readonly Metric[]>;
   readonly log: ConstructorParameters<typeof RareLog>[0];

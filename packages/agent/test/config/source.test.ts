@@ -2,9 +2,10 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { SourceSyntaxError, type SourceValue } from '../../src/config/source-tree.js';
 import { readSource } from '../../src/config/yaml-source.js';
+import { knownKeys } from '../../src/main/config/decode-settings.js';
 
-const readJson = (text: string) => readSource(text, { isYaml: false });
-const readYaml = (text: string) => readSource(text, { isYaml: true });
+const readJson = (text: string) => readSource(text, { isYaml: false, knownKeys });
+const readYaml = (text: string) => readSource(text, { isYaml: true, knownKeys });
 
 /** The value without its places. */
 function plain(value: SourceValue): unknown {

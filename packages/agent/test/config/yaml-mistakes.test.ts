@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { readSource } from '../../src/config/yaml-source.js';
-import { decodeSettings } from '../../src/main/config/decode-settings.js';
+import { decodeSettings, knownKeys } from '../../src/main/config/decode-settings.js';
 
-const readJson = (text: string) => readSource(text, { isYaml: false });
-const readYaml = (text: string) => readSource(text, { isYaml: true });
+const readJson = (text: string) => readSource(text, { isYaml: false, knownKeys });
+const readYaml = (text: string) => readSource(text, { isYaml: true, knownKeys });
 
 /** The first problem, with its place in front. */
 function problemOf(text: string): string {

@@ -5,8 +5,8 @@ import type { Tags } from '@tserf/core';
 import { vi } from 'vitest';
 import { handlerConfig } from '../../src/handlers/handler-config.js';
 import { handlerSchema } from '../../src/handlers/handler-schema.js';
+import type { Agent } from '../../src/main/services.js';
 import { startAgent } from '../../src/main/start-agent.js';
-import type { Agent } from '../../src/node/agent.js';
 import { eventually } from '../running.js';
 
 /** Agents with handlers in one cluster, and a folder for what their scripts write. */

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { Client } from '@tserf/client';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { handlerConfig } from '../../src/handlers/handler-config.js';
+import type { Agent } from '../../src/main/services.js';
 import { startAgent } from '../../src/main/start-agent.js';
-import type { Agent } from '../../src/node/agent.js';
 
 vi.setConfig({ testTimeout: 60_000 });
 

@@ -16,7 +16,7 @@ import {
 } from '@tserf/core';
 import { Access } from '../../src/auth/access.js';
 import { defaultConfig } from '../../src/main/config/agent-config.js';
-import type { Agent } from '../../src/node/agent.js';
+import type { Agent } from '../../src/main/services.js';
 import { RpcListener } from '../../src/rpc/rpc-listener.js';
 import { RpcServer, type RpcServerOptions } from '../../src/rpc/rpc-server.js';
 import { logRecord } from '../../src/system/log/log-record.js';

@@ -1,15 +1,21 @@
 import { errorText } from '@tserf/core/internal';
 import { badValue, type ConfigError } from '../../config/config-error.js';
-import type { Settings } from '../../main/config/agent-config.js';
+import type { OperatorSettings } from './settings.js';
 
 export const needsOperators =
   "needs the setting 'operators', a file with the SSH keys of the people who may sign commands ('tserf init' writes one)";
 
 export const needsClusterName = 'needs a name for this cluster';
 
+/** The operators' own settings, and those that depend on them. */
+interface CheckedSettings extends OperatorSettings {
+  readonly cluster?: string | undefined;
+  readonly handlers?: readonly { readonly signed?: boolean | undefined }[] | undefined;
+}
+
 /** With `isElsewhere`, the files are on another machine and are not read. */
 export async function* operatorProblems(
-  settings: Settings,
+  settings: CheckedSettings,
   isElsewhere: boolean,
 ): AsyncGenerator<ConfigError> {
   const { operators, revoked_keys: revokedKeys, handlers = [] } = settings;
@@ -36,7 +42,7 @@ export async function* operatorProblems(
 }
 
 /** Mistakes in the operators file that leave its other lines valid. `operatorProblems` reports a file that cannot be used. */
-export async function operatorWarnings({ operators }: Settings): Promise<string[]> {
+export async function operatorWarnings({ operators }: OperatorSettings): Promise<string[]> {
   if (!operators) return [];
   const { parseTrust, readTrustFiles, roleMistakes } = await import('@tserf/signing');
   try {

@@ -7,7 +7,6 @@ import {
   readTrustFiles,
   type SigningPolicy,
 } from '@tserf/signing';
-import type { AgentConfig } from '../../main/config/agent-config.js';
 import type { Agent } from '../../node/agent.js';
 import { createDir } from '../../system/create-dir.js';
 import { AgentStartError } from '../../system/start-error.js';
@@ -15,13 +14,17 @@ import { Syslog } from '../../system/syslog/syslog.js';
 import { AuditLog } from './audit-log.js';
 import { auditResponder } from './audit-page.js';
 import { ReplayLog } from './replay-log.js';
+import type { OperatorConfig } from './settings.js';
 
 /**
  * Lets an agent check signed commands. It keeps what it must remember in `folder`.
  *
  * @throws {AgentStartError} when the folder cannot be used
  */
-export async function openOperators(agent: Agent, folder: string): Promise<Operators> {
+export async function openOperators(
+  agent: Agent<OperatorConfig>,
+  folder: string,
+): Promise<Operators> {
   const { log, config } = agent;
   const used = await openReplayLog(folder);
   // Containers often have no syslog daemon. The file has the same records.
@@ -54,7 +57,7 @@ async function openReplayLog(folder: string): Promise<ReplayLog> {
   }
 }
 
-function policyOf(config: AgentConfig): SigningPolicy {
+function policyOf(config: OperatorConfig & { readonly cluster: string }): SigningPolicy {
   const { operators = '', revokedKeys, trustDomain, cluster, signatures } = config;
   const files = { operators: resolve(operators), revokedKeys: revokedKeys && resolve(revokedKeys) };
   return { cluster: trustDomain || cluster || '', signatures, files };

@@ -1,8 +1,8 @@
 import { badStart, badValue, type Problems } from '../../config/config-error.js';
-import type { Settings } from '../../main/config/agent-config.js';
+import type { DiscoverySettings } from '../settings.js';
 import { DiscoveryError, serviceName } from './service.js';
 
-export function* discoveryProblems(settings: Settings): Problems {
+export function* discoveryProblems(settings: DiscoverySettings): Problems {
   const { discover: cluster } = settings;
   if (settings['mdns.interface'] && !cluster) {
     const reason = 'mDNS interface specified without enabling mDNS discovery';

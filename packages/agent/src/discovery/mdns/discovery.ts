@@ -1,11 +1,17 @@
 import { hostname, networkInterfaces } from 'node:os';
 import { pause } from '@tserf/core/internal';
-import type { AgentConfig } from '../../main/config/agent-config.js';
 import type { Agent } from '../../node/agent.js';
+import type { NodeConfig } from '../../node/settings.js';
 import { RareLog } from '../../system/log/rare-log.js';
 import { AgentStartError } from '../../system/start-error.js';
-import { HostJoiner, type HostJoinerParts, isSame, joinerParts } from '../host-joiner.js';
-import type { FoundHost } from './message.js';
+import {
+  type FoundHost,
+  HostJoiner,
+  type HostJoinerParts,
+  isSame,
+  joinerParts,
+} from '../host-joiner.js';
+import type { DiscoveryConfig } from '../settings.js';
 import { families } from './multicast.js';
 import { poll } from './poll.js';
 import { startResponder } from './responder.js';
@@ -17,13 +23,13 @@ const pollIntervalMs = 60_000;
 const lonelyPollIntervalMs = 25_000;
 
 export interface DiscoveryParts extends Pick<HostJoinerParts, 'join' | 'alive' | 'log'> {
-  readonly config: AgentConfig;
+  readonly config: DiscoveryConfig & Pick<NodeConfig, 'node' | 'bind'>;
   /** The address that this node advertises. */
   readonly self: FoundHost;
 }
 
 /** Starts the discovery service of an agent. It ends when the node leaves the cluster. */
-export async function startDiscovery(agent: Agent): Promise<{ stop(): void }> {
+export async function startDiscovery(agent: Agent<DiscoveryConfig>): Promise<{ stop(): void }> {
   const { address: host, port } = agent.local;
   try {
     const discovery = await discover({

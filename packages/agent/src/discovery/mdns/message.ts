@@ -6,6 +6,7 @@ import {
   type Packet,
   type Question,
 } from 'dns-packet';
+import type { FoundHost } from '../host-joiner.js';
 import { isSameName } from './service.js';
 
 /** The limit of RFC 6762 §17. */
@@ -20,12 +21,6 @@ export interface Query {
   /** Whether the unicast bit is set. */
   readonly wantsUnicast: boolean;
   readonly questions: readonly Question[];
-}
-
-/** The address at which an agent can be joined. */
-export interface FoundHost {
-  readonly host: string;
-  readonly port: number;
 }
 
 /** Reads a query. Returns undefined for anything else. */

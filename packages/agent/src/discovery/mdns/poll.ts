@@ -1,6 +1,7 @@
 import type { Socket } from 'node:dgram';
 import { after, pause, type Timer } from '@tserf/core/internal';
-import { type FoundHost, queryFor, readFoundHosts } from './message.js';
+import type { FoundHost } from '../host-joiner.js';
+import { queryFor, readFoundHosts } from './message.js';
 import { type Family, LocalLinks, queryGroup } from './multicast.js';
 
 /** How long to wait for answers to a query, and how long after the last new one (protocol/agent §9). */

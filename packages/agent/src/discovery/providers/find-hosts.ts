@@ -1,7 +1,7 @@
 import { networkInterfaces } from 'node:os';
 import { canonicalIp, parseJoinAddress } from '@tserf/core/internal';
 import type { Agent } from '../../node/agent.js';
-import type { FoundHost } from '../mdns/message.js';
+import type { FoundHost } from '../host-joiner.js';
 import { findAddresses } from './find-addresses.js';
 
 /** How many of the found hosts are contacted. They know the others. */

@@ -4,6 +4,7 @@ import { isProviderAddress, ProviderError } from '../../node/provider-address.js
 import type { Service } from '../../node/service.js';
 import { RareLog } from '../../system/log/rare-log.js';
 import { HostJoiner, joinerParts } from '../host-joiner.js';
+import type { DiscoveryConfig } from '../settings.js';
 import { findHosts, someOf } from './find-hosts.js';
 
 /** Not more often: clouds limit requests. */
@@ -16,12 +17,12 @@ const searchersPerRound = 2;
  * Asks the providers of `start_join` and `retry_join` again and again, and joins what is no member yet. So a cluster becomes one
  * again when its parts have lost each other, even if all have new addresses.
  */
-export function startSearch(agent: Agent): Service {
+export function startSearch(agent: Agent<DiscoveryConfig>): Service {
   void search(agent);
   return { stop: () => undefined };
 }
 
-async function search(agent: Agent): Promise<void> {
+async function search(agent: Agent<DiscoveryConfig>): Promise<void> {
   const { leaving: signal, config } = agent;
   const { startJoin, retryJoin, reconnectIntervalMs } = config;
   const providers = [...new Set([...startJoin, ...retryJoin])].filter(isProviderAddress);

@@ -4,12 +4,13 @@ import { needsClusterName, needsOperators } from '../../auth/operators/check-set
 import type { ConfigError } from '../../config/config-error.js';
 import { draftPrefix, type ReadFile, readConfigFiles } from '../../config/config-files.js';
 import { mergeLayers, originOf } from '../../config/layers.js';
-import type { Layer } from '../../config/origin.js';
 import { type Origin, originText } from '../../config/origin.js';
+import type { Settings, SettingsLayer } from './agent-config.js';
 import { addressProblems, hostProblems } from './check-host.js';
 import { type CheckOptions, settingsProblems, warningsOf } from './check-settings.js';
 import { exposedSecrets } from './exposed-secrets.js';
 import { joinLists } from './make-config.js';
+import { agentFormat } from './read-layers.js';
 
 /** The result for one file. */
 export interface FileReport {
@@ -33,8 +34,8 @@ export async function checkConfigFiles(
   }: Pick<CheckOptions, 'isElsewhere'> & { newFile?: string | undefined } = {},
 ): Promise<FileReport[]> {
   const reports: FileReport[] = [];
-  const layers: Layer[] = [];
-  const present = await readConfigFiles(paths);
+  const layers: SettingsLayer[] = [];
+  const present = await readConfigFiles(paths, agentFormat);
   const files = newFile ? await withFile(present, newFile) : present;
   // Another file may have these settings. The check of all files together decides.
   const isOwn = (problem: string) =>
@@ -58,18 +59,21 @@ export async function checkConfigFiles(
 }
 
 /** Puts a file where its name belongs, in place of one with the same name. A draft has the name of its target. */
-async function withFile(files: readonly ReadFile[], path: string): Promise<ReadFile[]> {
+async function withFile(
+  files: readonly ReadFile<Settings>[],
+  path: string,
+): Promise<ReadFile<Settings>[]> {
   const name = basename(path).replace(draftPrefix, '');
   return [
     ...files.filter(({ file }) => byCodePoint(basename(file), name) < 0),
-    ...(await readConfigFiles([path])),
+    ...(await readConfigFiles([path], agentFormat)),
     ...files.filter(({ file }) => byCodePoint(basename(file), name) > 0),
   ];
 }
 
 /** All problems of the merged layers, each with its place in front, as compilers print them. */
 async function problemsOf(
-  layers: readonly Layer[],
+  layers: readonly SettingsLayer[],
   { isElsewhere = false }: CheckOptions,
 ): Promise<string[]> {
   const settings = mergeLayers(layers);

@@ -14,18 +14,13 @@ import {
   textWithRemedy,
 } from '@tserf/core/internal';
 import { ConfigError } from '../../config/config-error.js';
+import type { SettingPath } from '../../config/setting.js';
 import { scriptProblem } from '../../handlers/script-problem.js';
 import { isProviderAddress } from '../../node/provider-address.js';
 import { readTagsFile } from '../../node/tags/tags-file.js';
 import { Syslog } from '../../system/syslog/syslog.js';
 import { interfaceProblems, resolveAddresses, resolving } from './addresses.js';
-import {
-  defaultConfig,
-  type SettingKey,
-  type SettingPath,
-  type Settings,
-  settingRows,
-} from './agent-config.js';
+import { defaultConfig, type SettingKey, type Settings, settingRows } from './agent-config.js';
 import { instanceLayer } from './instance-layer.js';
 
 /*

@@ -9,7 +9,6 @@ import { accessProblems } from '../../auth/check-settings.js';
 import { operatorProblems, operatorWarnings } from '../../auth/operators/check-settings.js';
 import { badStart, badValue, type ConfigError, type Problems } from '../../config/config-error.js';
 import { mergeLayers } from '../../config/layers.js';
-import type { Layer } from '../../config/origin.js';
 import { discoveryProblems } from '../../discovery/mdns/check-settings.js';
 import { handlerProblems, repeatedPlugin } from '../../handlers/check-settings.js';
 import { httpProblems } from '../../http/check-settings.js';
@@ -17,6 +16,7 @@ import { secretKeysIn } from '../../node/provider-address.js';
 import { tagProblems } from '../../node/tags/check-settings.js';
 import { syslogProblems } from '../../system/syslog/check-settings.js';
 import { interfaceProblems } from './addresses.js';
+import type { SettingsLayer } from './agent-config.js';
 import { defaultConfig, type SettingKey, type Settings, settingRows } from './agent-config.js';
 import { handlersOf } from './make-config.js';
 
@@ -32,7 +32,7 @@ export interface CheckOptions {
  * Each feature checks its own settings: a new check belongs into its `check-settings.ts`.
  */
 export async function* settingsProblems(
-  layers: readonly Layer[],
+  layers: readonly SettingsLayer[],
   { isElsewhere = false, isolatesPlugins = false }: CheckOptions = {},
 ): AsyncGenerator<ConfigError> {
   const settings = mergeLayers(layers);
@@ -131,8 +131,8 @@ function* limitProblems(settings: Settings): Problems {
  * tserf's own).
  */
 export async function warningsOf(
-  layers: readonly Layer[],
-  { ofFlags, isElsewhere }: { readonly ofFlags?: Layer | undefined } & CheckOptions,
+  layers: readonly SettingsLayer[],
+  { ofFlags, isElsewhere }: { readonly ofFlags?: SettingsLayer | undefined } & CheckOptions,
 ): Promise<string[]> {
   const settings = mergeLayers(layers);
   const { role, retry_interval: retry, broadcast_timeout: broadcast } = settings;

@@ -1,24 +1,33 @@
 import type { z } from 'zod';
 import { tokenSchema } from '../../auth/token-schema.js';
-import { describeIssue, nameOf, type Problem } from '../../config/describe-issue.js';
+import type { Decoded } from '../../config/config-files.js';
+import { describeIssue, type IssueContext, nameOf } from '../../config/describe-issue.js';
+import type { SettingPath } from '../../config/setting.js';
+import { isUnset } from '../../config/setting.js';
 import {
   childOf,
   type Position,
+  type Problem,
   type SourceEntry,
   type SourceValue,
 } from '../../config/source-tree.js';
+import { readSource } from '../../config/yaml-source.js';
 import { handlerSchema } from '../../handlers/handler-schema.js';
-import { type SettingPath, type Settings, settingRows } from './agent-config.js';
+import { type Settings, settingRows, settingsByKey } from './agent-config.js';
+import { nearestKey } from './nearest-key.js';
 import { fileKeys, fileSchema, isVerbatim } from './settings-schema.js';
 
-export type { Problem };
+export const knownKeys: ReadonlySet<string> = new Set([
+  ...settingRows.flatMap(([key]) => key.split('.')),
+  ...Object.keys(handlerSchema.shape),
+]);
 
-export interface Decoded {
-  /** The settings whose values have the right types. */
-  readonly settings: Settings;
-  /** Finds the place of a value, or of the value that contains it. */
-  readonly placeOf: (path: SettingPath) => Position;
-  readonly problems: readonly Problem[];
+/** @throws {SourceSyntaxError} */
+export function decodeFile(
+  text: string,
+  { isYaml }: { readonly isYaml: boolean },
+): Decoded<Settings> {
+  return decodeSettings(readSource(text, { isYaml, knownKeys }), { isYaml });
 }
 
 /**
@@ -28,7 +37,7 @@ export interface Decoded {
 export function decodeSettings(
   source: SourceValue,
   { isYaml }: { readonly isYaml: boolean },
-): Decoded {
+): Decoded<Settings> {
   if (source.type !== 'map') {
     const text = `the file must contain an object, got ${nameOf(source)}`;
     const isEmpty = source.type === 'scalar' && source.value === null;
@@ -40,7 +49,14 @@ export function decodeSettings(
   const file = plainOf(root, isYaml, []) as object;
   const { data, error } = fileSchema.safeParse(file);
   const issues = error?.issues ?? [];
-  const problems = issues.flatMap((issue) => describeIssue(issue, { root, isYaml, keysAt }));
+  const context: IssueContext = {
+    root,
+    isYaml,
+    keysAt,
+    hintFor,
+    settingOf: (key) => settingsByKey.get(key),
+  };
+  const problems = issues.flatMap((issue) => describeIssue(issue, context));
   problems.push(...forbiddenTags(childOf(root, 'tags')?.value));
   return {
     settings: flat(data ?? fileSchema.parse(withoutMistakes(file, issues))),
@@ -62,11 +78,11 @@ function withoutMistakes(file: object, issues: readonly z.core.$ZodIssue[]): obj
 /** Settings by their keys in the table: `{ mdns: { interface: 'lo' } }` becomes `{ 'mdns.interface': 'lo' }`. */
 function flat(file: object): Settings {
   return Object.fromEntries(
-    settingRows.flatMap(([key]) => {
+    settingRows.flatMap(([key, setting]) => {
       let value: unknown = file;
       for (const step of key.split('.'))
         value = (value as Record<string, unknown> | undefined)?.[step];
-      return value === undefined ? [] : [[key, value]];
+      return isUnset(setting, value) ? [] : [[key, value]];
     }),
   );
 }
@@ -115,6 +131,13 @@ function keysAt(path: readonly (string | number)[]): readonly string[] {
   if (key === 'tokens') return Object.keys(tokenSchema.shape);
   if (key !== 'handlers') return fileKeys.get(String(key)) ?? [];
   return inner === 'retry' ? ['attempts', 'delay', 'max_delay'] : Object.keys(handlerSchema.shape);
+}
+
+function hintFor(path: readonly (string | number)[], parent: SourceValue | undefined): string {
+  const meant = nearestKey(String(path.at(-1)), keysAt(path.slice(0, -1)));
+  if (meant !== undefined) return `, did you mean '${meant}'?`;
+  const isOfPlugin = path[0] === 'handlers' && path.length === 3 && childOf(parent, 'use');
+  return isOfPlugin ? " (options of a plugin belong under 'with')" : '';
 }
 
 function placeIn(root: SourceValue, path: SettingPath): Position {

@@ -21,7 +21,11 @@ export function effectiveSettings(config: AgentConfig): ReadonlyMap<SettingKey, 
   for (const [key, { field, type }] of settingRows) {
     // Without `discover`, an agent refuses an interface for mDNS.
     if (key === 'mdns.interface' && config.discover === '') continue;
-    if (field !== undefined) effective.set(key, fileValue(type, values[field]));
+    if (field !== undefined)
+      effective.set(
+        key,
+        key === 'handlers' ? config.handlers.map(handlerEntry) : fileValue(type, values[field]),
+      );
   }
   return effective;
 }
@@ -29,7 +33,6 @@ export function effectiveSettings(config: AgentConfig): ReadonlyMap<SettingKey, 
 function fileValue(type: Setting['type'], value: unknown): SettingValue {
   if (value === undefined) return '';
   if (type === 'duration') return formatGoDuration(value as number);
-  if (type === 'handlers') return (value as readonly HandlerConfig[]).map(handlerEntry);
   if (type !== 'address') return value as SettingValue;
   const { host, port } = value as AgentConfig['bind'];
   return joinHostPort(host, port);

@@ -1,6 +1,6 @@
 import { DurationError, parseGoDuration } from '@tserf/core/internal';
 import { ConfigError } from '../../config/config-error.js';
-import { flagOf } from '../../config/setting.js';
+import { flagOf, isUnset } from '../../config/setting.js';
 import type { SettingKey, Settings } from './agent-config.js';
 import { settingRows } from './agent-config.js';
 import type { settings } from './settings.js';
@@ -43,7 +43,7 @@ export function settingsOfFlags(flags: AgentFlags): Settings {
     settingRows.flatMap(([key, setting]) => {
       const flag = flagOf(setting);
       const value = flag === undefined ? undefined : given[flag];
-      if (flag === undefined || value === undefined) return [];
+      if (flag === undefined || isUnset(setting, value)) return [];
       return [[key, settingValue(flag, setting.type, value)]];
     }),
   );

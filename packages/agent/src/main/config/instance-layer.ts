@@ -1,8 +1,8 @@
 import { joinHostPort, readMetadata, splitHostPort } from '@tserf/core/internal';
 import { ConfigError } from '../../config/config-error.js';
-import type { Layer } from '../../config/origin.js';
+import type { SettingPath } from '../../config/setting.js';
 import { reasonWithRemedy } from '../../discovery/providers/tools.js';
-import type { SettingPath, Settings } from './agent-config.js';
+import type { Settings, SettingsLayer } from './agent-config.js';
 
 /**
  * What the settings `ec2.…` take from the metadata of this instance, as the values of `node_name`, `advertise` and `tags`.
@@ -10,7 +10,7 @@ import type { SettingPath, Settings } from './agent-config.js';
  *
  * @throws {ConfigError}
  */
-export async function instanceLayer(settings: Settings): Promise<Layer | undefined> {
+export async function instanceLayer(settings: Settings): Promise<SettingsLayer | undefined> {
   const { 'ec2.node_name': name, 'ec2.advertise': address, 'ec2.tags': tags = {} } = settings;
   const tagEntries = Object.entries(tags);
   if (!name && !address && tagEntries.length === 0) return undefined;

@@ -2,7 +2,7 @@ import { hostname } from 'node:os';
 import { dirname, resolve } from 'node:path';
 import { ConfigError } from '../../config/config-error.js';
 import { mergeLayers, originOf } from '../../config/layers.js';
-import type { Layer } from '../../config/origin.js';
+import type { SettingPath } from '../../config/setting.js';
 import { type HandlerConfig, handlerConfig } from '../../handlers/handler-config.js';
 import {
   formatProviderAddress,
@@ -12,11 +12,12 @@ import {
   parseProviderAddress,
 } from '../../node/provider-address.js';
 import { configuredTags } from '../../node/tags/check-settings.js';
-import { type AgentConfig, defaultConfig, type SettingPath, settingRows } from './agent-config.js';
+import type { SettingsLayer } from './agent-config.js';
+import { type AgentConfig, defaultConfig, settingRows } from './agent-config.js';
 
 /** Makes a configuration of checked settings, with Serf's defaults for what is absent (protocol/agent §3). */
 export function configOf(
-  layers: readonly Layer[],
+  layers: readonly SettingsLayer[],
   { bind, advertise }: Pick<AgentConfig, 'bind' | 'advertise'>,
 ): AgentConfig {
   const settings = mergeLayers(layers);
@@ -42,14 +43,14 @@ export function configOf(
 }
 
 /** The entries of `handlers:`. Plugins are looked up from the folder of the file that names them. */
-export function handlersOf(layers: readonly Layer[]): HandlerConfig[] {
+export function handlersOf(layers: readonly SettingsLayer[]): HandlerConfig[] {
   return (mergeLayers(layers).handlers ?? []).map((handler, index) =>
     handlerConfig(handler, folderOf(['handlers', String(index)], layers)),
   );
 }
 
 /** The folder of the file that contains a setting; for a flag that of the agent. */
-function folderOf(path: SettingPath, layers: readonly Layer[]): string {
+function folderOf(path: SettingPath, layers: readonly SettingsLayer[]): string {
   const origin = originOf(layers, path);
   return origin?.type === 'file' ? dirname(resolve(origin.file)) : process.cwd();
 }
@@ -59,7 +60,7 @@ function folderOf(path: SettingPath, layers: readonly Layer[]): string {
  * problem. With `isElsewhere`, only the form of the addresses is checked.
  */
 export async function joinLists(
-  layers: readonly Layer[],
+  layers: readonly SettingsLayer[],
   report: (problem: ConfigError) => void,
   isElsewhere = false,
 ): Promise<Pick<AgentConfig, 'startJoin' | 'retryJoin'>> {

@@ -1,11 +1,11 @@
 import { ConfigError, throwAll } from '../../config/config-error.js';
-import { located, mergeLayers, readLayers } from '../../config/layers.js';
-import type { Layer } from '../../config/origin.js';
+import { located, mergeLayers } from '../../config/layers.js';
 import { resolveAddresses } from './addresses.js';
-import type { AgentConfig, Settings } from './agent-config.js';
+import type { AgentConfig, Settings, SettingsLayer } from './agent-config.js';
 import { settingsProblems, warningsOf } from './check-settings.js';
 import type { AgentFlags } from './flags.js';
 import { configOf, joinLists } from './make-config.js';
+import { readLayers } from './read-layers.js';
 
 /**
  * Makes a checked configuration from defaults, files and flags (protocol/agent §4). `notice` gets a line for each warning.
@@ -21,7 +21,7 @@ export async function resolveConfig(
 
 /** The same, from sources that have been read. */
 export async function resolveLayers(
-  layers: readonly Layer[],
+  layers: readonly SettingsLayer[],
   notice: (line: string) => void,
 ): Promise<AgentConfig> {
   for (const warning of await warningsOf(layers, { ofFlags: layers.at(-1) })) notice(warning);
@@ -59,7 +59,7 @@ export interface ConfigInUse {
  * @throws {ConfigError}
  */
 export async function reloadConfig(
-  layers: readonly Layer[],
+  layers: readonly SettingsLayer[],
   inUse: AgentConfig,
   notice: (line: string) => void,
 ): Promise<ConfigInUse> {
@@ -82,7 +82,7 @@ function refuse(problem: ConfigError): never {
 }
 
 /** Adds the place of the setting to a ConfigError. */
-async function locating<T>(layers: readonly Layer[], work: () => Promise<T>): Promise<T> {
+async function locating<T>(layers: readonly SettingsLayer[], work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (error) {

@@ -10,7 +10,7 @@ import { settingRows, settingsByKey } from './agent-config.js';
  * This module is loaded only when there is a file to check: zod takes a sixth of the whole start.
  */
 
-const schemas: Readonly<Record<Setting['type'], z.ZodType>> = {
+const schemas: Readonly<Record<Exclude<Setting['type'], 'entries'>, z.ZodType>> = {
   text: z.string(),
   file: z.string(),
   address: z.string(),
@@ -24,6 +24,10 @@ const schemas: Readonly<Record<Setting['type'], z.ZodType>> = {
   boolean: z.boolean(),
   texts: z.array(z.string(), { error: 'a list of strings' }),
   tags: z.record(z.string(), z.string()),
+};
+
+/** The schemas of the rows of type `entries`. */
+const entrySchemas: Readonly<Record<string, z.ZodType>> = {
   tokens: z.array(tokenSchema),
   handlers: z.array(handlerSchema),
 };
@@ -57,8 +61,10 @@ function groupOf(key: string, inner: readonly string[]): z.ZodType {
 
 function schemaOf(key: string): z.ZodType {
   const setting = settingsByKey.get(key);
-  if (setting === undefined) throw new Error(`no such setting: ${key}`);
-  return schemas[setting.type].meta(metaOf(setting)).optional();
+  const schema = setting?.type === 'entries' ? entrySchemas[key] : setting && schemas[setting.type];
+  if (setting === undefined || schema === undefined)
+    throw new Error(`no schema for setting ${key}`);
+  return schema.meta(metaOf(setting)).optional();
 }
 
 /** Information that editors show. */

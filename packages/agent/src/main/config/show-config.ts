@@ -1,14 +1,16 @@
 import { resolve } from 'node:path';
 import { Document, isMap, isScalar, isSeq, type Node, type Pair, type Scalar } from 'yaml';
-import { located, originOf, readLayers } from '../../config/layers.js';
-import type { Layer } from '../../config/origin.js';
+import { located, originOf } from '../../config/layers.js';
 import { originText } from '../../config/origin.js';
+import type { SettingPath } from '../../config/setting.js';
 import { type HandlerConfig, isPlugin } from '../../handlers/handler-config.js';
 import { maskSecrets } from '../../node/provider-address.js';
-import { type SettingKey, type SettingPath, settingRows } from './agent-config.js';
+import type { SettingsLayer } from './agent-config.js';
+import { type SettingKey, settingRows } from './agent-config.js';
 import { settingsProblems } from './check-settings.js';
 import { effectiveSettings, handlerEntry, type SettingValue } from './effective-settings.js';
 import type { AgentFlags } from './flags.js';
+import { readLayers } from './read-layers.js';
 import { resolveLayers } from './resolve-config.js';
 
 export interface ShowOptions {
@@ -62,7 +64,7 @@ type Effective = ReadonlyMap<SettingKey, SettingValue>;
 /** By path: `tags.role`, `start_join.0`. */
 type Origins = ReadonlyMap<string, string>;
 
-function originsOf(settings: Effective, layers: readonly Layer[]): Origins {
+function originsOf(settings: Effective, layers: readonly SettingsLayer[]): Origins {
   const origins = new Map<string, string>();
   for (const [key, value] of settings) {
     for (const path of pathsOf(key, value)) origins.set(path.join('.'), describe(path, layers));
@@ -77,7 +79,7 @@ function pathsOf(key: SettingKey, value: SettingValue): SettingPath[] {
   return steps.length === 0 ? [[key]] : steps.map((step) => [key, step]);
 }
 
-function describe(path: SettingPath, layers: readonly Layer[]): string {
+function describe(path: SettingPath, layers: readonly SettingsLayer[]): string {
   const [key] = path;
   // Only the flag has an effect.
   if (key === 'enable_compression') {

@@ -1,17 +1,17 @@
 import { printable } from '@tserf/core/internal';
 import { ConfigError } from '../../config/config-error.js';
-import type { Layer } from '../../config/origin.js';
 import { isPlugin } from '../../handlers/handler-config.js';
-import type { Agent } from '../../node/agent.js';
+import type { SettingsLayer } from '../config/agent-config.js';
 import { reloadableOf } from '../config/agent-config.js';
 import { type ConfigInUse, reloadConfig } from '../config/resolve-config.js';
 import type { Console } from '../console/console.js';
+import type { Agent } from '../services.js';
 import type { ConfigChanges } from './changes.js';
 
 export interface ReloaderParts {
   readonly agent: Pick<Agent, 'config' | 'reload' | 'log'>;
   /** Reads the files, and adds the flags of the start. */
-  readLayers(): Promise<Layer[]>;
+  readLayers(): Promise<SettingsLayer[]>;
   readonly console: Console;
   /** Aborted when the agent ends; there is no output after that. */
   readonly ending: AbortSignal;

@@ -1,14 +1,14 @@
 import type { Tags } from '@tserf/core';
 import { tagsProblem } from '@tserf/core/internal';
 import { badStart, type Problems } from '../../config/config-error.js';
-import type { Settings } from '../../main/config/agent-config.js';
+import type { NodeSettings } from '../settings.js';
 
 /** The tags of a node, including the deprecated role. */
-export function configuredTags({ tags, role }: Settings): Tags {
+export function configuredTags({ tags, role }: NodeSettings): Tags {
   return role ? { ...tags, role } : { ...tags };
 }
 
-export function* tagProblems(settings: Settings, protocol: number): Problems {
+export function* tagProblems(settings: NodeSettings, protocol: number): Problems {
   const tags = configuredTags(settings);
   if (settings.tags_file && Object.keys(tags).length > 0) {
     const remedy = 'the tags file contains the tags: remove tags and role';

@@ -9,10 +9,10 @@ import {
   tagsProblem,
   withRemedy,
 } from '@tserf/core/internal';
-import type { AgentConfig } from '../../main/config/agent-config.js';
+import type { NodeConfig } from '../settings.js';
 import { readTagsFile, TagsFileError, writeTagsFile } from './tags-file.js';
 
-type TagSettings = Pick<AgentConfig, 'tags' | 'tagsFile' | 'protocol'>;
+type TagSettings = Pick<NodeConfig, 'tags' | 'tagsFile' | 'protocol'>;
 type Log = (level: LogLevel, text: string) => void;
 /** Sends changes to the cluster. */
 type Announce = (changes: TagChanges) => Promise<void>;

@@ -1,5 +1,5 @@
 import { badValue, type Problems } from '../../config/config-error.js';
-import { defaultConfig, type Settings } from '../../main/config/agent-config.js';
+import { logSettings, type SystemSettings } from '../settings.js';
 
 /** The syslog facilities that Serf accepts, with their numbers (RFC 3164 §4.1.1). */
 export const facilities: Readonly<Record<string, number>> = {
@@ -25,8 +25,8 @@ export const facilities: Readonly<Record<string, number>> = {
   LOCAL7: 23,
 };
 
-export function* syslogProblems({ enable_syslog, syslog_facility }: Settings): Problems {
-  const facility = (syslog_facility || defaultConfig.syslogFacility).toUpperCase();
+export function* syslogProblems({ enable_syslog, syslog_facility }: SystemSettings): Problems {
+  const facility = (syslog_facility || logSettings.syslog_facility.default).toUpperCase();
   if (!enable_syslog || facility in facilities) return;
   const remedy = `choose one of ${Object.keys(facilities).join(' ')}`;
   const reason = `Syslog setup failed: invalid syslog facility: ${facility} (${remedy})`;

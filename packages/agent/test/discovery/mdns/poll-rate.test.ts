@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import type { FoundHost } from '../../../src/discovery/host-joiner.js';
 import { discover } from '../../../src/discovery/mdns/discovery.js';
-import type { FoundHost } from '../../../src/discovery/mdns/message.js';
 import { poll } from '../../../src/discovery/mdns/poll.js';
 import { defaultConfig } from '../../../src/main/config/agent-config.js';
 

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { startSearch } from '../../../src/discovery/providers/search.js';
-import type { Agent } from '../../../src/node/agent.js';
+import type { Agent } from '../../../src/main/services.js';
 import { eventually } from '../../running.js';
 
 let folder: string;

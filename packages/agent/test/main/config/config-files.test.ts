@@ -3,8 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ConfigError } from '../../../src/config/config-error.js';
-import { mergeLayers, readLayers } from '../../../src/config/layers.js';
+import { mergeLayers } from '../../../src/config/layers.js';
 import type { Settings } from '../../../src/main/config/agent-config.js';
+import { readLayers } from '../../../src/main/config/read-layers.js';
 
 let dir: string;
 beforeEach(async () => {

@@ -1,13 +1,16 @@
 import { describe, expect, test } from 'vitest';
+import type { Decoded } from '../../../src/config/config-files.js';
 import { readSource } from '../../../src/config/yaml-source.js';
-import { type Decoded, decodeSettings } from '../../../src/main/config/decode-settings.js';
+import type { Settings } from '../../../src/main/config/agent-config.js';
+import { decodeSettings } from '../../../src/main/config/decode-settings.js';
 
 const readJson = (text: string) => readSource(text, { isYaml: false });
 const readYaml = (text: string) => readSource(text, { isYaml: true });
 
-const json = (text: string): Decoded => decodeSettings(readJson(text), { isYaml: false });
-const yaml = (text: string): Decoded => decodeSettings(readYaml(text), { isYaml: true });
-const problems = (decoded: Decoded): string[] => (decoded.problems ?? []).map(({ text }) => text);
+const json = (text: string): Decoded<Settings> => decodeSettings(readJson(text), { isYaml: false });
+const yaml = (text: string): Decoded<Settings> => decodeSettings(readYaml(text), { isYaml: true });
+const problems = (decoded: Decoded<Settings>): string[] =>
+  (decoded.problems ?? []).map(({ text }) => text);
 
 /** Every configuration key of Serf (protocol/agent §3). */
 const everyKey = `{

@@ -19,7 +19,6 @@ test.each([
   ],
   ['0 does not', { retry_max_attempts: 3 }, { retry_max_attempts: 0 }, { retry_max_attempts: 3 }],
   ['a protocol replaces', { protocol: 4 }, { protocol: 5 }, { protocol: 5 }],
-  ['a protocol below 1 does not', { protocol: 4 }, { protocol: -2 }, { protocol: 4 }],
   ['a duration replaces', { retry_interval: 5 }, { retry_interval: 7 }, { retry_interval: 7 }],
   ['a duration of 0 does not', { retry_interval: 5 }, { retry_interval: 0 }, { retry_interval: 5 }],
   [
@@ -56,7 +55,7 @@ test('merging does not modify its arguments', () => {
   const earlier = { start_join: ['a'], tags: { a: '1' } };
   const later = { start_join: ['b'], tags: { b: '2' } };
 
-  mergeSettings(earlier, later);
+  mergeSettings<object>(earlier, later);
 
   expect([earlier, later]).toEqual([
     { start_join: ['a'], tags: { a: '1' } },

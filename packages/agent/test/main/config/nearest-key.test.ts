@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { nearestKey } from '../../../src/config/describe-issue.js';
+import { nearestKey } from '../../../src/main/config/nearest-key.js';
 import { fileKeys } from '../../../src/main/config/settings-schema.js';
 
 const known = [...fileKeys.keys()];

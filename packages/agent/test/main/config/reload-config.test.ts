@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
-import type { Layer } from '../../../src/config/origin.js';
-import type { Settings } from '../../../src/main/config/agent-config.js';
+import type { Settings, SettingsLayer } from '../../../src/main/config/agent-config.js';
 import { defaultConfig } from '../../../src/main/config/agent-config.js';
 import { reloadConfig } from '../../../src/main/config/resolve-config.js';
 
@@ -13,7 +12,7 @@ const inUse = {
 
 async function reload(file: Settings, flags: Settings = {}) {
   const at = { line: 1, column: 2 };
-  const layers: Layer[] = [
+  const layers: SettingsLayer[] = [
     { settings: file, origin: () => ({ type: 'file', file: 'a.yaml', at }) },
     { settings: flags, origin: () => ({ type: 'flag', flag: 'x' }) },
   ];

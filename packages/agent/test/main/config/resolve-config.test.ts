@@ -38,6 +38,12 @@ test('without flags and files, all values are defaults and the node has the host
   });
 });
 
+test('a protocol below 1 leaves the protocol of an earlier source', async () => {
+  const { config } = await resolve({ protocol: -1 }, { protocol: 4 }, { protocol: -2 });
+
+  expect(config.protocol).toBe(4);
+});
+
 test('warnings are printed before the first error', async () => {
   const notices: string[] = [];
   const starting = resolveConfig({ role: 'web', 'log-level': 'loud' }, (line) =>

@@ -1,0 +1,37 @@
+import type { ConfigOf, SettingsOf, SettingTable } from '../config/setting.js';
+import type { TokenSettings } from './token-schema.js';
+
+export const accessSettings = {
+  rpc_auth: {
+    field: 'rpcAuth',
+    type: 'text',
+    flag: 'rpc-auth=TOKEN',
+    default: '',
+    isSecret: true,
+    isVerbatim: true,
+    about: 'Token that RPC clients must show.',
+    more: 'Prefer a file: other users of the machine can read flags. (Serf has no such flag.)',
+  },
+  rpc_anonymous: {
+    field: 'rpcAnonymous',
+    type: 'text',
+    flag: 'rpc-anonymous=RIGHTS',
+    default: 'auto',
+    choices: ['auto', 'all', 'read', 'none'],
+    isReloadable: true,
+    isOwn: true,
+    about: 'What clients may do over TCP without a token: all, read, none or auto.',
+    more: '`auto` is `read` with `tokens` or a plugin such as `deploy`, and otherwise `all`. With `rpc_auth` it is always `none`.',
+  },
+  tokens: {
+    field: 'tokens',
+    type: 'entries',
+    isReloadable: true,
+    isOwn: true,
+    about: 'Tokens of clients, each with a name, its SHA-256, and the permissions it grants.',
+    more: 'See [access](access.md#tokens).',
+  },
+} as const satisfies SettingTable;
+
+export type AccessSettings = SettingsOf<typeof accessSettings, TokenSettings>;
+export type AccessConfig = ConfigOf<typeof accessSettings, TokenSettings>;

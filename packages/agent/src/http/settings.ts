@@ -1,0 +1,14 @@
+import type { ConfigOf, SettingsOf, SettingTable } from '../config/setting.js';
+
+export const httpSettings = {
+  http_addr: {
+    field: 'httpAddr',
+    type: 'text',
+    default: '',
+    about: 'Address of the dashboard, its API and the metrics: HOST:PORT, such as 127.0.0.1:7380.',
+    more: 'Off by default. Addresses that other machines reach need tokens.',
+  },
+} as const satisfies SettingTable;
+
+export type HttpSettings = SettingsOf<typeof httpSettings>;
+export type HttpConfig = ConfigOf<typeof httpSettings>;

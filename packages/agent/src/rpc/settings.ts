@@ -1,0 +1,21 @@
+import type { ConfigOf, SettingTable } from '../config/setting.js';
+
+export const rpcSettings = {
+  rpc_addr: {
+    field: 'rpcAddr',
+    type: 'text',
+    flag: 'rpc-addr=ADDR',
+    default: '127.0.0.1:7373',
+    about: 'Address for RPC, by which the other commands talk to the agent: HOST:PORT.',
+  },
+  rpc_socket: {
+    field: 'rpcSocket',
+    type: 'file',
+    flag: 'rpc-socket=FILE',
+    isOwn: true,
+    about: "Unix socket for RPC, by which the agent's user and group may do everything.",
+    more: 'See [access](access.md#the-socket).',
+  },
+} as const satisfies SettingTable;
+
+export type RpcConfig = ConfigOf<typeof rpcSettings>;
