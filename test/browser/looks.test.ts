@@ -26,11 +26,11 @@ const scenes: readonly Scene[] = [
   { name: 'overview', shows: '23 of 24 nodes are up' },
   { name: 'overview-1000', size: 1_000, shows: '999 of 1,000 nodes are up' },
   { name: 'map', view: 'map', shows: 'reached all 23 nodes' },
-  { name: 'time-line', view: 'timeline', shows: '1 node failed' },
+  { name: 'timeline', view: 'timeline', shows: '1 node failed' },
   { name: 'releases', view: 'releases', shows: '4 of 7 nodes have it' },
   { name: 'node', view: 'node?name=db-2', shows: 'Health checks' },
   {
-    name: 'ask',
+    name: 'query',
     view: 'query',
     act: (page) => click(page, 'load'),
     shows: '22 of 23 nodes answered',

@@ -78,7 +78,7 @@ test('a click on a cell opens its node', async () => {
 });
 
 test('the timeline finds what a person did, and why it failed', async () => {
-  const { page } = await open('time?q=ada+!started');
+  const { page } = await open('timeline?q=ada+!started');
 
   await expectText(rows(page)).toBe('11:54 Deploy of api 5.13 failed ada@laptop');
   await expectText(page.getByLabel('Details')).toContain('"discounts" does not exist');
@@ -130,7 +130,7 @@ test('an action that fails says why', async () => {
 
 test('an action that is not allowed shows the reason and the command instead of a button', async () => {
   const sample = sampleCluster();
-  sample.state.refusals = { rollouts: 'specs must be signed' };
+  sample.state.refusals = { rollouts: 'commands must be signed' };
   const { page } = await open('releases', sample);
 
   await click(page, 'Roll back to 5.11…');
@@ -164,7 +164,7 @@ test('hostile names, tags and output stay text in every view, and in commands', 
 
   for (const view of [
     'map',
-    'time?open=entry-190',
+    'timeline?open=entry-190',
     'releases',
     'query',
     'node?name=db-2',

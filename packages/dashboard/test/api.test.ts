@@ -66,6 +66,27 @@ test('a query shows when each confirmation and each answer arrived', async () =>
   expect((await json('/api/state')).runs).toEqual([{ ...run, answers: [] }]);
 });
 
+test('an open query does not hide other messages with its name from the timeline', async () => {
+  const { agent, request, json } = await serve();
+  const query = { name: 'backup', payload: 'a', timeoutMs: 600_000 };
+  const { events } = follow(await request('/api/query', query));
+  await vi.waitFor(() => expect(events).not.toEqual([]), patient);
+
+  await agent.event('backup', Buffer.from('a'), false);
+  await agent.query('backup', Buffer.from('b'), {});
+
+  await vi.waitFor(
+    async () => {
+      const { entries } = await json('/api/history?kind=event,query');
+      expect(entries).toMatchObject([
+        { kind: 'query', type: 'received', output: 'b' },
+        { kind: 'event', type: 'received', output: 'a' },
+      ]);
+    },
+    { timeout: 10_000 },
+  );
+});
+
 test("with 'disable_log_sharing', only the node itself shows its log", async () => {
   const [web, db] = await Promise.all([serve(), serve({ node: 'db', disableLogSharing: true })]);
   await web.agent.join([`127.0.0.1:${db.agent.bindAddress.port}`]);

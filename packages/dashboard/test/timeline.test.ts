@@ -55,7 +55,7 @@ test('floods of events are counted, use limited room, and leave the history of t
 
 test('a line that a crash has cut off damages no other', async () => {
   const folder = temporaryFolder();
-  appendFileSync(join(folder, 'node-history.jsonl'), '\n{"id":"17');
+  appendFileSync(join(folder, 'node-timeline.jsonl'), '\n{"id":"17');
 
   expect(await entriesOf(open(folder))).toMatchObject([{ type: 'started' }]);
 });
@@ -73,4 +73,41 @@ test('while the disk fails, entries stay in memory, with one warning', async () 
   rmSync(folder);
   await recorder.stop();
   expect(await entriesOf(open(folder))).toHaveLength(2);
+});
+
+test.each(['deploy-failed', 'push-succeeded', 'build-failed'])(
+  'records a user event named %s',
+  async (name) => {
+    const recorder = open();
+
+    recorder.take(new UserEvent({ name }));
+
+    expect(await entriesOf(recorder)).toContainEqual(
+      expect.objectContaining({ kind: 'event', name }),
+    );
+  },
+);
+
+test('records a change of the tag drain', async () => {
+  const recorder = open();
+
+  recorder.take({ type: 'member-update', members: [member('self', 'alive', { drain: 'true' })] });
+
+  expect((await entriesOf(recorder))[0]).toMatchObject({
+    type: 'tags',
+    facts: { Before: 'none', After: 'drain=true' },
+  });
+});
+
+test('frequent tag changes do not displace the failure of a node', async () => {
+  const recorder = open();
+  recorder.take({ type: 'member-failed', members: [member('a', 'failed')] });
+
+  for (let change = 0; change < 2_000; change += 1) {
+    const tags = { note: `${change}`.repeat(100) };
+    recorder.take({ type: 'member-update', members: [member('self', 'alive', tags)] });
+    if (change % 50 === 0) await recorder.stop();
+  }
+
+  expect(await entriesOf(recorder)).toContainEqual(expect.objectContaining({ type: 'failed' }));
 });

@@ -95,7 +95,7 @@ test('other websites and proxies do not reach the app', async () => {
 });
 
 test('an app gets only authenticated requests, except for its public files', async () => {
-  const { ask } = await serve({ tokens });
+  const { ask } = await serve({ tokens, httpAddr: '0.0.0.0:0' });
 
   expect(await ask('/public')).toEqual({ status: 200, text: 'public' });
   expect((await ask('/private')).status).toBe(401);

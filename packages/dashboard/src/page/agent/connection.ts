@@ -1,8 +1,9 @@
 import { batch } from '@preact/signals';
 import type { Change, State } from '../../api/schemas.js';
 import { inNextTask } from '../browser/next-task.js';
+import { token } from '../browser/token.js';
 import { addEntries } from './history.js';
-import { AgentError, stream, token } from './request.js';
+import { AgentError, stream } from './request.js';
 import { connection, now, update } from './state.js';
 
 export const retryMs = 2_000;

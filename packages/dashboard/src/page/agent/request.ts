@@ -1,5 +1,5 @@
-import { signal } from '@preact/signals';
 import type { Failure } from '../../api/schemas.js';
+import { token } from '../browser/token.js';
 
 /** The agent has answered with an error. The message is the agent's own. */
 export class AgentError extends Error {
@@ -14,23 +14,6 @@ export class AgentError extends Error {
 /** What to tell the user about a request that has failed. */
 export const errorText = (error: unknown) =>
   error instanceof AgentError ? error.message : 'the agent does not answer';
-
-/** Sent with each request. Unlike a cookie, it never goes with the requests of other websites. */
-export const token = signal(storage()?.getItem('token') ?? '');
-
-/** Keeps the token until the tab is closed. */
-export function setToken(value: string): void {
-  storage()?.setItem('token', value);
-  token.value = value;
-}
-
-function storage(): Storage | undefined {
-  try {
-    return sessionStorage;
-  } catch {
-    return undefined; // The browser blocks site data.
-  }
-}
 
 interface Options {
   /** Makes the request a POST. */

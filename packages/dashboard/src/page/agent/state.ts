@@ -1,6 +1,6 @@
 import { signal } from '@preact/signals';
 import type { App, Change, Node, Run, State } from '../../api/schemas.js';
-import { naturalOrder } from '../model/words.js';
+import { naturalOrder } from '../format/words.js';
 
 // Each part of the agent's state is a signal of its own, so that a change draws only what depends on it.
 

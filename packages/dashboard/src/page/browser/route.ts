@@ -1,7 +1,7 @@
 import { computed, signal } from '@preact/signals';
-import { setToken } from '../agent/request.js';
+import { setToken } from './token.js';
 
-// The address holds the view and its settings, as in `#/overview?q=failed`, so that it can be sent to others.
+// The URL holds the view and its settings, as in `#/overview?q=failed`, so that it can be sent to others.
 
 const fragment = signal('');
 const parameters = computed(() => new URLSearchParams(fragment.value.replace(/^[^?]*/, '')));
@@ -23,12 +23,12 @@ export function linkTo(target: string, settings: Readonly<Record<string, string>
 
 export const linkToNode = (name: string) => linkTo('node', { name });
 
-export function followAddress(): void {
-  readAddress();
-  addEventListener('hashchange', readAddress);
+export function followUrl(): void {
+  readUrl();
+  addEventListener('hashchange', readUrl);
 }
 
-function readAddress(): void {
+function readUrl(): void {
   if (location.hash.startsWith('#token=')) {
     const given = new URLSearchParams(location.hash.slice(1).replaceAll('+', '%2B'));
     setToken(given.get('token') ?? '');

@@ -7,7 +7,7 @@ import { Marked } from '../parts/marks.js';
 import { Lost, SignIn } from './no-connection.js';
 import { tabs } from './tabs.js';
 
-/** The whole page: the navigation, the state of the connection, and the view that the address names. */
+/** The whole page: the navigation, the state of the connection, and the view that the URL names. */
 export function Frame() {
   const main = useRef<HTMLElement>(null);
   const tab =

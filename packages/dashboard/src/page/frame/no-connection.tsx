@@ -1,8 +1,8 @@
 import { useState } from 'preact/hooks';
 import { connect, retryMs } from '../agent/connection.js';
-import { setToken, token } from '../agent/request.js';
 import { connection, heardAt, now, ownName } from '../agent/state.js';
-import { duration, exactTime } from '../model/words.js';
+import { setToken, token } from '../browser/token.js';
+import { duration, exactTime } from '../format/words.js';
 import { Button } from '../parts/controls.js';
 import { Failure } from '../parts/dialog.js';
 import { Command } from '../parts/text.js';

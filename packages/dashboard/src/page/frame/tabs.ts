@@ -1,14 +1,14 @@
-import { Ask } from '../ask/ask.js';
 import { MapView } from '../map/map-view.js';
 import { Overview } from '../overview/overview.js';
+import { QueryView } from '../query/query-view.js';
 import { Releases } from '../releases/releases.js';
-import { Timeline } from '../time-line/time-line.js';
+import { Timeline } from '../timeline/timeline.js';
 
-/** The views in the navigation. `id` is their name in the address. */
+/** The views in the navigation. `id` is their name in the URL. */
 export const tabs = [
   { id: 'overview', title: 'Overview', View: Overview },
   { id: 'map', title: 'Map', View: MapView },
   { id: 'timeline', title: 'Timeline', View: Timeline },
   { id: 'releases', title: 'Releases', View: Releases },
-  { id: 'query', title: 'Query', View: Ask },
+  { id: 'query', title: 'Query', View: QueryView },
 ] as const;

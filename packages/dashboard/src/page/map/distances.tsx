@@ -1,17 +1,17 @@
 import { ownName } from '../agent/state.js';
 import { setParameter } from '../browser/route.js';
-import { failed, living, type Member, roundTripMs } from '../model/members.js';
-import { latency } from '../model/words.js';
+import { latency } from '../format/words.js';
+import { failed, liveMembers, type Member, roundTripMs } from '../model/members.js';
 import { Button } from '../parts/controls.js';
 import { type Column, MemberTable } from '../parts/member-table.js';
 import { Section } from '../parts/text.js';
 import { spread } from './spread.js';
 
 /** The figures of the map as a table: failed nodes, then the nearest. */
-export function Distances({ centre }: { centre: Member }) {
-  const nearestFirst = living.value
-    .filter((member) => member !== centre)
-    .map((member) => ({ member, ms: roundTripMs(centre, member) ?? Infinity }))
+export function Distances({ center }: { center: Member }) {
+  const nearestFirst = liveMembers.value
+    .filter((member) => member !== center)
+    .map((member) => ({ member, ms: roundTripMs(center, member) ?? Infinity }))
     .sort((a, b) => a.ms - b.ms)
     .map(({ member }) => member);
   const back = (
@@ -20,11 +20,11 @@ export function Distances({ centre }: { centre: Member }) {
     </Button>
   );
   return (
-    <Section title={`Distance from ${centre.name}`} extra={centre.name !== ownName.value && back}>
+    <Section title={`Distance from ${center.name}`} extra={center.name !== ownName.value && back}>
       <MemberTable
         label="Distances"
         members={[...failed.value, ...nearestFirst]}
-        columns={[roundTripColumn(centre), confirmation]}
+        columns={[roundTripColumn(center), confirmation]}
       />
     </Section>
   );

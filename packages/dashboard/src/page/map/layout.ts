@@ -1,12 +1,12 @@
+import { naturalOrder } from '../format/words.js';
 import { distancesFrom, type Member } from '../model/members.js';
 import { tagOf } from '../model/tags.js';
-import { naturalOrder } from '../model/words.js';
 import { logScale } from './scale.js';
 
-/** A node on the map. `x` and `y` are pixels from the centre. */
+/** A node on the map. `x` and `y` are pixels from the center. */
 export interface Spot {
   readonly member: Member;
-  /** The round trip from the centre. Missing for the centre itself. */
+  /** The round trip from the center. Missing for the center itself. */
   readonly ms?: number;
   readonly x: number;
   readonly y: number;
@@ -31,14 +31,14 @@ export const polar = (radius: number, angle: number) => ({
 
 const sum = (values: readonly number[]) => values.reduce((a, b) => a + b, 0);
 
-/** Places each node by its round trip from the centre, in one sector for each value of `tag`. */
+/** Places each node by its round trip from the center, in one sector for each value of `tag`. */
 export function layOut(
-  centre: Member,
+  center: Member,
   members: readonly Member[],
   tag: string | undefined,
   radius: number,
 ): Layout {
-  const others = distancesFrom(centre, members);
+  const others = distancesFrom(center, members);
   const scale = logScale(others.map(({ ms }) => ms));
   const radiusOf = (ms: number) => radius * (0.2 + 0.8 * scale.place(ms));
   const groups = [...Map.groupBy(others, ({ member }) => tagOf(member, tag) ?? '')]
@@ -53,7 +53,7 @@ export function layOut(
   const anglePerWeight =
     (2 * Math.PI - gap * groups.length) / sum(groups.map(({ weight }) => weight));
 
-  const spots: Spot[] = [{ member: centre, x: 0, y: 0 }];
+  const spots: Spot[] = [{ member: center, x: 0, y: 0 }];
   const sectors = [];
   let start = 0;
   for (const { name, group, weight } of groups) {

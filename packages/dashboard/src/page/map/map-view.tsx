@@ -2,16 +2,16 @@ import { useSending } from '../agent/sending.js';
 import { ownName, refusals } from '../agent/state.js';
 import { avoidsMotion } from '../browser/media.js';
 import { linkTo, linkToNode, parameter, setParameter } from '../browser/route.js';
+import { latency, share } from '../format/words.js';
 import {
   distancesFrom,
-  living,
+  liveMembers,
   type Member,
   members,
   membersByName,
   namesOf,
 } from '../model/members.js';
 import { roleKey, siteKey } from '../model/tags.js';
-import { latency, share } from '../model/words.js';
 import { Button } from '../parts/controls.js';
 import { Failure, Refusal } from '../parts/dialog.js';
 import { Ago, Headline, NodeLink, NodeLinks } from '../parts/text.js';
@@ -24,21 +24,21 @@ const open = ({ name }: Member) => location.assign(linkToNode(name));
 
 /** How far are the nodes from here, and how fast does a message reach them? */
 export function MapView() {
-  const centre =
+  const center =
     membersByName.value.get(parameter('from')) ?? membersByName.value.get(ownName.value);
-  if (!centre) return null;
+  if (!center) return null;
   const tag = siteKey.value ?? roleKey.value;
   const unmeasured = members.value.filter(
     ({ coordinate, status }) => !coordinate && status !== 'left',
   );
   const pick = (member: Member) =>
-    member.status === 'alive' && member !== centre
+    member.status === 'alive' && member !== center
       ? setParameter('from', member.name)
       : open(member);
   return (
     <>
       <Headline>
-        <Summary centre={centre} />
+        <Summary center={center} />
       </Headline>
       <p class="lead">
         The further a node is from the center, the longer a round trip takes, as estimated from the
@@ -53,26 +53,26 @@ export function MapView() {
       </p>
       <div class="columns map">
         <div class="sticky">
-          <Radar centre={centre} spread={spread.value} onPick={pick} />
+          <Radar center={center} spread={spread.value} onPick={pick} />
         </div>
         <div>
           <TestMessage />
           {spread.value && <Player spread={spread.value} />}
-          <Distances centre={centre} />
+          <Distances center={center} />
         </div>
       </div>
     </>
   );
 }
 
-function Summary({ centre }: { centre: Member }) {
+function Summary({ center }: { center: Member }) {
   if (!spread.value) {
-    const [farthest] = distancesFrom(centre, living.value).sort((a, b) => b.ms - a.ms);
+    const [farthest] = distancesFrom(center, liveMembers.value).sort((a, b) => b.ms - a.ms);
     if (!farthest) return <>No round trip has been measured yet.</>;
     return (
       <>
         The farthest node, <NodeLink name={farthest.member.name} />, is {latency(farthest.ms)} from{' '}
-        {centre.name}.
+        {center.name}.
       </>
     );
   }
@@ -117,13 +117,13 @@ function TestMessage() {
 
 /** The map beside the overview. It shows health, except while a spread is played. */
 export function SmallMap() {
-  const centre = membersByName.value.get(ownName.value);
-  if (!centre || members.value.length < 2) return null;
+  const center = membersByName.value.get(ownName.value);
+  if (!center || members.value.length < 2) return null;
   const last = spread.value;
   const isPlaying = position.value < 1;
   return (
     <div class="stack small-map">
-      <Radar centre={centre} spread={isPlaying ? last : undefined} onPick={open} />
+      <Radar center={center} spread={isPlaying ? last : undefined} onPick={open} />
       {last ? (
         <p class="quiet">
           {last.title} from {last.run.from},<Ago at={last.run.at} />: confirmed by{' '}
@@ -137,7 +137,7 @@ export function SmallMap() {
         </p>
       ) : (
         <p class="quiet">
-          Round trips from {centre.name}.{' '}
+          Round trips from {center.name}.{' '}
           <a href={linkTo('map')}>Watch a message reach the nodes</a>
         </p>
       )}

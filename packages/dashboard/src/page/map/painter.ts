@@ -8,7 +8,7 @@ interface Box {
   readonly height: number;
 }
 
-/** With more nodes, marks are smaller, and only the centre and failed nodes have a name. */
+/** With more nodes, marks are smaller, and only the center and failed nodes have a name. */
 const crowd = 120;
 
 /** Draws one picture of the map. Boxes and texts are placed by their middle. */
@@ -38,13 +38,13 @@ export class Painter {
     for (const { mark, spots } of groups.sort(urgentFirst).reverse()) {
       this.#marks(mark, spots, isCrowded && mark === 'failed' ? 1.6 * markPixels : markPixels);
     }
-    const [centre, ...others] = layout.spots;
+    const [center, ...others] = layout.spots;
     const named = others
       .filter(({ member }) => !isCrowded || member.status === 'failed')
       .sort((a, b) => urgentFirst(a.member, b.member))
       .slice(0, crowd);
     for (const { x, y } of named) this.#taken.push({ x, y, width: markPixels, height: markPixels });
-    if (centre) this.#name(centre, 'ink');
+    if (center) this.#name(center, 'ink');
     for (const spot of named)
       this.#name(spot, spot.member.status === 'failed' ? 'failed' : 'quiet');
   }

@@ -1,6 +1,6 @@
 import { useEffect, useMemo } from 'preact/hooks';
 import { avoidsMotion } from '../browser/media.js';
-import { count, figure, latency } from '../model/words.js';
+import { count, figure, latency } from '../format/words.js';
 import { Marked } from '../parts/marks.js';
 import { Ago } from '../parts/text.js';
 import { play, playingMs, position, type Spread, seek } from './spread.js';

@@ -2,15 +2,15 @@ import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { isDark } from '../browser/media.js';
 import { inNextTask } from '../browser/next-task.js';
 import { useWidth } from '../browser/width.js';
+import { count, latency } from '../format/words.js';
 import { type Member, members, stateWord } from '../model/members.js';
 import { roleKey, siteKey } from '../model/tags.js';
-import { count, latency } from '../model/words.js';
 import { layOut, type Spot } from './layout.js';
 import { Painter } from './painter.js';
 import { position, type Spread } from './spread.js';
 
 interface Props {
-  readonly centre: Member;
+  readonly center: Member;
   /** Its targets show whether they have confirmed, instead of their health. */
   readonly spread: Spread | undefined;
   readonly onPick: (member: Member) => void;
@@ -19,16 +19,16 @@ interface Props {
 /** How far from a node the pointer may be. */
 const reachPixels = 18;
 
-/** The nodes around a centre, each as far from it as a round trip takes. */
-export function Radar({ centre, spread, onPick }: Props) {
+/** The nodes around a center, each as far from it as a round trip takes. */
+export function Radar({ center, spread, onPick }: Props) {
   const [box, width] = useWidth();
   const canvas = useRef<HTMLCanvasElement>(null);
   const [pointed, setPointed] = useState<Spot>();
   const height = useMemo(() => Math.min(width, Math.max(460, innerHeight - 220)), [width]);
   const layout = useMemo(() => {
     const present = members.value.filter(({ status }) => status !== 'left');
-    return layOut(centre, present, siteKey.value ?? roleKey.value, Math.max(1, height / 2 - 30));
-  }, [centre, members.value, height]);
+    return layOut(center, present, siteKey.value ?? roleKey.value, Math.max(1, height / 2 - 30));
+  }, [center, members.value, height]);
 
   const shownMs = spread ? position.value * spread.totalMs : 0;
   const markOf = ({ member: { name, mark, status } }: Spot) => {
@@ -58,7 +58,7 @@ export function Radar({ centre, spread, onPick }: Props) {
       class="radar"
       ref={box}
       role="img"
-      aria-label={`Map of ${count(layout.spots.length)} around ${centre.name}. The table has the same figures.`}
+      aria-label={`Map of ${count(layout.spots.length)} around ${center.name}. The table has the same figures.`}
     >
       <canvas
         ref={canvas}

@@ -1,7 +1,7 @@
 import type { Entry } from '../../api/schemas.js';
+import { capital, count, listed } from '../format/words.js';
 import type { MarkName } from './marks.js';
 import { releaseName } from './rollouts.js';
-import { capital, count, listed } from './words.js';
 
 /** The mark of an entry, and the parts of its sentence: texts, and lists of nodes. */
 type Story = readonly [MarkName, ...(string | readonly string[])[]];

@@ -3,9 +3,9 @@ import { type Member, stateWord } from './members.js';
 /** Makes a test of what the user has typed: all words must match, except those after `!`. Quotes keep words together. */
 export function filterOf<Item>(text: string, has: (item: Item, word: string) => boolean) {
   const terms = [...text.toLowerCase().matchAll(/(!?)(?:"([^"]*)"?|(\S*))/g)]
-    .map(([, not, quoted, bare]) => ({ isWanted: not === '', word: quoted ?? bare ?? '' }))
+    .map(([, not, quoted, bare]) => ({ isIncluded: not === '', word: quoted ?? bare ?? '' }))
     .filter(({ word }) => word !== '');
-  return (item: Item) => terms.every(({ word, isWanted }) => has(item, word) === isWanted);
+  return (item: Item) => terms.every(({ word, isIncluded }) => has(item, word) === isIncluded);
 }
 
 /** The filter that finds this text, such as a tag. */

@@ -1,4 +1,4 @@
-/** Each state has a shape as well as a colour. The paths fill a square of 12 units; the colours are variables of the style sheet. */
+/** Each state has a shape as well as a color. The paths fill a square of 12 units; the colors are variables of the style sheet. */
 export const marks = {
   up: { color: 'up-fill', path: 'M6 1.6a4.4 4.4 0 1 0 0 8.8 4.4 4.4 0 1 0 0-8.8z' },
   failed: {

@@ -35,7 +35,7 @@ export const members = computed(() => nodes.value.map(memberOf));
 export const membersByName = computed(
   () => new Map(members.value.map((each) => [each.name, each])),
 );
-export const living = computed(() => members.value.filter(({ status }) => status === 'alive'));
+export const liveMembers = computed(() => members.value.filter(({ status }) => status === 'alive'));
 /** The last one to fail comes first. */
 export const failed = computed(() =>
   members.value

@@ -1,5 +1,5 @@
 import type { App, Rollout } from '../../api/schemas.js';
-import { count, figure } from './words.js';
+import { count, figure } from '../format/words.js';
 
 export type RolloutNode = Rollout['nodes'][number];
 

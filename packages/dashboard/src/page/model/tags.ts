@@ -1,7 +1,7 @@
 import { computed } from '@preact/signals';
 import type { Node } from '../../api/schemas.js';
 import { nodes } from '../agent/state.js';
-import { naturalOrder } from './words.js';
+import { naturalOrder } from '../format/words.js';
 
 /** The value of a tag, or nothing. A tag may be called `constructor`. */
 export const tagOf = ({ tags }: Node, key: string | undefined) =>

@@ -1,5 +1,5 @@
 import type { Handler } from '../../api/schemas.js';
-import { figure, sentence } from '../model/words.js';
+import { figure, sentence } from '../format/words.js';
 import { Marked } from '../parts/marks.js';
 import { Ago, Output, Section } from '../parts/text.js';
 

@@ -1,7 +1,7 @@
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { refusals } from '../agent/state.js';
 import { parameter, setParameter } from '../browser/route.js';
-import { sentence } from '../model/words.js';
+import { sentence } from '../format/words.js';
 import { Button } from '../parts/controls.js';
 import { Output, Section } from '../parts/text.js';
 

@@ -1,9 +1,9 @@
 import { linkTo } from '../browser/route.js';
-import { commandLine } from '../model/commands.js';
+import { commandLine } from '../format/commands.js';
+import { count, exactTime, listed, pairs, sentence } from '../format/words.js';
 import { hostAndPort, type Member, membersByName } from '../model/members.js';
-import { count, exactTime, listed, pairs, sentence } from '../model/words.js';
 import { Ago, Command, Fact, Headline, Section, TagLink } from '../parts/text.js';
-import { Latest } from '../time-line/entries.js';
+import { Latest } from '../timeline/entries.js';
 import { Checks } from './checks.js';
 import { useDetail } from './detail.js';
 import { Handlers } from './handlers.js';

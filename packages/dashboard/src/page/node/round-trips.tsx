@@ -1,12 +1,12 @@
 import { linkTo } from '../browser/route.js';
+import { figure, latency } from '../format/words.js';
 import { logScale } from '../map/scale.js';
-import { distancesFrom, living, type Member } from '../model/members.js';
+import { distancesFrom, liveMembers, type Member } from '../model/members.js';
 import { siteKey, tagOf } from '../model/tags.js';
-import { figure, latency } from '../model/words.js';
 import { Section } from '../parts/text.js';
 
 export function RoundTrips({ from }: { from: Member }) {
-  const others = distancesFrom(from, living.value).sort((a, b) => a.ms - b.ms);
+  const others = distancesFrom(from, liveMembers.value).sort((a, b) => a.ms - b.ms);
   if (others.length === 0) return null;
   const sites = Map.groupBy(others, ({ member }) => tagOf(member, siteKey.value) ?? '–');
   return (

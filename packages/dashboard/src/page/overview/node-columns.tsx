@@ -1,9 +1,9 @@
 import { apps, ownName } from '../agent/state.js';
+import { count } from '../format/words.js';
 import { roundTripColumn } from '../map/distances.js';
 import { urgency } from '../model/marks.js';
 import { type Member, members, membersByName, releasesText } from '../model/members.js';
 import { roleKey, siteKey, tagOf } from '../model/tags.js';
-import { count } from '../model/words.js';
 import type { Column } from '../parts/member-table.js';
 import { Ago } from '../parts/text.js';
 

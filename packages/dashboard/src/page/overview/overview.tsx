@@ -1,14 +1,21 @@
 import { ownName } from '../agent/state.js';
 import { hasTwoColumns } from '../browser/media.js';
 import { linkTo } from '../browser/route.js';
+import { commandLine } from '../format/commands.js';
+import { capital, figure, share } from '../format/words.js';
 import { SmallMap } from '../map/map-view.js';
-import { commandLine } from '../model/commands.js';
-import { failed, hostAndPort, living, type Member, members, namesOf } from '../model/members.js';
-import { capital, figure, share } from '../model/words.js';
+import {
+  failed,
+  hostAndPort,
+  liveMembers,
+  type Member,
+  members,
+  namesOf,
+} from '../model/members.js';
 import { Ago, Command, Headline, NodeLinks, Section } from '../parts/text.js';
-import { Latest } from '../time-line/entries.js';
+import { Latest } from '../timeline/entries.js';
+import { Alerts } from './alerts.js';
 import { NodeList } from './node-list.js';
-import { Alerts } from './worries.js';
 
 /** Is all well? If not: what is wrong, and since when? */
 export function Overview() {
@@ -34,8 +41,8 @@ export function Overview() {
 function Summary() {
   const [first, second] = members.value;
   if (first && !second) return <Alone member={first} />;
-  const up = living.value.length;
-  const troubled = living.value.filter(({ mark }) => mark === 'problem').length;
+  const up = liveMembers.value.length;
+  const troubled = liveMembers.value.filter(({ mark }) => mark === 'problem').length;
   return (
     <Headline>
       {capital(share(up, up + failed.value.length))} {up === 1 ? 'is' : 'are'} up.{' '}

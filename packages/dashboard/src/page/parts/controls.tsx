@@ -1,7 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { parameter, setParameter } from '../browser/route.js';
 
-/** Edits the parameter `q` of the address. */
+/** Edits the parameter `q` of the URL. */
 export function FilterField({ label, examples }: { label: string; examples: string }) {
   return (
     <input
@@ -21,7 +21,7 @@ export function FilterField({ label, examples }: { label: string; examples: stri
 /** For fields that take names, which a phone must not correct. */
 export const verbatim = { autocomplete: 'off', autocapitalize: 'off', spellcheck: false } as const;
 
-/** Edits the parameter `name` of the address. */
+/** Edits the parameter `name` of the URL. */
 export function Choice(props: {
   label: string;
   name: string;

@@ -4,7 +4,7 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { State } from '../../api/schemas.js';
 import { errorText } from '../agent/request.js';
 import { refusals } from '../agent/state.js';
-import { sentence } from '../model/words.js';
+import { sentence } from '../format/words.js';
 import { Button } from './controls.js';
 import { Marked } from './marks.js';
 import { Command } from './text.js';

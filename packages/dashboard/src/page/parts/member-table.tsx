@@ -2,12 +2,12 @@ import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { isPhone } from '../browser/media.js';
 import { linkToNode, parameter, setParameter } from '../browser/route.js';
+import { naturalOrder } from '../format/words.js';
 import type { Member } from '../model/members.js';
-import { naturalOrder } from '../model/words.js';
 import { Mark } from './marks.js';
 
 export interface Column {
-  /** Its class, and its name in the address. */
+  /** Its class, and its name in the URL. */
   readonly id: string;
   readonly title: string;
   readonly cell: (member: Member) => ComponentChildren;

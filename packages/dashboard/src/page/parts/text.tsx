@@ -1,8 +1,8 @@
 import type { ComponentChildren, Ref } from 'preact';
 import { connection, now } from '../agent/state.js';
 import { linkTo, linkToNode } from '../browser/route.js';
+import { duration, exactTime, listed } from '../format/words.js';
 import { filterFor } from '../model/filter.js';
-import { duration, exactTime, listed } from '../model/words.js';
 
 /** The sentence that answers the question of a view. It steps back while the agent is lost. */
 export function Headline({ children }: { children: ComponentChildren }) {

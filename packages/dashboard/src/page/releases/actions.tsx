@@ -1,8 +1,8 @@
 import type { App, RollbackRequest, Rollout, RolloutRequest, Spec } from '../../api/schemas.js';
 import { request } from '../agent/request.js';
-import { commandLine, toFlags } from '../model/commands.js';
+import { commandLine, toFlags } from '../format/commands.js';
+import { count } from '../format/words.js';
 import { brokenRollout, participants, releaseName, runningRollout } from '../model/rollouts.js';
-import { count } from '../model/words.js';
 import { Button } from '../parts/controls.js';
 import { openDialog } from '../parts/dialog.js';
 

@@ -1,8 +1,8 @@
 import type { ComponentChildren } from 'preact';
 import type { App } from '../../api/schemas.js';
+import { sentence } from '../format/words.js';
 import { namesOf } from '../model/members.js';
 import { brokenRollout, failuresOf, resultWords } from '../model/rollouts.js';
-import { sentence } from '../model/words.js';
 import { Marked } from '../parts/marks.js';
 import { NodeLinks, Output } from '../parts/text.js';
 

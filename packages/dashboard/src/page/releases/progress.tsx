@@ -1,8 +1,8 @@
 import type { Rollout } from '../../api/schemas.js';
+import { count } from '../format/words.js';
 import type { MarkName } from '../model/marks.js';
 import { namesOf } from '../model/members.js';
 import { participants, type RolloutNode } from '../model/rollouts.js';
-import { count } from '../model/words.js';
 import { Cells } from '../parts/cells.js';
 import { Marked } from '../parts/marks.js';
 import { Ago, NodeLink, NodeLinks } from '../parts/text.js';

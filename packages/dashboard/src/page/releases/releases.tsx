@@ -2,6 +2,7 @@ import { useEffect, useRef } from 'preact/hooks';
 import type { App } from '../../api/schemas.js';
 import { apps, isComplete } from '../agent/state.js';
 import { parameter } from '../browser/route.js';
+import { count, pairs } from '../format/words.js';
 import {
   activityText,
   brokenRollout,
@@ -11,7 +12,6 @@ import {
   resultWords,
   runningRollout,
 } from '../model/rollouts.js';
-import { count, pairs } from '../model/words.js';
 import { Ago, Command, Headline, Output } from '../parts/text.js';
 import { Actions } from './actions.js';
 import { Failures, troubledNodes } from './failures.js';

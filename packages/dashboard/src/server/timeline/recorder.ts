@@ -9,8 +9,8 @@ import {
   type Timer,
   within,
 } from '@tserf/core/internal';
-import type { Entry, Run } from '../../api/schemas.js';
-import { entryId, HistoryFile } from './timeline-file.js';
+import type { Entry } from '../../api/schemas.js';
+import { entryId, TimelineFile } from './timeline-file.js';
 
 type Fields = Pick<Entry, 'kind' | 'type'> & Partial<Omit<Entry, 'id'>>;
 
@@ -19,11 +19,15 @@ const flood = { periodMs: 10_000, entries: 50 };
 
 const payloadLimit = 512;
 
-/** A disk that hangs must not keep the agent from ending. */
+/** A disk that hangs must not block the agent's shutdown. */
 const stopLimitMs = 2_000;
 
-/** The history of the releases says more than these events. */
-const rolloutEvent = /^(deploy|push)-(succeeded|failed)$/;
+/** An event or query that this node sends. */
+interface OwnMessage {
+  readonly kind: 'event' | 'query';
+  readonly name: string;
+  readonly payload: string;
+}
 
 const memberTypes = {
   'member-leave': 'left',
@@ -31,20 +35,25 @@ const memberTypes = {
   'member-reap': 'removed',
 } as const;
 
-/** Writes down what this agent sees happen. It works only when something happens. */
+/** Records the member changes, events and queries that this agent sees. It sends nothing. */
 export class Recorder {
   onEntry: ((entry: Entry) => void) | undefined;
-  /** Messages of this node that get an entry from their sender, and so need none when they arrive here. */
-  readonly sending = new Set<Pick<Run, 'name' | 'from'>>();
-  /** Two files, so that many events do not push out the failure of a node. */
-  readonly #files: Readonly<Record<'nodes' | 'messages', HistoryFile>>;
+  readonly #selfName: string;
+  readonly #expected = new Set<OwnMessage>();
+  /** Separate files, so that frequent events or tag changes do not displace the failure of a node. */
+  readonly #files: Readonly<Record<'nodes' | 'tags' | 'messages', TimelineFile>>;
   readonly #known = new Map<string, { member: SerfMember; since?: number | undefined }>();
   #count = 0;
   #period: { messages: number; readonly timer: Timer } | undefined;
 
-  constructor(folder: string, self: SerfMember, log: HttpHost['log']) {
-    const open = (name: string) => new HistoryFile(join(folder, `${name}.jsonl`), log);
-    this.#files = { nodes: open('node-history'), messages: open('message-history') };
+  constructor(dir: string, self: SerfMember, log: HttpHost['log']) {
+    const open = (name: string) => new TimelineFile(join(dir, `${name}.jsonl`), log);
+    this.#files = {
+      nodes: open('node-timeline'),
+      tags: open('tag-timeline'),
+      messages: open('message-timeline'),
+    };
+    this.#selfName = self.name;
     this.#known.set(self.name, { member: self });
     this.add({ kind: 'node', type: 'started', nodes: [self.name] });
   }
@@ -59,8 +68,15 @@ export class Recorder {
     const id = entryId(at, this.#count.toString(36).padStart(6, '0'));
     const entry: Entry = { id, at, nodes: [], facts: {}, ...fields };
     if (output) entry.output = output.slice(0, payloadLimit);
-    this.#files[entry.kind === 'node' ? 'nodes' : 'messages'].add(entry);
+    if (entry.kind !== 'node') this.#files.messages.add(entry);
+    else this.#files[entry.type === 'tags' ? 'tags' : 'nodes'].add(entry);
     this.onEntry?.(entry);
+  }
+
+  /** Skips one arrival of a message whose sender adds its own entry, until the returned function is called. */
+  skipArrival(message: OwnMessage): () => void {
+    this.#expected.add(message);
+    return () => void this.#expected.delete(message);
   }
 
   /** When this agent saw a member change to its status. */
@@ -74,23 +90,27 @@ export class Recorder {
   }
 
   async stop(): Promise<void> {
-    this.#endPeriod();
+    this.#closePeriod();
     const writing = Object.values(this.#files).map((file) => file.flush());
     await within(stopLimitMs, Promise.all(writing), undefined);
   }
 
   #takeMessage(event: UserEvent | QueryEvent): void {
-    const { name, from } = event;
-    if (rolloutEvent.test(name)) return;
-    for (const run of this.sending) if (run.name === name && run.from === from) return;
-    this.#period ??= { messages: 0, timer: after(flood.periodMs, () => this.#endPeriod()) };
+    const { name, from, text } = event;
+    const kind = event.type === 'user' ? 'event' : 'query';
+    if (from === this.#selfName) {
+      const own = [...this.#expected].find(
+        (each) => each.kind === kind && each.name === name && each.payload === text,
+      );
+      if (own !== undefined) return void this.#expected.delete(own);
+    }
+    this.#period ??= { messages: 0, timer: after(flood.periodMs, () => this.#closePeriod()) };
     this.#period.messages += 1;
     if (this.#period.messages > flood.entries) return;
-    const kind = event.type === 'user' ? 'event' : 'query';
-    this.add({ kind, type: 'received', name, by: from || undefined, output: event.text });
+    this.add({ kind, type: 'received', name, by: from || undefined, output: text });
   }
 
-  #endPeriod(): void {
+  #closePeriod(): void {
     const dropped = (this.#period?.messages ?? 0) - flood.entries;
     this.#period?.timer.cancel();
     this.#period = undefined;
@@ -144,9 +164,9 @@ function factsOf([only, other]: readonly SerfMember[]): Entry['facts'] {
   return { Address: joinHostPort(only.address, only.port), Tags: tagsText(only.tags) };
 }
 
-/** Without the tags that checks and rollouts set, which have entries of their own. */
+/** Leaves out the tag `down`, whose changes have entries of their own. */
 function tagsText(tags: Tags): string {
-  const pairs = Object.entries(tags).filter(([name]) => name !== downTag && name !== 'drain');
+  const pairs = Object.entries(tags).filter(([name]) => name !== downTag);
   return (
     pairs
       .map((pair) => pair.join('='))

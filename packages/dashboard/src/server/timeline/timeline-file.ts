@@ -4,24 +4,24 @@ import type { HttpHost } from '@tserf/agent/http';
 import { after, systemErrorText, type Timer } from '@tserf/core/internal';
 import type { Entry } from '../../api/schemas.js';
 
-/** A full file becomes the old one, and replaces that. */
+/** A full file is rotated, which replaces the previous one. */
 const fileLimitBytes = 512 * 1_024;
 
 /** While the disk fails, the newest entries stay in memory. */
-const waitingLimitCharacters = 128 * 1_024;
+const pendingLimitCharacters = 128 * 1_024;
 
 const writeMs = 1_000;
 
-/** Sorted as text, ids are in the order of time. */
+/** IDs sort chronologically as text. */
 export function entryId(at: number, unique: string): string {
   return `${String(Math.round(at)).padStart(13, '0')}-${unique}`;
 }
 
-/** The newest entries of a history, as lines of JSON in two files. */
-export class HistoryFile {
+/** The newest entries of the timeline, as JSON lines in a file and its rotated predecessor. */
+export class TimelineFile {
   readonly #path: string;
   readonly #log: HttpHost['log'];
-  #waiting = '';
+  #pending = '';
   #timer: Timer | undefined;
   #writing: Promise<void> = Promise.resolve();
   #hasFailed = false;
@@ -33,20 +33,20 @@ export class HistoryFile {
 
   add(entry: Entry): void {
     // The line break comes first, so that a line that a crash has cut off does not damage the next one.
-    this.#waiting = `${this.#waiting}\n${JSON.stringify(entry)}`.slice(-waitingLimitCharacters);
+    this.#pending = `${this.#pending}\n${JSON.stringify(entry)}`.slice(-pendingLimitCharacters);
     this.#timer ??= after(writeMs, () => void this.flush());
   }
 
   /** Some lines may be damaged, or occur twice. */
   async lines(): Promise<string[]> {
     await this.#writing;
-    const texts = [this.#waiting];
+    const texts = [this.#pending];
     for (const path of [this.#path, `${this.#path}.old`])
       texts.push(await readFile(path, 'utf8').catch(() => ''));
     return texts.flatMap((text) => text.split('\n')).filter((line) => line !== '');
   }
 
-  /** Writes what waits. After a failure, the next entry causes another attempt. */
+  /** Writes pending entries. After a failure, the next entry triggers a retry. */
   flush(): Promise<void> {
     this.#timer?.cancel();
     this.#writing = this.#writing.then(() => this.#write());
@@ -56,17 +56,17 @@ export class HistoryFile {
   async #write(): Promise<void> {
     this.#timer = undefined;
     const path = this.#path;
-    const text = this.#waiting;
+    const text = this.#pending;
     if (text === '') return;
-    this.#waiting = '';
+    this.#pending = '';
     try {
       await mkdir(dirname(path), { recursive: true, mode: 0o700 });
       await appendFile(path, text, { mode: 0o600 });
       if ((await stat(path)).size > fileLimitBytes) await rename(path, `${path}.old`);
       this.#hasFailed = false;
     } catch (error) {
-      this.#waiting = (text + this.#waiting).slice(-waitingLimitCharacters);
-      const problem = `Cannot save the history in ${path}: ${systemErrorText(error)}`;
+      this.#pending = (text + this.#pending).slice(-pendingLimitCharacters);
+      const problem = `Cannot save the timeline in ${path}: ${systemErrorText(error)}`;
       if (!this.#hasFailed) this.#log('WARN', `agent: ${problem} (see data_dir)`);
       this.#hasFailed = true;
     }

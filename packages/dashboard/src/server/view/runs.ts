@@ -49,7 +49,10 @@ export class Runs {
     };
     const bytes = payload ? Buffer.from(payload) : undefined;
     const options = { ...filters, filterTags, timeoutMs, requestAck: true };
-    this.#recorder.sending.add(run);
+    const arrivesHere = kind !== 'ping' && targets.includes(run.from);
+    const stopSkipping = arrivesHere
+      ? this.#recorder.skipArrival({ kind, name, payload: payload ?? '' })
+      : undefined;
     const sentMs = performance.now();
     const sending = this.#host.query(carrier.name, bytes, options);
     const over = sending
@@ -61,7 +64,7 @@ export class Runs {
       .catch(() => {})
       .finally(() => {
         run.isOver = true;
-        this.#recorder.sending.delete(run);
+        stopSkipping?.();
       });
     const query = await sending;
     return { run, over, stop: () => query.close() };

@@ -1,8 +1,8 @@
 import type { Entry } from '../../api/schemas.js';
 import { useWidth } from '../browser/width.js';
+import { clock, date, dayMs, minuteMs } from '../format/words.js';
 import { entryText, markOf } from '../model/entries.js';
 import { urgency } from '../model/marks.js';
-import { clock, date, dayMs, minuteMs } from '../model/words.js';
 import { Mark } from '../parts/marks.js';
 
 /** The time that the lanes show, and the distance between the labels of their axis. */

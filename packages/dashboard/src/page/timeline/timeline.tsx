@@ -4,9 +4,9 @@ import { entries, entriesPerKind, useHistory } from '../agent/history.js';
 import { now, ownName } from '../agent/state.js';
 import { hasTwoColumns } from '../browser/media.js';
 import { linkTo, parameter, setParameter } from '../browser/route.js';
+import { count, dayMs, figure, hourMs, listed, minuteMs } from '../format/words.js';
 import { entryHas } from '../model/entries.js';
 import { filterOf } from '../model/filter.js';
-import { count, dayMs, figure, hourMs, listed, minuteMs } from '../model/words.js';
 import { Button, Choice, FilterField } from '../parts/controls.js';
 import { Headline } from '../parts/text.js';
 import { Details, Story } from './entries.js';
@@ -96,7 +96,7 @@ export function Timeline() {
           <a href={linkTo('timeline', { last: periods[3].name })}>Show everything</a>
         </p>
       )}
-      <div class="columns time-line">
+      <div class="columns timeline">
         <EntryList entries={shown} opened={opened} />
         {opened && hasTwoColumns.value && (
           <section class="sticky" aria-label="Details">

@@ -1,22 +1,22 @@
 import { type Signal, signal } from '@preact/signals';
 import { useSending } from '../agent/sending.js';
 import { refusals } from '../agent/state.js';
-import { commandLine, toFlags } from '../model/commands.js';
-import { capital, count, listed } from '../model/words.js';
+import { commandLine, toFlags } from '../format/commands.js';
+import { capital, count, listed } from '../format/words.js';
 import { Button, verbatim } from '../parts/controls.js';
 import { Failure, openDialog, Refusal } from '../parts/dialog.js';
 import { Command, Headline } from '../parts/text.js';
 import { Answers } from './answers.js';
-import { patternsOf, receiversOf } from './receivers.js';
 import { Suggestions } from './suggestions.js';
+import { patternsOf, targetsOf } from './targets.js';
 
-// The form survives a look at another view. It is not in the address, so that no link can prepare an action.
+// The form survives a look at another view. It is not in the URL, so that no link can prepare an action.
 const emptyForm = () => ({ name: signal(''), to: signal(''), payload: signal('') });
 const forms = { query: emptyForm(), event: emptyForm() };
 const chosenKind = signal<keyof typeof forms>('query');
 
 /** Sends a query or an event, and shows each answer as it arrives. */
-export function Ask() {
+export function QueryView() {
   const { run, failure, send, forget } = useSending();
   const kind = chosenKind.value;
   const form = forms[kind];
@@ -39,7 +39,7 @@ export function Ask() {
 
   /** The page cannot know whether a handler restarts something. */
   function askFirst(): void {
-    const names = receiversOf(to);
+    const names = targetsOf(to);
     const whom = names ? count(names.length) : 'the matching nodes';
     openDialog({
       title: `Send “${name}” to ${whom}?`,
@@ -65,7 +65,7 @@ export function Ask() {
       <Headline>
         {kind === 'query' ? 'Send a query to your nodes.' : 'Tell nodes to do something.'}
       </Headline>
-      <div class="columns ask">
+      <div class="columns query-view">
         <form class="form" onSubmit={submit}>
           <div class="toggles">
             {(['query', 'event'] as const).map((each) => (

@@ -1,4 +1,4 @@
-import { living, namesOf } from '../model/members.js';
+import { liveMembers, namesOf } from '../model/members.js';
 import { tagOf } from '../model/tags.js';
 
 /** Reads `role=web dc=fra1` as the patterns of `-to`. Words without `=` are names, and a repeated key means "or". */
@@ -10,15 +10,15 @@ export function patternsOf(text: string): Record<string, string> {
   return Object.fromEntries(patterns);
 }
 
-/** The living nodes that the agent will select. Unknown for patterns that JavaScript cannot read: the agent has Go's syntax. */
-export function receiversOf(to: Readonly<Record<string, string>>): readonly string[] | undefined {
+/** The live nodes that the agent will select. Unknown for patterns that JavaScript cannot read: the agent has Go's syntax. */
+export function targetsOf(to: Readonly<Record<string, string>>): readonly string[] | undefined {
   try {
     const tests = Object.entries(to).map(([key, pattern]) => ({
       key,
       whole: new RegExp(`^(?:${pattern})$`, 'u'),
     }));
     return namesOf(
-      living.value.filter((member) =>
+      liveMembers.value.filter((member) =>
         tests.every(({ key, whole }) =>
           whole.test(key === 'name' ? member.name : (tagOf(member, key) ?? '')),
         ),

@@ -1,8 +1,8 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { Run } from '../../api/schemas.js';
 import { hasTwoColumns } from '../browser/media.js';
+import { capital, latency, share } from '../format/words.js';
 import { failed, namesOf } from '../model/members.js';
-import { capital, latency, share } from '../model/words.js';
 import { Button } from '../parts/controls.js';
 import { Marked } from '../parts/marks.js';
 import { NodeLink, NodeLinks, Output } from '../parts/text.js';

@@ -1,8 +1,8 @@
 import type { Entry } from '../../api/schemas.js';
 import { entries, useHistory } from '../agent/history.js';
 import { now } from '../agent/state.js';
+import { clock, date, exactTime } from '../format/words.js';
 import { storyOf } from '../model/entries.js';
-import { clock, date, exactTime } from '../model/words.js';
 import { Marked } from '../parts/marks.js';
 import { Ago, Fact, NodeLinks, Output } from '../parts/text.js';
 

@@ -4,8 +4,9 @@ import type { App } from '../../api/schemas.js';
 import { apps, now } from '../agent/state.js';
 import { isPhone } from '../browser/media.js';
 import { linkTo } from '../browser/route.js';
+import { dayMs, figure } from '../format/words.js';
 import { type MarkName, urgentFirst } from '../model/marks.js';
-import { failed, living, namesOf, problemText } from '../model/members.js';
+import { failed, liveMembers, namesOf, problemText } from '../model/members.js';
 import {
   activityText,
   brokenRollout,
@@ -16,7 +17,6 @@ import {
   runningRollout,
 } from '../model/rollouts.js';
 import { commonTag } from '../model/tags.js';
-import { dayMs, figure } from '../model/words.js';
 import { Button } from '../parts/controls.js';
 import { Marked } from '../parts/marks.js';
 import { Ago, NodeLinks, TagLink } from '../parts/text.js';
@@ -105,7 +105,7 @@ function* ofRollout(app: App): Generator<Alert> {
 }
 
 function* ofNodes(): Generator<Alert> {
-  const all = living.value.flatMap(({ name, problems }) =>
+  const all = liveMembers.value.flatMap(({ name, problems }) =>
     problems.map((problem) => ({ name, problem })),
   );
   for (const [key, cases] of Map.groupBy(all, ({ problem }) => problemText(problem))) {

@@ -1,5 +1,5 @@
 import { entries, useHistory } from '../agent/history.js';
-import { living } from '../model/members.js';
+import { liveMembers } from '../model/members.js';
 import { Button } from '../parts/controls.js';
 import { Ago } from '../parts/text.js';
 
@@ -20,7 +20,9 @@ interface Props {
 /** What can be sent: the queries of `uptime`, and the names in the history. */
 export function Suggestions({ kind, onPick }: Props) {
   const missing = useHistory({ kind });
-  const known = new Map(kind === 'query' && living.value.some(({ load }) => load) ? ofUptime : []);
+  const known = new Map(
+    kind === 'query' && liveMembers.value.some(({ load }) => load) ? ofUptime : [],
+  );
   const seen = Map.groupBy(
     entries.value.filter((entry) => entry.kind === kind && entry.name),
     ({ name = '' }) => name,
