@@ -4,6 +4,7 @@ export type { RecordStream } from './rpc/record-stream.js';
 export {
   type CoordinateRecord,
   type EventRecord,
+  type GaugeRecord,
   type HandlerRecord,
   type KeyReport,
   type MemberEventRecord,
@@ -16,5 +17,9 @@ export {
   type Stats,
   type UserEventRecord,
 } from './rpc/records.js';
-export { KeyError, RpcError, type RpcErrorCode } from './rpc/rpc-error.js';
+export { CallError, type CallErrorCode, RpcError, type RpcErrorCode } from './wire/rpc-error.js';
 export { isSocketPath } from './wire/sockets.js';
+export { type CallSpec, type DeclaredQuery, type DeclaredRequest, defineProtocol, type InputOf, type OneWayQuery, type OutputOf, type Parsed, type Permission, type Protocol, type Schema, type TwoWayQuery, type Unparsed } from './calls/define-protocol.js';
+export type { Asker, AskOptions, Reply, RequestOptions } from './calls/send.js';
+export { inputDigest } from './calls/wire.js';
+export { KeyError } from './rpc/key-error.js';

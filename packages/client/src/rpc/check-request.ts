@@ -37,6 +37,7 @@ const optional = ({ expected, fits }: Kind): Kind => ({
 /** The fields of requests that come from the application, with the names of its arguments. */
 const requestFields: Readonly<Record<string, readonly [argument: string, kind: Kind]>> = {
   AuthKey: ['authKey', string],
+  Bytes: ['bytes', { expected: 'a Uint8Array', fits: (value) => value instanceof Uint8Array }],
   DeleteTags: ['delete', optional(strings)],
   Existing: ['addresses', strings],
   FilterNodes: ['filterNodes', optional(strings)],
@@ -47,6 +48,7 @@ const requestFields: Readonly<Record<string, readonly [argument: string, kind: K
   Name: ['name', string],
   Node: ['node', string],
   RelayFactor: ['relayFactor', byte],
+  SignedCommand: ['signedCommand', string],
   Status: ['status', string],
   Tags: ['tags', optional(stringsByName)],
   Timeout: ['timeoutMs', integer],

@@ -1,5 +1,8 @@
-import { fields, list, map, number, text } from '../protocol.js';
+import type { DeclaredRequest, InputOf, OutputOf } from '../calls/define-protocol.js';
+import { type Asker, askerOver, type RequestOptions, requestOutput } from '../calls/send.js';
+import { callBody } from '../calls/wire.js';
 import { type CallOptions, Connection, foreignBody, type Link } from './connection.js';
+import { bytes, fields, list, map, number, text } from '../protocol.js';
 import { ReconnectingLink } from './reconnecting.js';
 import { RecordStream } from './record-stream.js';
 import {
@@ -20,7 +23,8 @@ import {
   readQueryUpdate,
   type Stats,
 } from './records.js';
-import { KeyError, RpcError } from './rpc-error.js';
+import { KeyError } from './key-error.js';
+import { RpcError } from '../wire/rpc-error.js';
 
 export interface ConnectOptions extends CallOptions {
   /**
@@ -76,9 +80,17 @@ const longestTimeoutNanoseconds = Number.MAX_SAFE_INTEGER;
  * A connection to an agent of tserf or Serf. Methods reject with an RpcError: REFUSED with the agent's message when the
  * agent refuses the request, CLOSED when the connection is lost. All of them take a `signal`, which ends the wait.
  */
-export class Client implements AsyncDisposable {
+export class Client implements Asker, AsyncDisposable {
   readonly #link: Link;
   readonly #replyTimeoutMs: number | undefined;
+  readonly #asker = askerOver(async (name, payload, options) => {
+    const updates = await this.query(name, payload, { ...options, early: true });
+    return { updates, close: () => updates.stop() };
+  });
+  /** Sends a declared query to the plugins of members, and yields their replies. See {@link Asker.ask}. */
+  readonly ask: Asker['ask'] = this.#asker.ask;
+  /** Sends a declared one-way query. See {@link Asker.tell}. */
+  readonly tell: Asker['tell'] = this.#asker.tell;
 
   private constructor(link: Link, replyTimeoutMs: number | undefined) {
     this.#link = link;
@@ -245,6 +257,35 @@ export class Client implements AsyncDisposable {
     return this.#call('handler-request', request, options, (reply) =>
       readPayload(fields(reply)['Payload']),
     );
+  }
+
+  /**
+   * Sends a declared request to a plugin of the agent. Only tserf agents have plugins.
+   *
+   * @param input Up to 1 MiB as JSON, or 4 KiB for a request with the permission `read`.
+   * @returns The plugin's output, validated with the request's schema.
+   * @throws {CallError} If the plugin is missing, or refuses or fails. A missing permission is an `RpcError` with the code `REFUSED`.
+   * @example
+   * const backups = await client.call(protocol.requests.list, {});
+   */
+  async call<Request extends DeclaredRequest>(
+    request: Request,
+    input: InputOf<Request>,
+    options: RequestOptions = {},
+  ): Promise<OutputOf<Request>> {
+    const body = callBody(input, options);
+    const message = {
+      Handler: options.handler ?? request.plugin,
+      Plugin: request.plugin,
+      Request: request.name,
+      Input: body.json,
+      Bytes: body.bytes,
+      SignedCommand: body.signedCommand,
+    };
+    const payload = await this.#call('handler-request', message, options, (reply) =>
+      bytes(fields(reply)['Payload']),
+    );
+    return requestOutput(request, payload, options);
   }
 
   /** The event handlers of the agent. An agent of Serf refuses this and closes the connection. */

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import type { Socket } from 'node:net';
-import { RpcError } from './rpc-error.js';
+import { RpcError } from '../wire/rpc-error.js';
 
 /**
  * While the service is stopped, any user can listen on its port. So if the folder of the service exists, the other end of this

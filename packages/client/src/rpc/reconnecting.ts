@@ -6,7 +6,7 @@ import {
   type RecordSink,
   type Unsubscribe,
 } from './connection.js';
-import { clientClosed, RpcError } from './rpc-error.js';
+import { clientClosed, RpcError } from '../wire/rpc-error.js';
 
 /** The pause before another attempt. It doubles up to the longest pause. */
 const firstPauseMs = 100;

@@ -235,6 +235,19 @@ export interface HandlerRecord {
   readonly lastErrorAt: number | undefined;
   /** The plugin's own counters. */
   readonly counters: Readonly<Record<string, number>>;
+  /** The plugin's own gauges: the first 100. The agent's metrics have all. */
+  readonly gauges: readonly GaugeRecord[];
+  /** The name that the plugin gives itself, which addresses its requests and queries. Undefined for a script. */
+  readonly plugin: string | undefined;
+  /** The `traits` of the plugin's protocol, such as `rollout`. */
+  readonly traits: readonly string[];
+}
+
+/** A current value that a plugin reports with `context.gauge`. */
+export interface GaugeRecord {
+  readonly name: string;
+  readonly value: number;
+  readonly labels: Readonly<Record<string, string>>;
 }
 
 /** Reads a reply to `handlers`, or the JSON with which an agent answers `handlersQuery`. */
@@ -261,6 +274,14 @@ export function readHandlers(value: unknown): readonly HandlerRecord[] {
       lastError: optional(handler['lastError'], text),
       lastErrorAt: optional(handler['lastErrorAt'], number),
       counters: map(handler['counters'], number),
+      gauges: list(handler['gauges'], readGauge),
+      plugin: optional(handler['plugin'], text),
+      traits: list(handler['traits'], text),
     };
   });
+}
+
+function readGauge(record: unknown): GaugeRecord {
+  const { name, value, labels } = fields(record);
+  return { name: text(name), value: number(value), labels: map(labels, text) };
 }

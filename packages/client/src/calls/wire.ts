@@ -1,0 +1,214 @@
+/*
+ * How declared requests and queries travel.
+ *
+ *   name of a query   _serf_tserf_plugin/PERMISSION/PLUGIN/NAME
+ *   its payload       {"signedCommand":…,"isOneWay":…} \n INPUT AS JSON \n BYTES
+ *   any reply         {"output":…} \n BYTES     or     {"code":…,"message":…} \n
+ *
+ * The permission is part of the name because the agent that checks a client's token may not have the plugin. The receiving agent answers
+ * only if the permission matches the plugin's declaration. A request carries the same parts as fields of `handler-request`.
+ */
+import { createHash } from 'node:crypto';
+import { CallError, type CallErrorCode, callErrorCodes } from '../wire/rpc-error.js';
+import {
+  type CallAddress,
+  type CallSpec,
+  callName,
+  type Parsed,
+  type Permission,
+  permissions,
+  type Schema,
+} from './define-protocol.js';
+
+/** Begins the name of every declared query. */
+export const declaredQueryPrefix = '_serf_tserf_plugin/';
+
+/** Maximum size of the input of a call with the permission `read`, attached bytes included. */
+export const readInputLimitBytes = 4_096;
+
+/** Maximum length of the message of an error reply. */
+const messageLimit = 4_000;
+
+const newline = 0x0a;
+const noBytes = new Uint8Array();
+
+/** Where a declared query goes, and what a client needs in order to send it. */
+export interface QueryAddress extends CallAddress<'query'> {
+  readonly permission: Permission;
+}
+
+export function wireName({ permission, plugin, name }: QueryAddress): string {
+  return `${declaredQueryPrefix}${permission}/${plugin}/${name}`;
+}
+
+/** Undefined for any name that `wireName` cannot have produced. */
+export function parseWireName(text: string): QueryAddress | undefined {
+  if (!text.startsWith(declaredQueryPrefix)) return undefined;
+  const [first, plugin = '', name = '', extra] = text.slice(declaredQueryPrefix.length).split('/', 4);
+  const permission = permissions.find((each) => each === first);
+  if (!permission || !callName.test(plugin) || !callName.test(name) || extra !== undefined)
+    return undefined;
+  return { kind: 'query', permission, plugin, name };
+}
+
+/** What accompanies the input of a request or query. */
+export interface Attachments {
+  /** Binary data, which the plugin gets as `call.bytes`: up to 16 MiB for a request. */
+  readonly bytes?: Uint8Array | undefined;
+  /** For a call that is declared as `signed`. `@tserf/command` creates it. */
+  readonly signedCommand?: string | undefined;
+}
+
+/** The content of a request or query. Nothing in a received one has been validated. */
+export interface CallBody {
+  /** The input as JSON; empty for `undefined`. */
+  readonly json: Uint8Array;
+  readonly bytes: Uint8Array;
+  /** Empty if the call is not signed. */
+  readonly signedCommand: string;
+}
+
+export function callBody(input: unknown, attachments: Attachments): CallBody {
+  const { bytes = noBytes, signedCommand = '' } = attachments;
+  return { json: Buffer.from(JSON.stringify(input) ?? ''), bytes, signedCommand };
+}
+
+export function encodeQuery(body: CallBody, isOneWay: boolean): Uint8Array {
+  const header = { signedCommand: body.signedCommand || undefined, isOneWay: isOneWay || undefined };
+  const parts = [Buffer.from(`${JSON.stringify(header)}\n`), body.json, Buffer.of(newline)];
+  return Buffer.concat([...parts, body.bytes]);
+}
+
+/** Undefined if the payload is malformed. */
+export function decodeQuery(
+  payload: Uint8Array = noBytes,
+): (CallBody & { readonly isOneWay: boolean }) | undefined {
+  const first = splitLine(payload);
+  const second = first && splitLine(first.rest);
+  const header = first && parseObject(first.line);
+  if (second === undefined || header === undefined) return undefined;
+  const { signedCommand = '', isOneWay } = header;
+  if (typeof signedCommand !== 'string') return undefined;
+  return { json: second.line, bytes: second.rest, signedCommand, isOneWay: isOneWay === true };
+}
+
+export function bodyDigest({ kind, plugin, name }: CallAddress, body: CallBody): string {
+  return createHash('sha256')
+    .update(`${kind} ${plugin} ${name} ${body.json.length}\n`)
+    .update(body.json)
+    .update(body.bytes)
+    .digest('base64url');
+}
+
+/**
+ * The field `inputSha256` of the signed command for a request or query. It binds the signature to this call of this plugin, its input and
+ * its attached bytes.
+ */
+export function inputDigest(call: CallAddress, input: unknown, bytes?: Uint8Array): string {
+  return bodyDigest(call, callBody(input, { bytes }));
+}
+
+/**
+ * Reads and validates the input of a call.
+ *
+ * @throws {CallError} With the code `INVALID_INPUT`.
+ */
+export async function parseInput<S extends Schema>(
+  schema: S,
+  json: Uint8Array,
+): Promise<Parsed<S>> {
+  let input: unknown;
+  try {
+    input = json.length === 0 ? undefined : JSON.parse(textOf(json));
+  } catch (cause) {
+    throw new CallError('INVALID_INPUT', 'invalid input: not JSON', { cause });
+  }
+  const result = await validate(schema, input);
+  if ('problem' in result) throw new CallError('INVALID_INPUT', `invalid input: ${result.problem}`);
+  return result.value as Parsed<S>;
+}
+
+/** A call that succeeded. */
+export interface Success<Output> {
+  readonly status: 'ok';
+  readonly output: Output;
+  /** What the plugin attached with `call.attach`; empty if nothing. */
+  readonly bytes: Uint8Array;
+}
+
+/** A call that failed. The message comes from another process, so escape it before you print it. */
+export interface Failure {
+  readonly status: 'error';
+  readonly code: CallErrorCode;
+  readonly message: string;
+}
+
+export function encodeSuccess(output: unknown, bytes: Uint8Array = noBytes): Uint8Array {
+  return Buffer.concat([Buffer.from(`${JSON.stringify({ output })}\n`), bytes]);
+}
+
+export function encodeFailure({ code, message }: Omit<Failure, 'status'>): Uint8Array {
+  return Buffer.from(`${JSON.stringify({ code, message: message.slice(0, messageLimit) })}\n`);
+}
+
+/** Reads and validates a reply, which may contain anything. Never rejects. */
+export async function decodeReply(
+  { output: schema }: CallSpec,
+  payload: Uint8Array = noBytes,
+): Promise<Success<unknown> | Failure> {
+  const parts = splitLine(payload);
+  const reply = parts && parseObject(parts.line);
+  if (parts === undefined || reply === undefined) return invalidReply('not JSON');
+  if ('code' in reply) {
+    const { message } = reply;
+    const code = callErrorCodes.find((each) => each === reply['code']);
+    if (code === undefined || typeof message !== 'string') return invalidReply('unknown error');
+    return { status: 'error', code, message: message.slice(0, messageLimit) };
+  }
+  const result = schema ? await validate(schema, reply['output']) : { value: undefined };
+  if ('problem' in result) return invalidReply(result.problem);
+  return { status: 'ok', output: result.value, bytes: parts.rest };
+}
+
+function invalidReply(problem: string): Failure {
+  const message = `invalid reply: ${problem} (is another version of the plugin running there?)`;
+  return { status: 'error', code: 'INVALID_REPLY', message };
+}
+
+/** Maximum number of issues in the description of an invalid value, and its maximum length. */
+const problemLimits = { issues: 5, length: 500 };
+
+async function validate(
+  schema: Schema,
+  value: unknown,
+): Promise<{ readonly value: unknown } | { readonly problem: string }> {
+  try {
+    const result = await schema['~standard'].validate(value);
+    if (result.issues === undefined) return { value: result.value };
+    const issues = result.issues.slice(0, problemLimits.issues).map(({ path = [], message }) => {
+      const keys = path.map((step) => String(typeof step === 'object' ? step.key : step));
+      return keys.length === 0 ? message : `${keys.join('.')}: ${message}`;
+    });
+    return { problem: issues.join('; ').slice(0, problemLimits.length) };
+  } catch (error) {
+    // A refinement can throw, and deeply nested input can overflow the stack.
+    return { problem: String(error).slice(0, problemLimits.length) };
+  }
+}
+
+function splitLine(bytes: Uint8Array): { line: Uint8Array; rest: Uint8Array } | undefined {
+  const end = bytes.indexOf(newline);
+  return end === -1 ? undefined : { line: bytes.subarray(0, end), rest: bytes.subarray(end + 1) };
+}
+
+function parseObject(json: Uint8Array): Readonly<Record<string, unknown>> | undefined {
+  try {
+    const value = JSON.parse(textOf(json));
+    return typeof value === 'object' && value !== null ? value : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+const utf8 = new TextDecoder();
+const textOf = (bytes: Uint8Array) => utf8.decode(bytes);
