@@ -7,7 +7,6 @@ export {
   after,
   byCodePoint,
   distanceNanoseconds,
-  downServices,
   errorCode,
   errorText,
   formatGoDuration,
@@ -24,8 +23,6 @@ export {
   printable,
   readJson,
   replaceFile,
-  serviceName,
-  servicesQuery,
   shellWord,
   systemErrorText,
   type Timer,
@@ -37,22 +34,23 @@ export { duration } from './config/duration-schema.js';
 export {
   type Check,
   checkSchema,
-  type Result,
+  type CheckResult,
   resultOf,
   runCheck,
   targetShape,
 } from './health/check.js';
 export type { Refusal } from './health/contact.js';
-export { newService } from './health/service-state.js';
-export { Services } from './health/services.js';
-export type { Service } from './health/watcher.js';
+export { type ServiceStatus, serviceStatusSchema, servicesQuery } from './health/protocol.js';
+export type { HealthCheck, Services, WatchOptions } from './health/services.js';
+export { type TimelineEntry, type TimelineNote, timelineEntrySchema, timelineQuery } from './node/timeline.js';
+export type { Call, CallFunctions } from './plugins/calls.js';
+export type { EventContext, HandlerContext, HandlerLog } from './plugins/handler-context.js';
+export { downServices, downTag, serviceName } from './node/tags/down-tag.js';
+export { type Asker, type AskOptions, CallError, type CallErrorCode, defineProtocol, type InputOf, type OutputOf, type Protocol, type Reply } from '@tserf/client';
 export {
   defineHandler,
-  type EventContext,
-  type HandlerContext,
   type HandlerDefinition,
   type HandlerFunctions,
-  type HandlerLog,
   HandlerRequest,
 } from './plugins/define-handler.js';
 export { problemText } from './plugins/problem-text.js';

@@ -4,7 +4,6 @@
  */
 
 export { RunningQuery } from './cluster/query.js';
-export { downServices, downTag, serviceName, servicesQuery } from './common/down-services.js';
 export { readMetadata } from './common/ec2-metadata.js';
 export { errorCode, errorText, systemErrorText } from './common/error-text.js';
 export {

@@ -1,8 +1,11 @@
+import type { Permission } from '@tserf/client';
 import {
   eventResultsQuery,
   execQuery,
   handlersQuery,
   operatorsQuery,
+  parseWireName,
+  readInputLimitBytes,
 } from '@tserf/client/protocol';
 import type { QueryOptions } from '@tserf/core';
 import { carriedEvent, onlyTserf } from '@tserf/core/internal';
@@ -13,8 +16,6 @@ const readingQueries: ReadonlySet<string> = new Set([
   '_serf_ping',
   handlersQuery,
   operatorsQuery,
-  '_serf_tserf_machine',
-  '_serf_tserf_uptime',
 ]);
 
 /** A longer request for a plugin never counts as reading. */
@@ -35,8 +36,17 @@ export function queryAction(
   if (!name.startsWith('_serf_')) return `query:${name}`;
   // Every member would compile the patterns of other filters, and write invalid ones into its log.
   const isPlain = Object.keys(filterTags).length === (isForTserf ? 1 : 0);
-  const isReading = readingQueries.has(name) && payload === undefined;
-  return isReading && isPlain && relayFactor === 0 ? 'read' : 'all';
+  if (!isPlain || relayFactor !== 0) return 'all';
+  const declared = parseWireName(name);
+  if (declared === undefined) return readingQueries.has(name) && payload === undefined ? 'read' : 'all';
+  const isTooLarge = declared.permission === 'read' && (payload?.length ?? 0) > readInputLimitBytes;
+  return isTooLarge ? 'all' : pluginAction(declared.permission, declared.plugin);
+}
+
+/** What a client needs for a declared request or query with this permission. */
+export function pluginAction(permission: Permission, plugin: string): Action {
+  if (permission === 'plugin') return `plugin:${plugin}`;
+  return permission === 'read' ? 'read' : 'all';
 }
 
 /** The right that a request for a plugin needs. `reads` is from the plugin's definition. */

@@ -1,10 +1,11 @@
-import { GoRegexError, memberSelector, servicesQuery } from '@tserf/core/internal';
+import { GoRegexError, memberSelector } from '@tserf/core/internal';
 import { needsOperators } from '../auth/operators/check-settings.js';
 import type { OperatorSettings } from '../auth/operators/settings.js';
 import { badValue, type ConfigError, type Problems } from '../config/config-error.js';
 import { aboutKey } from '../config/issue-text.js';
 import type { SettingPath } from '../config/setting.js';
 import { eventForms, keysWithoutEffect, parseEventPattern } from '../node/events/event-pattern.js';
+import { isUnsignedWrite } from '../plugins/calls.js';
 import type { PluginConfig } from '../plugins/load-plugin.js';
 import type { PluginShape } from '../plugins/plugin-shape.js';
 import { EventHandlerError, parseEventHandler } from './event-handler.js';
@@ -113,26 +114,10 @@ async function* pluginProblems(
   try {
     const shape = await loading;
     const plugin = `plugin '${shape.name}'`;
-    const { with: options, threads } = handler.runs as PluginConfig;
-    const isUnsigned = Object(options).unsigned === true;
-    if (shape.takesSignedCommands && isUnsigned && operators) {
-      const remedy = "remove it ('signatures: log' tolerates unsigned commands for a while)";
-      yield wrong(
-        ['with', 'unsigned'],
-        `with this option, ${plugin} would ignore 'operators': ${remedy}`,
-      );
-    }
-    if (shape.takesSignedCommands && !isUnsigned) {
-      const other =
-        shape.name === 'exec'
-          ? ''
-          : ", or the option 'unsigned: true', which accepts commands from every member";
-      if (!operators) yield wrong(['use'], `${plugin} ${needsOperators}${other}`);
-      if (threads > 0)
-        yield wrong(['thread'], `${plugin} cannot verify signed commands in a thread`);
-    }
-    const queries = ownQueries(shape).filter((name) => name !== `query:${servicesQuery}`);
-    // A node answers a query once, so two entries would compete for it. Only lists of services are joined.
+    for (const { key, reason } of signatureProblems(shape, handler, Boolean(operators))) yield wrong(key, reason);
+    const hasDeclared = shape.protocol.calls.some(({ kind }) => kind === 'query');
+    const queries = hasDeclared ? [shape.name] : ownQueries(shape);
+    // A node answers a query once, so two entries would compete for it.
     if (queries.some((name) => answered.has(name))) {
       const remedy = 'put all options into one';
       yield wrong(['use'], `only one entry can use ${plugin}, whatever its name: ${remedy}`);
@@ -146,6 +131,8 @@ async function* pluginProblems(
     }
     // The schema has checked the events of the configuration.
     for (const key of on === undefined ? keysWithoutEffect(handler, defaultEvents(shape)) : []) {
+      // `from` and `signed` also apply to declared queries.
+      if (hasDeclared && key !== 'once') continue;
       yield wrong([key], `is only for user events and queries, and ${plugin} handles none`);
     }
   } catch (error) {
@@ -153,6 +140,32 @@ async function* pluginProblems(
     for (const { message, path } of error.problems) {
       yield wrong(path === undefined ? ['use'] : ['with', ...path], message);
     }
+  }
+}
+
+/** Checks that the agent can verify the signed commands that a plugin takes, and that `signed: true` protects all that it promises to. */
+function* signatureProblems({ name, takesSignedCommands, protocol }: PluginShape, handler: HandlerConfig, hasOperators: boolean): Generator<{ readonly key: readonly string[]; readonly reason: string }> {
+  const plugin = `plugin '${name}'`;
+  const { with: options, threads } = handler.runs as PluginConfig;
+  const optOut = typeof takesSignedCommands === 'object' ? takesSignedCommands.unless : undefined;
+  const hasOptedOut = optOut !== undefined && Object(options)[optOut] === true;
+  if (hasOptedOut && hasOperators) {
+    const remedy = "remove it ('signatures: log' tolerates unsigned commands for a while)";
+    yield { key: ['with', optOut], reason: `with this option, ${plugin} would ignore 'operators': ${remedy}` };
+  }
+  const verifiesItself = Boolean(takesSignedCommands) && !hasOptedOut;
+  const hasSignedCalls = protocol.calls.some(({ signedAction }) => signedAction !== undefined);
+  if ((verifiesItself || hasSignedCalls) && !hasOperators) {
+    const alternative = optOut === undefined || hasSignedCalls ? '' : `, or the option '${optOut}: true', which accepts commands from every member`;
+    yield { key: ['use'], reason: `${plugin} ${needsOperators}${alternative}` };
+  }
+  if (verifiesItself && threads > 0) yield { key: ['thread'], reason: `${plugin} cannot verify signed commands in a thread` };
+  const unsigned = protocol.calls.filter(isUnsignedWrite).map((call) => `'${call.name}'`);
+  if (handler.signed && unsigned.length > 0) {
+    const remedy = takesSignedCommands
+      ? 'remove it, because the plugin verifies signatures itself'
+      : "remove it, or declare them as 'signed' in the plugin's protocol";
+    yield { key: ['signed'], reason: `would not cover these queries of ${plugin}: ${unsigned.join(', ')} (${remedy})` };
   }
 }
 

@@ -145,6 +145,16 @@ export class HandlerQueue {
     });
   }
 
+  /**
+   * Counts a declared query, which ran outside of this queue. Dashboards and other members ask all the time, and that must neither raise
+   * the counters nor hide the failure of an event. So a success counts only with `isRun`, or if it follows a failed query.
+   */
+  countQuery(result: Result, { isRun = false, error }: { isRun?: boolean; error?: string }): void {
+    if (result === 'succeeded' && !isRun && !this.#hasQuestionFailed) return;
+    this.#count(result, error);
+    this.#hasQuestionFailed = result !== 'succeeded';
+  }
+
   /** Counts an event for which there is no room. */
   drop(): void {
     this.#counters.dropped += 1;
@@ -243,6 +253,11 @@ export class HandlerQueue {
     // Dashboards and other members ask all the time. That must neither raise the counters nor hide the failure of an event.
     if (isQuestion && result === 'succeeded' && !this.#hasQuestionFailed) return result;
     this.#hasQuestionFailed = isQuestion && result !== 'succeeded';
+    return this.#count(result, error);
+  }
+
+  #count(result: Result, error: unknown): Result {
+    if (this.#host.ending.aborted) return result;
     const nowMs = Date.now();
     this.#last = { ...this.#last, lastResult: result, lastResultAt: nowMs };
     this.#counters[result === 'timed out' ? 'timedOut' : result] += 1;

@@ -1,5 +1,7 @@
 import {
   auditQuery,
+  declaredQueryPrefix,
+  encodeFailure,
   eventResultsQuery,
   execQuery,
   handlersQuery,
@@ -7,14 +9,13 @@ import {
   operatorsQuery,
 } from '@tserf/client/protocol';
 import type { Payload } from '@tserf/core';
-import { servicesQuery } from '@tserf/core/internal';
 import type { Operators } from '@tserf/signing';
 import type { OperatorConfig } from '../auth/operators/settings.js';
 import { scriptTokens } from '../auth/script-tokens.js';
 import type { Agent } from '../node/agent.js';
 import type { Service } from '../node/service.js';
 import { dataFolder } from '../system/data-dir.js';
-import { collectServices } from './collect-services.js';
+import { agentProtocol, agentTarget, answerQuery } from '../plugins/answer-query.js';
 import { Handlers } from './handlers.js';
 import { answerNodeQueries } from './node-report.js';
 import type { HandlersConfig } from './settings.js';
@@ -38,6 +39,7 @@ export async function startHandlers(
     event: async (name, payload) => agent.event(name, bytesOf(payload), false),
     query: async (name, payload, options) => agent.query(name, bytesOf(payload), options),
     setTag: (plugin, name, value) => agent.setPluginTag(plugin, name, value),
+    timeline: (entry) => agent.timeline.add(entry),
     log: agent.log,
     setPrivileged: (isPrivileged) => agent.access.setPrivileged(isPrivileged),
     folder: (handler) => dataFolder(agent.config, handler),
@@ -45,11 +47,12 @@ export async function startHandlers(
     ran: (handler, ms) => agent.telemetry.metrics.add('agent.invoke', ms, handler),
   });
   agent.onQuery(eventResultsQuery, (query) => handlers.results.answer(query));
-  agent.onQuery(servicesQuery, (query) =>
-    query.text === ''
-      ? collectServices(query, (each) => handlers.answerPlugin(each))
-      : void handlers.answerPlugin(query),
-  );
+  const own = agentTarget(() => handlers.services(), agent.timeline);
+  // Not awaited: each plugin has its own bounds, and a busy one must not use up those of this responder.
+  agent.onQuery(declaredQueryPrefix, (query) => {
+    void answerQuery(query, (plugin) => plugin === agentProtocol.plugin ? own : handlers.queryTarget(plugin, query));
+    return undefined;
+  });
   agent.onQuery(execQuery, async (query) =>
     (await handlers.answerPlugin(query)) ? undefined : '',
   );
@@ -62,7 +65,6 @@ export async function startHandlers(
     auditQuery,
     execQuery,
     nodeQuery,
-    servicesQuery,
   ]);
   const configure = async (config: HandlersConfig) => {
     if (agent.config.operators) {
@@ -83,6 +85,11 @@ export async function startHandlers(
     stop: () => handlers.stop(),
     reload: () => configure(agent.config),
     request: async (handler, payload) => bytesOf(await handlers.request(handler, payload)),
+    async answerRequest(request) {
+      const outcome = await handlers.answerRequest(request);
+      return outcome.status === 'ok' ? outcome.reply : encodeFailure(outcome);
+    },
+    permissionFor: (request) => handlers.permissionFor(request),
     reads: (handler) => handlers.reads(handler),
     handlers: () => handlers.states(),
     gauges: () => handlers.gauges(),

@@ -1,5 +1,10 @@
+import type { ServiceStatus } from '../health/protocol.js';
+import type { PluginRequest } from '../node/service.js';
+import type { QueryTarget } from '../plugins/answer-query.js';
+import { failure, findCall, type Outcome } from '../plugins/calls.js';
+import { QueryQueue } from './query-queue.js';
 import { setMaxListeners } from 'node:events';
-import type { HandlerRecord } from '@tserf/client';
+import type { GaugeRecord, HandlerRecord, Permission } from '@tserf/client';
 import type { ClusterEvent, Payload, QueryEvent } from '@tserf/core';
 import { memberMismatch, printable, within } from '@tserf/core/internal';
 import {
@@ -8,7 +13,7 @@ import {
   matchesEvent,
   parseEventPattern,
 } from '../node/events/event-pattern.js';
-import type { PluginGauge, PluginHost, PluginRunner } from '../plugins/plugin-runner.js';
+import type { PluginHost, PluginRunner } from '../plugins/plugin-runner.js';
 import { eventsFor, missingFunction } from '../plugins/plugin-shape.js';
 import { type PreparedPlugin, preparePlugin } from '../plugins/prepare-plugin.js';
 import { EventGate } from './event-gate.js';
@@ -31,6 +36,8 @@ interface Runner {
   readonly on?: readonly string[] | undefined;
   /** The name that the plugin gives itself. */
   readonly pluginName?: string;
+  /** Runs the declared queries of a plugin. */
+  readonly queries?: QueryQueue;
 }
 
 /** An entry of `handlers:`. */
@@ -192,6 +199,43 @@ export class Handlers {
     this.results.add(event, handled);
   }
 
+  /** What answers this declared query for a plugin, given by its own name. Undefined if `where` does not select this node. */
+  queryTarget(plugin: string, query: QueryEvent): QueryTarget | undefined {
+    const handler = this.#handlers.find(({ pluginName, mismatch }) => pluginName === plugin && mismatch() === undefined);
+    if (handler?.queries === undefined) return undefined;
+    const { queries, gate } = handler;
+    return {
+      protocol: queries.protocol,
+      answer: async (call, declared) =>
+        gate.isFromSender(query)
+          ? queries.answer(call, declared)
+          : failure('REFUSED', "the handler's 'from' does not select the sender"),
+    };
+  }
+
+  /** Hands a declared request to its plugin. Never rejects. */
+  async answerRequest(request: PluginRequest): Promise<Outcome> {
+    const { handler, plugin: _, ...call } = request;
+    const from = this.#host.localNode().name;
+    const plugin = this.#pluginFor(request);
+    if (plugin !== undefined) return plugin.answer({ ...call, kind: 'request', from });
+    const configured = this.#plugins.map((each) => `'${each.name}'`).join(', ') || 'none';
+    const what = handler === request.plugin ? '' : ` with the plugin '${printable(request.plugin)}'`;
+    const message = `no handler '${printable(handler)}'${what} on node '${printable(from)}' (plugins there: ${configured}): add it to 'handlers' in the configuration of this node`;
+    return failure('NO_PLUGIN', message);
+  }
+
+  /** The permission that the plugin declares for a request; undefined if there is no such plugin or request. */
+  permissionFor(request: Pick<PluginRequest, 'handler' | 'plugin' | 'name'>): Permission | undefined {
+    const plugin = this.#pluginFor(request);
+    return plugin && findCall(plugin.shape.protocol, 'request', request.name)?.permission;
+  }
+
+  /** The services of all plugins. */
+  services(): ServiceStatus[] {
+    return this.#plugins.flatMap(({ services }) => services.list());
+  }
+
   /** The names of the queries that must be passed to `answerPlugin`. */
   get pluginQueries(): string[] {
     return this.#handlers.flatMap(({ pluginQueries }) => pluginQueries);
@@ -250,15 +294,16 @@ export class Handlers {
         lastError: state.lastError?.slice(0, longestReason),
         problem: plugin?.problem?.slice(0, longestReason),
         counters: plugin?.counters ?? {},
+        gauges: plugin?.gauges.summary() ?? [],
+        plugin: plugin?.shape.name,
+        traits: plugin?.shape.protocol.traits ?? [],
       };
     });
   }
 
-  /** The figures that plugins report at present. */
-  gauges(): PluginGauge[] {
-    return [...this.#runners.values()].flatMap(({ plugin }) => [
-      ...(plugin?.gauges.values() ?? []),
-    ]);
+  /** The gauges of all plugins and their services. */
+  gauges(): GaugeRecord[] {
+    return this.#plugins.flatMap(({ metrics }) => metrics);
   }
 
   /**
@@ -270,6 +315,16 @@ export class Handlers {
     const plugins = [...this.#runners.values()].map(({ plugin }) => plugin?.stop(stopLimits.endMs));
     const removed = within(stopLimits.endMs, this.#removed, undefined);
     await Promise.allSettled([...this.#runs, removed, ...plugins]);
+  }
+
+  get #plugins(): PluginRunner[] {
+    return [...this.#runners.values()].flatMap(({ plugin }) => plugin ?? []);
+  }
+
+  /** The handler with the given name, or else the first one that runs the plugin, if the request names no other handler. */
+  #pluginFor({ handler, plugin }: Pick<PluginRequest, 'handler' | 'plugin'>): PluginRunner | undefined {
+    const running = this.#plugins.filter(({ shape }) => shape.name === plugin);
+    return running.find(({ name }) => name === handler) ?? (handler === plugin ? running[0] : undefined);
   }
 
   #pluginCalled(name: string): PluginRunner | undefined {
@@ -325,7 +380,9 @@ export class Handlers {
       return plugin.run(event, signal);
     };
     const options = { ...config, name, kind: 'plugin', ready: () => plugin.ready() };
-    return { queue: this.#queue(options, run), plugin, pluginName: shape.name, on: config.on };
+    const queue = this.#queue(options, run);
+    const queries = new QueryQueue(plugin, queue, config);
+    return { queue, plugin, pluginName: shape.name, on: config.on, queries };
   }
 
   async #start({ plugin, on = [] }: Runner): Promise<void> {

@@ -1,3 +1,4 @@
+import { reasonLimit } from './protocol.js';
 import { printable } from '@tserf/core/internal';
 import { z } from 'zod';
 import { duration } from '../config/duration-schema.js';
@@ -86,16 +87,13 @@ export async function runCheck(
 }
 
 /** What a check has shown. */
-export interface Result {
+export interface CheckResult {
   /** Why the service is not fine. */
   readonly problem?: string | undefined;
 }
 
-/** Reasons are sent to other members. */
-const reasonLimit = 500;
-
 /** The result of a check that rejects when the service is not fine. */
-export async function resultOf(check: Promise<void>): Promise<Result> {
+export async function resultOf(check: Promise<void>): Promise<CheckResult> {
   try {
     await check;
     return {};

@@ -1,82 +1,198 @@
-import type { HandlerContext } from '../plugins/define-handler.js';
-import { History } from './history.js';
-import { newService, type ServiceState } from './service-state.js';
-import { type Service, Watcher } from './watcher.js';
+import { formatGoDuration, printable, withSignal, within } from '@tserf/core/internal';
+import { reasonOf } from '../plugins/reason-of.js';
+import { serviceName } from '../node/tags/down-tag.js';
+import type { CheckResult } from './check.js';
+import { Availability, type AvailabilityHost } from './availability.js';
+import { reasonLimit, type ServiceStatus, serviceLimit } from './protocol.js';
+import { newService } from './service-state.js';
+import { type Service, Watcher, type WatcherHost } from './watcher.js';
 
-type Context = Pick<HandlerContext, 'dir' | 'gauge' | 'log' | 'problem' | 'setTag'>;
+/**
+ * Checks a service once. The check fails if the function throws, or returns `false` or `{ problem }`. `'unknown'` means that the state
+ * cannot be determined right now, and changes nothing. Any other result is a success.
+ */
+export type HealthCheck = (signal: AbortSignal) => Verdict | Promise<Verdict> | void | Promise<void>;
 
-/** The availability of a service that is fine changes slowly, so its metrics are updated once in this time. */
+type Verdict = CheckResult | boolean | 'unknown' | undefined;
+
+export interface WatchOptions {
+  /** Time between two checks. Default: 5,000. */
+  readonly everyMs?: number;
+  /** A check that takes longer has failed, and its signal is aborted. Default: 10,000. */
+  readonly timeoutMs?: number;
+  /** Consecutive failures after which the service is down. Default: 3. */
+  readonly failures?: number;
+  /** Consecutive successes after which it is up again. Default: 2. */
+  readonly recoveries?: number;
+  /** By default, the first result decides at once. Set this if the service is known to be healthy, so that `failures` applies to it, too. */
+  readonly assumeUp?: boolean;
+}
+
+/**
+ * The services of a plugin. The agent names those that are down in this node's `down` tag, which load balancers, DNS and notifications
+ * follow. It also tracks their availability across restarts, for `tserf uptime`, the dashboard and the metrics.
+ *
+ * A name has 1 to 64 letters, digits, dots, dashes and underscores. A plugin can have 1,000 services; they are removed when it stops.
+ *
+ * @example
+ * context.services.watch('queue', (signal) => queue.ping({ signal }), { everyMs: 10_000 });
+ * context.services.report('backup', { problem: 'the last backup failed' });
+ */
+export interface Services {
+  /**
+   * Runs `check` periodically, never overlapping. Calling it again replaces the check and keeps the state.
+   *
+   * @throws {TypeError} For an invalid name or option.
+   */
+  watch(name: string, check: HealthCheck, options?: WatchOptions): void;
+  /**
+   * Sets the state of a service until the next report: down with a `problem`, otherwise up. A flapping service stays down until its
+   * reports have been stable for a few minutes.
+   *
+   * @throws {TypeError} For an invalid name.
+   */
+  report(name: string, result?: CheckResult): void;
+  /** Stops tracking a service and discards its availability. */
+  remove(name: string): void;
+  /** The state and availability of this plugin's services. In a thread, they may be up to a second old. */
+  list(): readonly ServiceStatus[];
+}
+
+/** The availability of a healthy service changes slowly, so its metrics are updated only this often. */
 const measureMs = 60_000;
 
-/** The services that a plugin watches, with their availability, as `tserf uptime` and the metrics show them. */
-export class Services {
-  /** By name. One that is set before `watch` is the state in which a new service begins. */
-  readonly states: Map<string, ServiceState>;
-  readonly #context: Context;
-  readonly #history: History;
+const defaults = { everyMs: 5_000, timeoutMs: 10_000, failures: 3, recoveries: 2 };
+
+/** Implements `Services` for one plugin, in the agent's thread. */
+export class ServiceTracker implements Services {
+  readonly #host: WatcherHost;
+  readonly #availability: Availability;
   readonly #watcher: Watcher;
+  readonly #services = new Map<string, Service>();
   readonly #measuredMs = new Map<string, number>();
-  #names: readonly string[] = [];
+  #isRestored = false;
+  #isStopped = false;
 
-  constructor(context: Context) {
-    this.#context = context;
-    this.#history = new History(context);
-    this.#watcher = new Watcher(context, (name, { problem }, everyMs) => {
-      const isFine = problem === undefined;
-      this.#history.add(name, this.states.get(name) ?? newService, isFine, everyMs);
+  constructor(host: WatcherHost & AvailabilityHost) {
+    this.#host = host;
+    this.#availability = new Availability(host);
+    this.#watcher = new Watcher(host, (name, { problem }, forMs) => {
+      const isHealthy = problem === undefined;
+      this.#availability.add(name, this.#watcher.states.get(name) ?? newService, isHealthy, forMs);
       const lastMs = this.#measuredMs.get(name) ?? Number.NEGATIVE_INFINITY;
-      if (!isFine || performance.now() - lastMs > measureMs) this.#measure(name);
+      if (!isHealthy || performance.now() - lastMs > measureMs) this.#measure(name);
     });
-    this.states = this.#watcher.states;
   }
 
-  /** Reads what was known before the last end of the agent. Call it before `watch`. */
-  async restore(): Promise<void> {
-    await this.#history.restore();
-    for (const [name, { isDown, reason }] of this.#history.services)
-      this.states.set(name, { ...newService, isDown, reason });
-  }
+  readonly watch: Services['watch'] = (name, check, options = {}) => {
+    const { everyMs, timeoutMs, failures, recoveries } = checkedWatch(name, options);
+    const run = (signal: AbortSignal) => limitedCheck(check, signal, timeoutMs);
+    this.#add(name, { every: everyMs, failures, recoveries, check: run }, options.assumeUp === true);
+  };
 
-  /** Watches these services from now on, and forgets the others. */
-  watch(services: ReadonlyMap<string, Service>): void {
-    this.#names = [...services.keys()];
-    this.#watcher.watch(services);
-    for (const name of this.#history.services.keys()) {
-      if (services.has(name)) continue;
-      this.#history.services.delete(name);
-      this.#measure(name);
-      this.#measuredMs.delete(name);
-    }
-  }
+  readonly report: Services['report'] = (name, given = {}) => {
+    const { everyMs } = checkedWatch(name, {});
+    const result = normalized(given) ?? {};
+    // Sampling the last report weights the availability by time, however irregular the reports are.
+    this.#add(name, { every: everyMs, failures: 1, recoveries: 1, check: async () => result }, false);
+    this.#watcher.record(name, result, 1);
+  };
 
-  /** The answer to `servicesQuery`. */
-  answer(): string {
-    const services = this.#names.map((name) => {
-      const { isDown, isFlapping, reason } = this.states.get(name) ?? newService;
-      const summary = this.#history.summary(name);
+  readonly remove: Services['remove'] = (name) => {
+    if (!this.#services.delete(name)) return;
+    this.#watcher.watch(this.#services);
+    this.#availability.services.delete(name);
+    this.#measure(name);
+    this.#measuredMs.delete(name);
+  };
+
+  readonly list: Services['list'] = () =>
+    [...this.#services.keys()].map((name) => {
+      const { isDown, isFlapping, reason } = this.#watcher.states.get(name) ?? newService;
+      const summary = this.#availability.summary(name);
       const state = summary === undefined ? 'unknown' : isDown ? 'down' : 'up';
-      return {
-        name,
-        state,
-        isFlapping,
-        reason,
-        ...summary,
-        lastHour: this.#history.lastHour(name),
-      };
+      const lastHour = this.#availability.lastHour(name);
+      return { name, state, isFlapping, reason, ...summary, lastHour };
     });
-    return JSON.stringify({ services });
-  }
 
-  stop(): Promise<void> {
+  /** Stops all checks, and keeps the availability for a restart. Services can be added again. */
+  clear(): Promise<void> {
+    this.#services.clear();
     this.#watcher.stop();
-    return this.#history.save();
+    return this.#availability.save();
   }
 
-  /** A service that is no longer watched has no metrics. */
+  /** Like `clear`, but for good. */
+  stop(): Promise<void> {
+    this.#isStopped = true;
+    return this.clear();
+  }
+
+  #add(name: string, service: Service, assumeUp: boolean): void {
+    if (this.#isStopped) return;
+    if (!this.#services.has(name)) {
+      if (this.#services.size >= serviceLimit) throw new RangeError(`a plugin can have at most ${serviceLimit} services`);
+      if (!this.#isRestored) this.#availability.restore();
+      this.#isRestored = true;
+      const saved = this.#availability.services.get(name);
+      const { states } = this.#watcher;
+      if (assumeUp) states.set(name, { ...newService, wasBad: false });
+      else if (saved) states.set(name, { ...newService, isDown: saved.isDown, reason: saved.reason });
+    }
+    this.#services.set(name, service);
+    this.#watcher.watch(this.#services);
+  }
+
+  /** Removes the metrics of a service that is no longer tracked. */
   #measure(service: string): void {
     this.#measuredMs.set(service, performance.now());
-    const summary = this.#history.summary(service);
+    const summary = this.#availability.summary(service);
     for (const period of ['day', 'week', 'month'] as const)
-      this.#context.gauge('service_availability', summary?.[period], { service, period });
+      this.#host.gauge('service_availability', summary?.[period], { service, period });
   }
+}
+
+/**
+ * The options of `watch` with their defaults.
+ *
+ * @throws {TypeError} For an invalid name or option.
+ */
+export function checkedWatch(name: string, options: WatchOptions): typeof defaults {
+  if (typeof name !== 'string' || !serviceName.test(name))
+    throw new TypeError(`invalid service name "${name}" (expected 1 to 64 letters, digits, dots, dashes and underscores)`);
+  const positive = (key: keyof typeof defaults) => {
+    const value = options[key] ?? defaults[key];
+    if (typeof value === 'number' && value > 0) return value;
+    throw new TypeError(`${key} of the service "${name}" must be a positive number, got ${value}`);
+  };
+  return {
+    everyMs: positive('everyMs'),
+    timeoutMs: positive('timeoutMs'),
+    failures: positive('failures'),
+    recoveries: positive('recoveries'),
+  };
+}
+
+/** Runs a check. Resolves to `undefined` if the state is unknown, and never rejects. */
+export async function resultOfCheck(check: HealthCheck, signal: AbortSignal): Promise<CheckResult | undefined> {
+  try {
+    return normalized((await check(signal)) as Verdict);
+  } catch (error) {
+    return normalized({ problem: reasonOf(error) });
+  }
+}
+
+function limitedCheck(check: HealthCheck, signal: AbortSignal, timeoutMs: number) {
+  return withSignal([signal], timeoutMs, async (limited) => {
+    const result = await within(timeoutMs, resultOfCheck(check, limited), 'late' as const);
+    if (result !== 'late' && !limited.aborted) return result;
+    return signal.aborted ? undefined : { problem: `no result within ${formatGoDuration(timeoutMs)}` };
+  });
+}
+
+function normalized(verdict: Verdict): CheckResult | undefined {
+  if (verdict === 'unknown') return undefined;
+  if (verdict === false) return { problem: 'the check failed' };
+  const problem = verdict === true ? undefined : verdict?.problem;
+  return problem === undefined ? {} : { problem: printable(String(problem)).slice(0, reasonLimit) };
 }

@@ -1,13 +1,19 @@
-import { byCodePoint, downTag, pause } from '@tserf/core/internal';
-import type { HandlerContext } from '../plugins/define-handler.js';
+import { byCodePoint, pause } from '@tserf/core/internal';
+import { downTag } from '../node/tags/down-tag.js';
 import { reasonOf } from '../plugins/reason-of.js';
-import type { Check, Result } from './check.js';
+import type { Check, CheckResult } from './check.js';
 import { afterCheck, newService, type ServiceState } from './service-state.js';
 
 /** A service to be watched. */
 export interface Service extends Pick<Check, 'every' | 'failures' | 'recoveries'> {
   /** Checks once. Undefined if the state of the service cannot be told now. */
-  check(signal: AbortSignal): Promise<Result | undefined>;
+  check(signal: AbortSignal): Promise<CheckResult | undefined>;
+}
+
+export interface WatcherHost {
+  readonly log: Readonly<Record<'debug' | 'info' | 'warn' | 'error', (text: string) => void>>;
+  gauge(name: string, value: number | undefined, labels: Readonly<Record<string, string>>): void;
+  setTag(name: string, value: string | undefined): Promise<void>;
 }
 
 interface Watched {
@@ -25,17 +31,17 @@ const slotMs = 1_000;
 export class Watcher {
   /** By name. It may be filled before `watch` with what was known before a restart. */
   readonly states = new Map<string, ServiceState>();
-  readonly #context: Pick<HandlerContext, 'gauge' | 'log' | 'setTag'>;
-  readonly #onResult: (name: string, result: Result, everyMs: number) => void;
+  readonly #host: WatcherHost;
+  readonly #onResult: (name: string, result: CheckResult, everyMs: number) => void;
   readonly #watched = new Map<string, Watched>();
   #tag = '';
 
   /** Calls `onResult` after each check, when `states` is up to date. */
   constructor(
-    context: Pick<HandlerContext, 'gauge' | 'log' | 'setTag'>,
-    onResult: (name: string, result: Result, everyMs: number) => void = () => {},
+    host: WatcherHost,
+    onResult: (name: string, result: CheckResult, everyMs: number) => void = () => {},
   ) {
-    this.#context = context;
+    this.#host = host;
     this.#onResult = onResult;
   }
 
@@ -49,7 +55,7 @@ export class Watcher {
     for (const name of this.states.keys()) {
       if (services.has(name)) continue;
       this.states.delete(name);
-      this.#context.gauge('service_up', undefined, { service: name });
+      this.#host.gauge('service_up', undefined, { service: name });
     }
     for (const [name, service] of services) {
       const watched = this.#watched.get(name) ?? { service, ending: new AbortController() };
@@ -75,10 +81,10 @@ export class Watcher {
       await pause(dueMs - performance.now(), signal);
       if (signal.aborted) return;
       const result = await watched.service.check(signal).catch((error) => {
-        this.#context.log.debug(`cannot check ${name}: ${reasonOf(error)}`);
+        this.#host.log.debug(`cannot check ${name}: ${reasonOf(error)}`);
       });
       if (signal.aborted) return;
-      if (result) this.#learn(name, result, watched.service);
+      if (result) this.record(name, result, every);
       dueMs += every;
       // Checks that were missed are not made up for. The others keep their place between those of other services.
       const lateMs = performance.now() - dueMs;
@@ -86,17 +92,20 @@ export class Watcher {
     }
   }
 
-  #learn(name: string, result: Result, service: Service): void {
+  /** Records a result of a watched service, which stands for the next `forMs`. */
+  record(name: string, result: CheckResult, forMs: number): void {
+    const service = this.#watched.get(name)?.service;
+    if (service === undefined) return;
     const before = this.states.get(name) ?? newService;
     const state = afterCheck(before, result, service);
     this.states.set(name, state);
-    const { gauge, log } = this.#context;
+    const { gauge, log } = this.#host;
     gauge('service_up', Number(!state.isDown), { service: name });
     if (state.isDown && !before.isDown) log.warn(`${name} is down: ${state.reason}`);
     if (!state.isDown && before.isDown) log.info(`${name} is up again`);
     if (state.isFlapping && !before.isFlapping)
       log.warn(`${name} is flapping: checks fail and succeed in turn (${state.reason})`);
-    this.#onResult(name, result, service.every);
+    this.#onResult(name, result, forMs);
     if (state.isDown !== before.isDown) this.#updateTag();
   }
 
@@ -110,7 +119,7 @@ export class Watcher {
 
   /** The tags of a node have little room. If not all names fit, the first ones are better than none. */
   async #setTag(down: readonly string[]): Promise<void> {
-    const { log, setTag } = this.#context;
+    const { log, setTag } = this.#host;
     const tag = this.#tag;
     try {
       await setTag(downTag, down.join(',') || undefined);

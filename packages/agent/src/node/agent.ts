@@ -1,6 +1,6 @@
 import { arch, availableParallelism, cpus, platform } from 'node:os';
-import type { HandlerRecord, Stats } from '@tserf/client';
-import { auditQuery, execQuery } from '@tserf/client/protocol';
+import type { Asker, DeclaredRequest, GaugeRecord, HandlerRecord, InputOf, OutputOf, RequestOptions, Stats } from '@tserf/client';
+import { auditQuery, callBody, declaredQueryPrefix, execQuery, requestOutput } from '@tserf/client/protocol';
 import {
   type Cluster,
   ClusterError,
@@ -17,10 +17,9 @@ import {
 import { errorText, goQuote, printable, statsOf } from '@tserf/core/internal';
 import { unwrapPayload } from '@tserf/signing';
 import { Access } from '../auth/access.js';
-import { requestAction } from '../auth/actions.js';
+import { pluginAction, requestAction } from '../auth/actions.js';
 import type { Action } from '../auth/rights.js';
 import type { AccessConfig } from '../auth/settings.js';
-import type { PluginGauge } from '../plugins/plugin-runner.js';
 import type { Log } from '../system/log/log-record.js';
 import type { LogRing } from '../system/log/log-ring.js';
 import { limitedLog } from '../system/log/rare-log.js';
@@ -30,8 +29,10 @@ import { Telemetry } from '../telemetry/telemetry.js';
 import type { EventLoop } from './events/event-loop.js';
 import { eventText } from './events/event-pattern.js';
 import { isProviderAddress, maskSecrets } from './provider-address.js';
-import type { Service } from './service.js';
 import type { NodeConfig } from './settings.js';
+import { askerOf, declaredQueryOptions } from './declared-queries.js';
+import type { PluginRequest, Service } from './service.js';
+import { Timeline } from './timeline.js';
 import type { LocalTags } from './tags/local-tags.js';
 
 /** Why an agent has ended: on request, or because its engine failed or lost its name to another member. */
@@ -76,6 +77,10 @@ export class Agent<Config = unknown> {
   readonly access: Access;
   /** Resolves when the agent has ended, for whatever reason. */
   readonly closed: Promise<AgentEnd>;
+  /** The timeline entries that this node's plugins add. */
+  readonly timeline = new Timeline();
+  /** Sends a declared query to the plugins of members, and yields their replies. */
+  readonly ask: Asker['ask'] = askerOf((name, payload, options) => this.query(name, payload, options)).ask;
   #config: BaseConfig & Config;
   readonly #reloadableOf: (config: object) => object;
   readonly #rpcListener: RpcPort;
@@ -200,6 +205,9 @@ export class Agent<Config = unknown> {
 
   /** Sends a query. Resolves when it was sent; the answers come over the returned query. */
   query(name: string, payload: Uint8Array | undefined, options: QueryOptions): Promise<Query> {
+    // Declared queries are frequent and may carry secrets, so they stay out of the log.
+    if (name.startsWith(declaredQueryPrefix))
+      return this.#cluster.query(name, payload, declaredQueryOptions(options));
     // These are for one member, and repeat quickly. Neither the other members nor the log should see them.
     if (name === execQuery || name === auditQuery)
       return this.#cluster.query(name, payload, { ...options, isDirect: true });
@@ -284,6 +292,29 @@ export class Agent<Config = unknown> {
   }
 
   /**
+   * Sends a declared request to a plugin of this agent, like `client.call`. It checks no permission: see `actionFor`.
+   *
+   * @throws {CallError} If the plugin is missing, or refuses or fails.
+   */
+  async call<Request extends DeclaredRequest>(request: Request, input: InputOf<Request>, options: RequestOptions = {}): Promise<OutputOf<Request>> {
+    const { plugin, name } = request;
+    const { handler = plugin } = options;
+    const reply = await this.answerRequest({ handler, plugin, name, ...callBody(input, options) });
+    return requestOutput(request, reply, options);
+  }
+
+  /** Hands a client's declared request to its plugin, and resolves to the encoded reply. */
+  async answerRequest(request: PluginRequest): Promise<Uint8Array | undefined> {
+    return this.#services.find(({ answerRequest }) => answerRequest)?.answerRequest?.(request);
+  }
+
+  /** The permission that a client needs for a declared request. */
+  actionFor(request: Pick<PluginRequest, 'handler' | 'plugin' | 'name'>): Action {
+    const service = this.#services.find(({ permissionFor }) => permissionFor);
+    return pluginAction(service?.permissionFor?.(request) ?? 'plugin', request.handler);
+  }
+
+  /**
    * Hands a request to the plugin of this agent that runs as handler `handler`, and resolves to its answer. Rejects with the plugin's
    * message when it refuses, or when there is no such handler.
    */
@@ -304,7 +335,7 @@ export class Agent<Config = unknown> {
   }
 
   /** The figures that plugins report at present. */
-  gauges(): readonly PluginGauge[] {
+  gauges(): readonly GaugeRecord[] {
     return this.#services.flatMap((service) => service.gauges?.() ?? []);
   }
 

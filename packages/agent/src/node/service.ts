@@ -1,5 +1,13 @@
-import type { HandlerRecord, Stats } from '@tserf/client';
-import type { PluginGauge } from '../plugins/plugin-runner.js';
+import type { GaugeRecord, HandlerRecord, Permission, Stats } from '@tserf/client';
+import type { CallBody } from '@tserf/client/protocol';
+
+/** A declared request as a client sent it. Nothing in it has been validated. */
+export interface PluginRequest extends CallBody {
+  /** The name of the handler's entry, which by default is that of the plugin. */
+  readonly handler: string;
+  readonly plugin: string;
+  readonly name: string;
+}
 
 /** Something that an agent runs beside its cluster node, such as the RPC server. */
 export interface Service {
@@ -7,6 +15,10 @@ export interface Service {
   stop(): void | Promise<void>;
   /** Called when the agent has reloaded its configuration. */
   reload?(): Promise<void>;
+  /** Hands a declared request to its plugin, and resolves to the encoded reply. */
+  answerRequest?(request: PluginRequest): Promise<Uint8Array>;
+  /** The permission that the plugin declares for a request. */
+  permissionFor?(request: Pick<PluginRequest, 'handler' | 'plugin' | 'name'>): Permission | undefined;
   /** Hands a request of an RPC client to the handler of this name. */
   request?(handler: string, payload: Uint8Array | undefined): Promise<Uint8Array | undefined>;
   /** The types of requests that only read, for the handler of this name. */
@@ -16,5 +28,5 @@ export interface Service {
   /** What the service knows about the event handlers. */
   handlers?(): readonly HandlerRecord[];
   /** The figures that plugins report at present. */
-  gauges?(): readonly PluginGauge[];
+  gauges?(): readonly GaugeRecord[];
 }

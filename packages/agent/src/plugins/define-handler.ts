@@ -1,76 +1,9 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec';
-import type {
-  MemberEvent,
-  Payload,
-  Query,
-  QueryEvent,
-  QueryOptions,
-  SerfMember,
-  UserEvent,
-} from '@tserf/core';
-import type { Operators } from '@tserf/signing';
+import type { Protocol } from '@tserf/client';
+import type { MemberEvent, Payload, QueryEvent, UserEvent } from '@tserf/core';
 import type { EventForm } from '../node/events/event-pattern.js';
-
-/** What a handler can write to the agent's log. Each line begins with the handler's name. */
-export interface HandlerLog {
-  debug(text: string): void;
-  info(text: string): void;
-  warn(text: string): void;
-  error(text: string): void;
-}
-
-/** What a handler gets from its agent. */
-export interface HandlerContext<Options = unknown> {
-  /** The checked `with:` of the configuration, with defaults. */
-  readonly options: Options;
-  readonly log: HandlerLog;
-  /** This node, as the other members see it now. */
-  readonly self: SerfMember;
-  /** All members of any status, this node included. */
-  members(): readonly SerfMember[];
-  /** Sends an event to the whole cluster. Resolves when it is on its way. */
-  event(name: string, payload?: Payload): Promise<void>;
-  /** Asks the members a query. Resolves when it is on its way; its answers follow. */
-  query(name: string, payload?: Payload, options?: QueryOptions): Promise<Query>;
-  /**
-   * Sets a tag of this node; without a value, removes what this handler has set. Resolves when the change was sent to the cluster. If
-   * several handlers set a tag, it has the values of all: `down=redis,web`. A tag that the operator has set stays as it is. The tag is
-   * removed when the handler stops, unless the agent ends, too. Changes of the tag `down` are collected, and sent once in ten seconds.
-   */
-  setTag(name: string, value: string | undefined): Promise<void>;
-  /**
-   * In `setup`: aborted when the handler is stopped, because the agent ends or its configuration changes. In the other functions:
-   * also aborted at the `timeout`. Pass it to `fetch` and the like, so that work ends in time.
-   */
-  readonly signal: AbortSignal;
-  /**
-   * A folder of this handler's own that survives restarts, created on first use: `data_dir`, the node's name, the handler's name.
-   */
-  readonly dir: string;
-  /**
-   * Checks signed orders, for a plugin with messages of its own; for events and queries, `signed: true` does it. Undefined without the
-   * setting `operators`, and with `thread: true`.
-   */
-  readonly operators?: Operators | undefined;
-  /** Adds to a counter of this handler, which `tserf handlers` shows. */
-  count(counter: string, by?: number): void;
-  /**
-   * Reports a present value, such as a length or a temperature, for the [metrics](../../docs/metrics.md) of the agent. Without a value,
-   * removes it. `gauge('queue_length', 7, { queue: 'mail' })` becomes `tserf_queue_length{handler="…",queue="mail"} 7`.
-   */
-  gauge(name: string, value: number | undefined, labels?: Readonly<Record<string, string>>): void;
-  /**
-   * Reports a problem that lasts, such as a missing program or a refused connection; `undefined` when it is over. The agent logs
-   * each change, and `tserf handlers` shows the current problem.
-   */
-  problem(text: string | undefined): void;
-}
-
-/** The context of one event. */
-export interface EventContext<Options = unknown> extends HandlerContext<Options> {
-  /** Identifies the event, also when it is handled again. For user events and queries it is the same on all members. */
-  readonly eventId: string;
-}
+import type { CallFunctions, Implementation } from './calls.js';
+import type { EventContext, HandlerContext } from './handler-context.js';
 
 /** A request of an RPC client to this agent's handler. */
 export class HandlerRequest {
@@ -119,18 +52,23 @@ export interface HandlerFunctions<Options = unknown> {
  *
  * `on` is the default of the entry's `on:`. Without it, the handler gets every event for which it has a function.
  */
-export interface HandlerDefinition<Schema extends StandardSchemaV1 = StandardSchemaV1>
+export interface HandlerDefinition<Schema extends StandardSchemaV1 = StandardSchemaV1, P extends Protocol = Protocol>
   extends HandlerFunctions<OptionsOf<Schema>> {
   /** Names the handler in logs, unless the configuration gives another name. */
   readonly name: string;
   /** Checks the `with:` of the configuration: a schema of Zod, or of any library that supports Standard Schema. */
   readonly options?: Schema;
+  /** The requests and queries that it answers, from `defineProtocol`. `setup` returns their functions. */
+  readonly protocol?: P;
   /** Such as `['member-join', 'user:deploy']`. */
   readonly on?: readonly EventForm[];
   /** The plugin lets clients run code or change files. Where it is configured, TCP clients without a token may only read. */
   readonly privileged?: boolean | undefined;
-  /** The plugin uses `context.operators`. The agent does not start without them, unless the plugin has the option `unsigned: true`. */
-  readonly takesSignedCommands?: boolean | undefined;
+  /**
+   * The plugin uses `context.operators`, so the agent refuses to start without the setting `operators`, or with `thread: true`. With
+   * `{ unless: 'NAME' }`, the plugin's boolean option NAME turns signatures off. Calls declared as `signed` don't need this.
+   */
+  readonly takesSignedCommands?: boolean | { readonly unless: string } | undefined;
   /**
    * The requests that change nothing and return no secret: JSON objects of up to 4 KiB whose `type` is in this list. They need the
    * right `read`; all others need `plugin:NAME`.
@@ -142,8 +80,17 @@ export interface HandlerDefinition<Schema extends StandardSchemaV1 = StandardSch
    */
   setup?(
     context: HandlerContext<OptionsOf<Schema>>,
-  ): MaybePromise<HandlerFunctions<OptionsOf<Schema>> | undefined> | MaybePromise<void>;
+  ): SetupResult<OptionsOf<Schema>, NoInfer<P>>;
 }
+
+/** With a protocol, `setup` must return a function for each of its requests and queries. */
+type SetupResult<Options, P extends Protocol> = Protocol extends P
+  ? MaybePromise<(HandlerFunctions<Options> & Implementation) | undefined> | MaybePromise<void>
+  : MaybePromise<HandlerFunctions<Options> & Group<P, 'requests'> & Group<P, 'queries'>>;
+
+type Group<P extends Protocol, Key extends 'requests' | 'queries'> = [keyof P[Key]] extends [never]
+  ? unknown
+  : { readonly [_ in Key]: CallFunctions<P[Key]> };
 
 type OptionsOf<Schema extends StandardSchemaV1> = StandardSchemaV1.InferOutput<Schema>;
 
@@ -164,8 +111,8 @@ type OptionsOf<Schema extends StandardSchemaV1> = StandardSchemaV1.InferOutput<S
  * });
  * ```
  */
-export function defineHandler<const Schema extends StandardSchemaV1>(
-  definition: HandlerDefinition<Schema>,
+export function defineHandler<const Schema extends StandardSchemaV1, P extends Protocol = Protocol>(
+  definition: HandlerDefinition<Schema, P>,
 ): HandlerDefinition<Schema> {
-  return definition;
+  return definition as HandlerDefinition<Schema>;
 }

@@ -7,7 +7,7 @@ import { resolve as resolveModule } from 'import-meta-resolve';
 import type { z } from 'zod';
 import { kindOf, typeText } from '../config/issue-text.js';
 import type { HandlerDefinition } from './define-handler.js';
-import { definitionProblem } from './plugin-shape.js';
+import { definitionProblem, type PluginShape } from './plugin-shape.js';
 import { forbidExit } from './process-guard.js';
 import { placeIn, reasonOf } from './reason-of.js';
 
@@ -52,6 +52,8 @@ export interface LoadedPlugin {
   /** The path of its module. */
   readonly file: string;
   readonly definition: HandlerDefinition;
+  /** For a plugin in a thread, whose `definition` is only a proxy: the shape of the real one. */
+  readonly shape?: PluginShape;
   /** The checked options, with defaults. */
   readonly options: unknown;
 }

@@ -3,15 +3,18 @@ import type { ClusterEvent, LogLevel, Payload, Query, QueryOptions, SerfMember }
 import { after, formatGoDuration, printable, within, withSignal } from '@tserf/core/internal';
 import type { Operators } from '@tserf/signing';
 import { createDir } from '../system/create-dir.js';
-import {
-  type EventContext,
-  type HandlerContext,
-  type HandlerFunctions,
-  HandlerRequest,
-} from './define-handler.js';
+import type { GaugeRecord } from '@tserf/client';
+import { ServiceTracker } from '../health/services.js';
+import { askerOf } from '../node/declared-queries.js';
+import { type TimelineEntry, timelineEntry } from '../node/timeline.js';
+import { type Dispatch, dispatcher, failure, findCall, type IncomingCall, implementationProblem, type Outcome } from './calls.js';
+import { type HandlerFunctions, HandlerRequest } from './define-handler.js';
+import { eventContext, type HandlerContext, liveMember } from './handler-context.js';
+import { Counters, Gauges } from './measurements.js';
+import { SignedCall } from './signed-call.js';
 import { checkedPayload, eventIdOf, handleEvent } from './handle-event.js';
 import type { LoadedPlugin } from './load-plugin.js';
-import { allFunctions, type PluginShape, setupProblem, shapeOf } from './plugin-shape.js';
+import { allFunctions, namesOf, type PluginShape, setupProblem, shapeOf } from './plugin-shape.js';
 import { reasonOf, stackOf, withPlace } from './reason-of.js';
 
 /** What plugins need of their agent. */
@@ -22,20 +25,14 @@ export interface PluginHost {
   query(name: string, payload: Payload, options: QueryOptions): Promise<Query>;
   setTag(plugin: object, name: string, value: string | undefined): Promise<void>;
   operators?(): Operators | undefined;
+  timeline?(entry: TimelineEntry): void;
   log(level: LogLevel, text: string): void;
   /** The path of the folder for what this handler keeps. It may not exist yet. */
   folder(handler: string): string;
 }
 
-/** A figure that a plugin reports with `context.gauge`. */
-export interface PluginGauge {
-  readonly name: string;
-  readonly value: number;
-  readonly labels: Readonly<Record<string, string>>;
-}
-
-/** Names may come from other machines. */
-const gaugeLimit = 1_000;
+/** The proxy of a plugin with threads returns its own `Dispatch` from `setup`, under this key. */
+export const forwardCalls = Symbol('forwardCalls');
 
 /** The log mentions a `setup` that takes longer, because the plugin handles no events until then. */
 const slowSetupMs = 30_000;
@@ -48,15 +45,17 @@ const abortLimitMs = 1_000;
 
 /** Runs one plugin: its `setup`, its function for each event, and at the end its `stop`. */
 export class PluginRunner {
-  /** The plugin's own counters. */
-  readonly counters: Record<string, number> = {};
-  /** By name and labels. */
-  readonly gauges = new Map<string, PluginGauge>();
+  readonly services: ServiceTracker;
+  /** The plugin's own gauges. */
+  readonly gauges = new Gauges();
   readonly name: string;
   /** Complete when `setup` has run. */
   shape: PluginShape;
   #functions: HandlerFunctions;
+  #dispatch: Dispatch = dispatcher(undefined, {});
   #plugin: LoadedPlugin;
+  readonly #counters = new Counters();
+  readonly #serviceGauges = new Gauges();
   readonly #label: string;
   readonly #host: PluginHost;
   readonly #ending = new AbortController();
@@ -64,7 +63,8 @@ export class PluginRunner {
   readonly #runs = new Set<Promise<unknown>>();
   /** The names of the tags that the plugin has set. */
   readonly #tags = new Set<string>();
-  #problem: string | undefined;
+  /** What the plugin has reported, and why the availability of its services cannot be saved. */
+  readonly #problems: { own?: string | undefined; services?: string | undefined } = {};
   /** Why the latest `setup` failed. */
   #setupError: string | undefined;
   #isReady = false;
@@ -74,7 +74,7 @@ export class PluginRunner {
 
   constructor(plugin: LoadedPlugin, name: string, host: PluginHost) {
     this.#plugin = plugin;
-    this.shape = shapeOf(plugin.definition);
+    this.shape = plugin.shape ?? shapeOf(plugin.definition);
     this.#functions = allFunctions(plugin.definition);
     this.name = name;
     this.#label = `plugin '${name}'`;
@@ -83,68 +83,82 @@ export class PluginRunner {
     setMaxListeners(0, this.#ending.signal);
     const write = (level: LogLevel) => (text: string) =>
       host.log(level, `agent: ${name}: ${printable(String(text))}`);
+    const log = { debug: write('DEBUG'), info: write('INFO'), warn: write('WARN'), error: write('ERR') };
     const current = () => this.#plugin;
     let created: string | undefined;
+    const ownDir = () => {
+      const dir = host.folder(name);
+      // Only once, because it blocks the agent until the disk answers.
+      if (dir !== created) createDir(dir, 0o700);
+      created = dir;
+      return dir;
+    };
+    this.services = new ServiceTracker({
+      log,
+      gauge: this.#serviceGauges.set,
+      setTag: (tag, value) => host.setTag(this.services, tag, value),
+      problem: (text) => this.#report('services', text),
+      get dir() {
+        return ownDir();
+      },
+    });
+    const { watch, report, remove, list } = this.services;
     this.#context = {
       get options() {
         return current().options;
       },
-      get self() {
-        return host.self();
-      },
       get operators() {
         return host.operators?.();
       },
-      log: { debug: write('DEBUG'), info: write('INFO'), warn: write('WARN'), error: write('ERR') },
+      get dir() {
+        return ownDir();
+      },
+      self: liveMember(() => host.self()),
+      log,
       members: () => host.members(),
       event: async (name, payload) => host.event(name, checkedPayload(payload)),
       query: async (name, payload, options = {}) =>
         host.query(name, checkedPayload(payload), options),
+      ...askerOf((name, payload, options) => host.query(name, payload, options)),
       setTag: (tag, value) => {
         this.#tags.add(tag);
         return host.setTag(this, tag, value);
       },
+      services: { watch, report, remove, list },
+      timeline(note) {
+        const entry = timelineEntry(note, name, host.self().name);
+        host.timeline?.(entry);
+      },
       signal: this.#ending.signal,
-      get dir() {
-        const folder = host.folder(name);
-        // Only once, because it blocks the agent until the disk answers.
-        if (folder !== created) createDir(folder, 0o700);
-        created = folder;
-        return folder;
-      },
-      count: (counter, by = 1) => {
-        // One bad figure would make all metrics of the agent unreadable.
-        if (!Number.isFinite(by) || by < 0)
-          throw new Error(`invalid change of the counter "${counter}": ${by} (it can only rise)`);
-        this.counters[counter] = (this.counters[counter] ?? 0) + by;
-      },
-      gauge: (gauge, value, labels = {}) => {
-        const isBad = [gauge, ...Object.keys(labels)].find(
-          (each) => !/^[a-z_][a-z\d_]*$/.test(each),
-        );
-        if (isBad !== undefined)
-          throw new Error(`invalid name "${isBad}" of a gauge (example: queue_length)`);
-        if (value !== undefined && typeof value !== 'number')
-          throw new Error(`invalid value of the gauge "${gauge}": ${value} (expected a number)`);
-        const key = JSON.stringify([gauge, labels]);
-        if (value === undefined) this.gauges.delete(key);
-        else if (this.gauges.has(key) || this.gauges.size < gaugeLimit)
-          this.gauges.set(key, { name: gauge, value, labels: { handler: name, ...labels } });
-      },
-      problem: (text) => this.#report(text === undefined ? undefined : printable(String(text))),
+      count: this.#counters.add,
+      gauge: this.gauges.set,
+      problem: (text) => this.#report('own', text === undefined ? undefined : printable(String(text))),
     };
+  }
+
+  /** The plugin's own counters. */
+  get counters(): Readonly<Record<string, number>> {
+    return this.#counters.values();
+  }
+
+  /** The gauges of the plugin and of its services, for the agent's metrics. */
+  get metrics(): GaugeRecord[] {
+    return [...this.gauges.all(), ...this.#serviceGauges.all()].map((gauge) => ({
+      ...gauge,
+      labels: { handler: this.name, ...gauge.labels },
+    }));
   }
 
   /** Why `setup` failed, or what the plugin reported with `context.problem`. */
   get problem(): string | undefined {
-    return this.#setupError ?? this.#problem;
+    return this.#setupError ?? this.#problems.own ?? this.#problems.services;
   }
 
   /** What keeps the plugin from its work; undefined when all is well. */
   get trouble(): 'starting' | 'setup failed' | 'thread exited' | 'problem' | undefined {
     if (this.#setup === undefined) return this.#hasThreadEnded ? 'thread exited' : 'setup failed';
     if (!this.#isReady) return 'starting';
-    return this.#problem === undefined ? undefined : 'problem';
+    return this.problem === undefined ? undefined : 'problem';
   }
 
   /**
@@ -172,11 +186,7 @@ export class PluginRunner {
     const ending = this.#ending.signal;
     if (ending.aborted) throw new Error('it was stopped before it could handle the event');
     return withSignal([signal, ending], Number.POSITIVE_INFINITY, async (limited) => {
-      const own: Pick<EventContext, 'eventId' | 'signal'> = {
-        eventId: eventIdOf(event),
-        signal: limited,
-      };
-      const context = Object.create(this.#context, Object.getOwnPropertyDescriptors(own));
+      const context = eventContext(this.#context, { eventId: eventIdOf(event), signal: limited });
       const startMs = performance.now();
       const run = handleEvent(this.#functions, event, context);
       this.#warnIfBlocked(performance.now() - startMs);
@@ -191,6 +201,33 @@ export class PluginRunner {
         this.#runs.delete(run);
       }
     });
+  }
+
+  /** Answers a declared request or query. Never rejects. */
+  async answer(call: IncomingCall, signal?: AbortSignal): Promise<Outcome> {
+    const { kind, name } = call;
+    const declared = findCall(this.shape.protocol, kind, name);
+    if (declared === undefined) return failure('NO_PLUGIN', `${this.#label} has no ${kind} '${printable(name)}'`);
+    const action = declared.signedAction ?? '';
+    const signed = new SignedCall(this.#host.operators?.(), this.shape.name, action, call);
+    const run = this.#answer(call, signed, signal).catch((error) =>
+      failure('FAILED', reasonOf(withPlace(error, this.#plugin.file))),
+    );
+    this.#runs.add(run);
+    const outcome = await run;
+    this.#runs.delete(run);
+    await signed.record(outcome);
+    return outcome;
+  }
+
+  async #answer(call: IncomingCall, signed: SignedCall, signal?: AbortSignal): Promise<Outcome> {
+    const ending = this.#ending.signal;
+    if (!ending.aborted) await this.ready();
+    if (ending.aborted) return failure('NO_PLUGIN', `${this.#label} has been stopped`);
+    signal?.throwIfAborted();
+    return withSignal(signal ? [signal, ending] : [ending], Number.POSITIVE_INFINITY, (limited) =>
+      this.#dispatch(call, { signal: limited, authorize: (resource) => signed.authorize(resource) }),
+    );
   }
 
   /** Hands a request of an RPC client to the plugin, and resolves to its answer. */
@@ -216,6 +253,7 @@ export class PluginRunner {
     this.#isReady = false;
     this.#hasThreadEnded = true;
     void this.#removeTags();
+    void this.services.clear();
     this.#setupError = `its thread exited: ${reason} (the next event starts another one)`;
     this.#host.log('ERR', `agent: The thread of ${this.#label} exited: ${reason}`);
   }
@@ -233,7 +271,7 @@ export class PluginRunner {
       try {
         await reconfigure(this.#context, options);
       } catch (error) {
-        this.#report(`cannot apply the new options: ${reasonOf(withPlace(error, plugin.file))}`);
+        this.#report('own', `cannot apply the new options: ${reasonOf(withPlace(error, plugin.file))}`);
       }
     })();
     return true;
@@ -257,10 +295,10 @@ export class PluginRunner {
     this.#host.log('WARN', `agent: The ${this.#label} blocked the agent for ${time} (${remedy})`);
   }
 
-  #report(problem: string | undefined): void {
-    const before = this.#problem;
+  #report(source: 'own' | 'services', problem: string | undefined): void {
+    const before = this.#problems[source];
     if (problem === before) return;
-    this.#problem = problem;
+    this.#problems[source] = problem;
     if (problem !== undefined)
       this.#host.log('WARN', `agent: Problem of ${this.#label}: ${problem}`);
     else this.#host.log('INFO', `agent: Problem of ${this.#label} is over: ${before}`);
@@ -275,7 +313,7 @@ export class PluginRunner {
       const reason = reasonOf(withPlace(error, this.#plugin.file));
       this.#host.log('ERR', `agent: Error stopping ${this.#label}: ${reason}`);
     }
-    await this.#removeTags();
+    await Promise.all([this.#removeTags(), this.services.stop()]);
     return true;
   }
 
@@ -292,8 +330,10 @@ export class PluginRunner {
         const { definition } = this.#plugin;
         const returned = (await definition.setup?.(this.#context as never)) ?? {};
         this.#functions = allFunctions(definition, returned);
-        this.shape = shapeOf(definition, this.#functions);
-        const problem = setupProblem(returned, this.shape);
+        this.shape = { ...this.shape, functions: namesOf(this.#functions) };
+        const { [forwardCalls]: forward } = returned as { [forwardCalls]?: Dispatch };
+        this.#dispatch = forward ?? dispatcher(definition.protocol, returned);
+        const problem = setupProblem(returned, this.shape) ?? (forward ? undefined : implementationProblem(this.shape.protocol, returned));
         if (problem !== undefined) {
           await this.#functions.stop?.();
           throw new Error(problem);
@@ -302,6 +342,7 @@ export class PluginRunner {
         this.#setupError = undefined;
       } catch (error) {
         const placed = withPlace(error, this.#plugin.file);
+        void this.services.clear();
         this.#setup = undefined;
         this.#hasThreadEnded = false;
         this.#setupError = reasonOf(placed);

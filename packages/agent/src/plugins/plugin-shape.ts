@@ -1,3 +1,5 @@
+import { servicesQuery } from '../health/protocol.js';
+import { type ProtocolShape, protocolShape } from './calls.js';
 import { memberEventTypes } from '@tserf/client/protocol';
 import type { ClusterEvent } from '@tserf/core';
 import { nearestWord } from '@tserf/core/internal';
@@ -14,6 +16,7 @@ const functionNames = [...eventFunctions, 'reconfigure', 'stop'] as const;
 const definitionKeys = [
   'name',
   'options',
+  'protocol',
   'on',
   'privileged',
   'takesSignedCommands',
@@ -26,6 +29,7 @@ const definitionKeys = [
 export interface PluginShape
   extends Pick<HandlerDefinition, 'name' | 'privileged' | 'takesSignedCommands' | 'reads'> {
   readonly on?: readonly string[] | undefined;
+  readonly protocol: ProtocolShape;
   /** Undefined until `setup` has run, because that may return functions. */
   readonly functions: readonly (keyof HandlerFunctions)[] | undefined;
 }
@@ -42,8 +46,13 @@ export function shapeOf(
     privileged,
     takesSignedCommands,
     reads,
-    functions: functions && functionNames.filter((key) => functions[key]),
+    protocol: protocolShape(definition.protocol),
+    functions: functions && namesOf(functions),
   };
+}
+
+export function namesOf(functions: HandlerFunctions): (keyof HandlerFunctions)[] {
+  return functionNames.filter((key) => functions[key]);
 }
 
 /** The functions beside the `name` of a plugin, and those that its `setup` returned. These may be the methods of an object. */
@@ -65,6 +74,8 @@ export function definitionProblem(definition: HandlerDefinition): string | undef
   if (typeof name !== 'string' || name === '') return "'name' is missing";
   if (options !== undefined && typeof options?.['~standard']?.validate !== 'function')
     return "'options' must be a schema, such as z.strictObject({ … })";
+  const inProtocol = protocolProblem(definition);
+  if (inProtocol !== undefined) return inProtocol;
   if (!Array.isArray(reads)) return "'reads' must be a list of types of requests";
   if (on === undefined) return undefined;
   if (!Array.isArray(on)) return "'on' must be a list of events";
@@ -75,10 +86,21 @@ export function definitionProblem(definition: HandlerDefinition): string | undef
   return `unknown event '${unknown}' in 'on' (${hint})`;
 }
 
+function protocolProblem(definition: HandlerDefinition): string | undefined {
+  const { name, protocol, setup } = definition;
+  if ('requests' in definition || 'queries' in definition)
+    return "'requests' and 'queries' belong in what setup returns";
+  if (protocol === undefined) return undefined;
+  if (!Array.isArray(protocol?.traits)) return "'protocol' must be the result of defineProtocol";
+  if (protocol.plugin !== name) return `its protocol is for the plugin '${protocol.plugin}', but its name is '${name}'`;
+  if (name === servicesQuery.plugin) return `the name '${name}' is reserved for the agent`;
+  return setup ? undefined : 'it has a protocol, but no setup that returns its functions';
+}
+
 /** Checks what `setup` returned, as `definitionProblem` does. */
 export function setupProblem(returned: object, shape: PluginShape): string | undefined {
   if (typeof returned === 'function') return 'setup returned a function (return { stop() { … } })';
-  return misspeltKey(returned, functionNames) ?? unhandledProblem(shape);
+  return misspeltKey(returned, [...functionNames, 'requests', 'queries']) ?? unhandledProblem(shape);
 }
 
 function misspeltKey(given: object, known: readonly string[]): string | undefined {

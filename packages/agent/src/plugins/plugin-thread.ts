@@ -3,7 +3,13 @@ import { type ClusterEvent, QueryEvent, QueryResponse, UserEvent } from '@tserf/
 import { RunningQuery } from '@tserf/core/internal';
 import { createBirpc } from 'birpc';
 import { createDir } from '../system/create-dir.js';
-import { type HandlerContext, type HandlerFunctions, HandlerRequest } from './define-handler.js';
+import { checkedWatch, type HealthCheck, resultOfCheck } from '../health/services.js';
+import { askerOf } from '../node/declared-queries.js';
+import { timelineEntry } from '../node/timeline.js';
+import { type Dispatch, dispatcher, failure, implementationProblem } from './calls.js';
+import { type HandlerFunctions, HandlerRequest } from './define-handler.js';
+import { eventContext, type HandlerContext, liveMember } from './handler-context.js';
+import { checkGauge } from './measurements.js';
 import { checkedPayload, handleEvent } from './handle-event.js';
 import { type LoadedPlugin, loadPlugin, type PluginConfig, PluginError } from './load-plugin.js';
 import { allFunctions, setupProblem, shapeOf } from './plugin-shape.js';
@@ -29,7 +35,14 @@ const queries = new Map<number, RunningQuery>();
 let lastQuery = 0;
 let plugin: LoadedPlugin;
 let functions: HandlerFunctions = {};
+let dispatch: Dispatch;
 let known: Members;
+/** The agent schedules the checks of services, and this thread runs them. */
+const checks = new Map<string, HealthCheck>();
+
+function update(members: Members): void {
+  if (known === undefined || members.version > known.version) known = members;
+}
 
 /** Checks the plugin and its options. A clone of a PluginError would lose its problems. */
 export async function load(config: PluginConfig): Promise<Loaded> {
@@ -45,12 +58,14 @@ export async function load(config: PluginConfig): Promise<Loaded> {
 /** Runs `setup`. Resolves to the names of the plugin's functions. */
 export function start({ config, members }: Start): Promise<Result> {
   return resultOf(async () => {
-    known = members;
+    update(members);
     plugin = await loadPlugin(config);
     const { definition } = plugin;
     const returned = (await definition.setup?.(context as never)) ?? {};
     functions = allFunctions(definition, returned);
-    const problem = setupProblem(returned, shapeOf(definition, functions));
+    dispatch = dispatcher(definition.protocol, returned);
+    const shape = shapeOf(definition, functions);
+    const problem = setupProblem(returned, shape) ?? implementationProblem(shape.protocol, returned);
     if (problem === undefined) return Object.keys(functions);
     await functions.stop?.();
     throw new Error(problem);
@@ -58,18 +73,22 @@ export function start({ config, members }: Start): Promise<Result> {
 }
 
 /** Runs the plugin's function for an event or a request. */
-export function run({ id, members, event, eventId, payload }: Call): Promise<Result> {
-  known = members;
+export function run({ id, members, event, eventId = '', payload, call }: Call): Promise<Result> {
+  update(members);
   const aborter = new AbortController();
   calls.set(id, aborter);
   return resultOf(async () => {
+    const { signal } = aborter;
+    if (call !== undefined) {
+      const authorize = async (resource: string) =>
+        (await agent.authorize(id, resource)) ?? failure('REFUSED', 'the call has finished');
+      return dispatch(call, { signal, authorize });
+    }
     if (event === undefined) {
       const answer = await functions.onRequest?.(new HandlerRequest(payload), context);
       return checkedPayload(answer, 'the result of onRequest');
     }
-    const own = { eventId, signal: aborter.signal };
-    const eventContext = Object.create(context, Object.getOwnPropertyDescriptors(own));
-    return handleEvent(functions, revived(event, id), eventContext);
+    return handleEvent(functions, revived(event, id), eventContext(context, { eventId, signal }));
   }).finally(() => calls.delete(id));
 }
 
@@ -97,8 +116,12 @@ function revived(event: ClusterEvent, id: number): ClusterEvent {
 const { port1: port, port2 } = new MessageChannel();
 const agent = createBirpc<AgentFunctions, ThreadFunctions>(
   {
-    update(members) {
-      known = members;
+    update,
+    checkService(id, name) {
+      const aborter = new AbortController();
+      calls.set(id, aborter);
+      const check = checks.get(name) ?? (() => 'unknown' as const);
+      return resultOfCheck(check, aborter.signal).finally(() => calls.delete(id));
     },
     abort: (id) => calls.get(id)?.abort(),
     queryUpdate(query, update) {
@@ -149,6 +172,11 @@ async function limited<T>(call: () => Promise<T>): Promise<T> {
   }
 }
 
+/** For changes of state, which must not be dropped silently. */
+function send(call: () => Promise<unknown>): void {
+  call().catch((error) => log('error', reasonOf(error)));
+}
+
 /** Lines above the limit are dropped. */
 function log(level: keyof HandlerContext['log'], text: string): void {
   limited(() => agent.log(level, String(text))).catch(() => undefined);
@@ -158,9 +186,7 @@ const context: HandlerContext = {
   get options() {
     return plugin.options;
   },
-  get self() {
-    return known.self;
-  },
+  self: liveMember(() => known.self),
   members: () => known.all,
   log: {
     debug: (text) => log('debug', text),
@@ -169,14 +195,39 @@ const context: HandlerContext = {
     error: (text) => log('error', text),
   },
   event: (name, payload) => limited(() => agent.event(name, checkedPayload(payload))),
-  setTag: (name, value) => limited(() => agent.setTag(name, value)),
+  setTag: async (name, value) => update(await limited(() => agent.setTag(name, value))),
+  ...askerOf((name, payload, options) => context.query(name, payload, options)),
+  // Arguments are checked here, too, so that the plugin gets the same errors as without a thread.
+  services: {
+    watch(name, check, options = {}) {
+      checkedWatch(name, options);
+      checks.set(name, check);
+      send(() => agent.watchService(name, options));
+    },
+    report(name, { problem } = {}) {
+      checkedWatch(name, {});
+      send(() => agent.reportService(name, { problem }));
+    },
+    remove(name) {
+      checks.delete(name);
+      send(() => agent.removeService(name));
+    },
+    list: () => known.services,
+  },
+  timeline(note) {
+    const entry = timelineEntry(note, '', known.self.name);
+    limited(() => agent.timeline(entry)).catch(() => undefined);
+  },
   signal: stopping.signal,
   get dir() {
     createDir(folder, 0o700);
     return folder;
   },
   count: (counter, by = 1) => void limited(() => agent.count(counter, by)).catch(() => undefined),
-  gauge: (name, value, labels) => void agent.gauge.asEvent(name, value, labels),
+  gauge(name, value, labels) {
+    checkGauge(name, value, labels);
+    void agent.gauge.asEvent(name, value, labels);
+  },
   problem: (text) => void agent.problem.asEvent(text),
   async query(name, payload, { signal, ...options } = {}) {
     lastQuery += 1;

@@ -11,12 +11,13 @@ import type {
 import { after, errorCode, formatGoDuration, type Timer, within } from '@tserf/core/internal';
 import { type BirpcReturn, createBirpc } from 'birpc';
 import type { Piscina } from 'piscina';
-import type {
-  EventContext,
-  HandlerContext,
-  HandlerDefinition,
-  HandlerFunctions,
-} from './define-handler.js';
+import type { CheckResult } from '../health/check.js';
+import type { ServiceStatus } from '../health/protocol.js';
+import type { WatchOptions } from '../health/services.js';
+import type { Authorization, CallHooks, Dispatch, IncomingCall, Outcome } from './calls.js';
+import type { HandlerDefinition, HandlerFunctions } from './define-handler.js';
+import type { EventContext, HandlerContext } from './handler-context.js';
+import { forwardCalls } from './plugin-runner.js';
 import { type LoadedPlugin, type PluginConfig, PluginError } from './load-plugin.js';
 import type { PluginShape } from './plugin-shape.js';
 import { reasonOf } from './reason-of.js';
@@ -46,9 +47,13 @@ export interface ThreadData {
   readonly memoryLimitMb: number;
 }
 
+/** What a thread can read without asking the agent. */
 export interface Members {
+  /** Snapshots travel on two channels, so an older one can arrive after a newer one. */
+  readonly version: number;
   readonly self: SerfMember;
   readonly all: readonly SerfMember[];
+  readonly services: readonly ServiceStatus[];
 }
 
 export interface Start {
@@ -63,6 +68,7 @@ export interface Call {
   readonly event?: ClusterEvent;
   readonly eventId?: string;
   readonly payload?: Uint8Array | undefined;
+  readonly call?: IncomingCall;
 }
 
 export interface Result {
@@ -81,13 +87,22 @@ export interface ThreadFunctions {
   abort(id: number): void;
   queryUpdate(query: number, update: QueryUpdate): void;
   queryEnd(query: number, early: boolean): void;
+  /** Runs the check of a service. `abort` with the same id aborts its signal. */
+  checkService(id: number, name: string): Promise<CheckResult | undefined>;
   reconfigure(config: PluginConfig): Promise<Result>;
   stop(): Promise<Result>;
 }
 
 /** What a thread calls in the agent. */
 export interface AgentFunctions
-  extends Pick<HandlerContext, 'count' | 'gauge' | 'problem' | 'setTag'> {
+  extends Pick<HandlerContext, 'count' | 'gauge' | 'problem' | 'timeline'> {
+  /** Resolves to a snapshot that has the new tags. */
+  setTag(name: string, value: string | undefined): Promise<Members>;
+  watchService(name: string, options: WatchOptions): void;
+  reportService(name: string, result: CheckResult): void;
+  removeService(name: string): void;
+  /** Checks the signed command of a call in progress. */
+  authorize(id: number, resource: string): Promise<Authorization | undefined>;
   log(level: keyof HandlerContext['log'], text: string): void;
   event(name: string, payload: Payload): Promise<void>;
   /** Sends a query under a number that the thread chose. Resolves to its deadline. */
@@ -192,7 +207,9 @@ function definitionOf({ name, on, privileged, reads }: PluginShape): HandlerDefi
         stop: () => threads.stop(),
       };
       const names = ['stop', ...threads.names];
-      return Object.fromEntries(Object.entries(functions).filter(([name]) => names.includes(name)));
+      const own = Object.entries(functions).filter(([name]) => names.includes(name));
+      const forward: Dispatch = (call, hooks) => threads.answer(call, hooks);
+      return { ...Object.fromEntries(own), [forwardCalls]: forward };
     },
   };
 }
@@ -206,8 +223,11 @@ class PluginThreads {
   readonly #threads = new Set<BirpcReturn<ThreadFunctions, AgentFunctions>>();
   /** The queries that functions in progress may answer, by call. */
   readonly #queries = new Map<number, QueryEvent>();
+  /** The hooks of the declared calls in progress, by call. */
+  readonly #hooks = new Map<number, CallHooks>();
   readonly #update: NodeJS.Timeout;
-  #sent: readonly SerfMember[] = [];
+  #version = 0;
+  #sent: Members | undefined;
   #lastCall = 0;
   /** Why the threads have ended. */
   #reason: string | undefined;
@@ -238,9 +258,7 @@ class PluginThreads {
   }
 
   /** Hands an event or a request to the thread with the least to do. */
-  async run(call: Omit<Call, 'id' | 'members'>, signal?: AbortSignal): Promise<unknown> {
-    this.#lastCall += 1;
-    const id = this.#lastCall;
+  async run(call: Omit<Call, 'id' | 'members'>, signal?: AbortSignal, id = ++this.#lastCall): Promise<unknown> {
     if (call.event?.type === 'query') this.#queries.set(id, call.event);
     let grace: Timer | undefined;
     const abort = () => {
@@ -254,6 +272,16 @@ class PluginThreads {
       signal?.removeEventListener('abort', abort);
       grace?.cancel();
       this.#queries.delete(id);
+    }
+  }
+
+  async answer(call: IncomingCall, hooks: CallHooks): Promise<Outcome> {
+    const id = ++this.#lastCall;
+    this.#hooks.set(id, hooks);
+    try {
+      return (await this.run({ call }, hooks.signal, id)) as Outcome;
+    } finally {
+      this.#hooks.delete(id);
     }
   }
 
@@ -302,26 +330,38 @@ class PluginThreads {
   }
 
   #members(): Members {
-    const { self, members } = this.#context;
-    return { self, all: members() };
+    const { self, members, services } = this.#context;
+    return { version: ++this.#version, self: { ...self }, all: members(), services: services.list() };
   }
 
   /** For work that goes on between events. */
   #updateMembers(): void {
     const members = this.#members();
-    if (members.all === this.#sent) return;
-    this.#sent = members.all;
+    const hasServices = members.services.length > 0 || Boolean(this.#sent?.services.length);
+    if (members.all === this.#sent?.all && !hasServices) return;
+    this.#sent = members;
     for (const thread of this.#threads) void thread.update.asEvent(members);
   }
 
   /** Each thread sends a port when it starts. */
   #connect(port: MessagePort): void {
-    const { log, event, setTag, count, gauge, problem, query } = this.#context;
+    const { log, event, setTag, count, gauge, problem, query, services, timeline } = this.#context;
     const queries = new Map<number, Query>();
+    const checkService = async (name: string, signal: AbortSignal) => {
+      const id = ++this.#lastCall;
+      signal.addEventListener('abort', () => void thread.abort.asEvent(id));
+      // If the thread exits meanwhile, that says nothing about the service.
+      return (await thread.checkService(id, name).catch(() => undefined)) ?? 'unknown';
+    };
     const functions: AgentFunctions = {
       log: (level, text) => log[level](text),
       event,
-      setTag,
+      setTag: (name, value) => setTag(name, value).then(() => this.#members()),
+      watchService: (name, options) => services.watch(name, (signal) => checkService(name, signal), options),
+      reportService: services.report,
+      removeService: services.remove,
+      authorize: async (id, resource) => this.#hooks.get(id)?.authorize(resource),
+      timeline,
       count,
       gauge,
       problem,

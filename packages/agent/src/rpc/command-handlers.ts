@@ -1,3 +1,4 @@
+import type { PluginRequest } from '../node/service.js';
 import { DecodeError } from '@msgpack/msgpack';
 import {
   auditQuery,
@@ -10,6 +11,7 @@ import {
   list,
   map,
   number,
+  parseWireName,
   protocolVersion,
   refusals,
   text,
@@ -219,9 +221,14 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
         (sections = {}) => sections,
       ),
 
-    'handler-request': ({ Handler, Payload }, { host, budget, rights }) =>
+    'handler-request': ({ Handler, Payload, ...declared }, { host, budget, rights }) =>
       attempt(
         () => {
+          if (declared['Request'] !== undefined) {
+            const request = readPluginRequest({ Handler, ...declared });
+            const answer = () => host.answerRequest(request);
+            return rights.may('all') ? answer() : budget.ofPlugin(rights.holder, answer);
+          }
           const request = [text(Handler), bytes(Payload)] as const;
           // Plugins get whole files in this way, as a copy.
           if (Payload instanceof Uint8Array) freeBytes(Payload);
@@ -240,6 +247,21 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
     handlers: (_request, { host }) => ({ reply: { Handlers: host.handlers() } }),
   }),
 );
+
+function readPluginRequest(message: Fields): PluginRequest {
+  const { Handler, Plugin, Request, Input, Bytes, SignedCommand } = message;
+  const request = {
+    handler: text(Handler),
+    plugin: text(Plugin),
+    name: text(Request),
+    json: bytes(Input) ?? new Uint8Array(),
+    bytes: bytes(Bytes) ?? new Uint8Array(),
+    signedCommand: text(SignedCommand),
+  };
+  // Whole files arrive in this way, and the request now has its own copy.
+  if (Bytes instanceof Uint8Array) freeBytes(Bytes);
+  return request;
+}
 
 /** Answers with the outcome of `work`. The text of an error is for the client. After an error, `replyOf` gets `undefined`. */
 async function attempt<T, Reply>(
@@ -312,6 +334,7 @@ const queriesWithPayload = [eventResultsQuery, execQuery, auditQuery];
  * agents and plugins of tserf answer, such as the question for the handlers of all agents. Only a few may have a payload.
  */
 function isReserved(name: string, payload: Uint8Array | undefined): boolean {
+  if (parseWireName(name) !== undefined) return false;
   if (!name.startsWith('_serf_') || queriesWithPayload.includes(name)) return false;
   const isAllowed = name === '_serf_ping' || name.startsWith('_serf_tserf_');
   return !isAllowed || payload !== undefined;

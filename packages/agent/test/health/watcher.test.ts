@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import type { Result } from '../../src/health/check.js';
+import type { CheckResult } from '../../src/health/check.js';
 import { type Service, Watcher } from '../../src/health/watcher.js';
 
 beforeEach(() => void vi.useFakeTimers());
@@ -36,7 +36,7 @@ const service = (check: Service['check'], every = 1_000): Service => ({
   check,
 });
 
-const bad: Result = { problem: 'status 503' };
+const bad: CheckResult = { problem: 'status 503' };
 
 test('the tag names the services that are down', async () => {
   const watcher = open();
@@ -140,7 +140,7 @@ test('a clock that jumps by a day changes nothing', async () => {
 
 test('a service that cannot be judged keeps its state', async () => {
   const watcher = open();
-  let result: Result | undefined = bad;
+  let result: CheckResult | undefined = bad;
   watcher.watch(new Map([['web', service(async () => result)]]));
   await vi.advanceTimersByTimeAsync(5_000);
 

@@ -73,6 +73,7 @@ function givenTimeoutMs(flag: number | undefined, variable = ''): number | undef
 }
 
 const RPC_ERRORS: ReadonlySet<string> = new Set([
+  'CallError',
   'CommandError',
   'GoRegexError',
   'KeyError',

@@ -1,3 +1,4 @@
+import { programPrefix } from '../serf/queries/query-names.js';
 import { printable } from '../common/printable.js';
 import type { LogLevel } from '../engine/protocol.js';
 import { ClusterError } from './cluster-error.js';
@@ -8,6 +9,12 @@ export type QueryResponder = (query: QueryEvent) => Payload | Json | Promise<Pay
 
 /** Concurrent calls of one responder. A responder that never returns must not fill the memory. */
 const runningLimit = 1_024;
+
+/** Reserved queries can form a family: a responder for `_serf_tserf_NAME/` gets all queries whose names begin with that. */
+function responderName(name: string): string {
+  const slash = name.startsWith(programPrefix) ? name.indexOf('/') : -1;
+  return slash === -1 ? name : name.slice(0, slash + 1);
+}
 
 /** The responders by query name. A member answers a query once, so each name has one responder. */
 export class Responders {
@@ -40,7 +47,7 @@ export class Responders {
 
   /** Never rejects: when a responder fails, the error is logged and the query stays without an answer. */
   async answer(query: QueryEvent): Promise<void> {
-    const { name } = query;
+    const name = responderName(query.name);
     const responder = this.#byName.get(name);
     if (responder === undefined) return;
     if (this.#runningOf(name) >= runningLimit) {

@@ -1,9 +1,9 @@
+import { downTag } from './down-tag.js';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import type { LogLevel, TagChanges, Tags } from '@tserf/core';
 import {
   byCodePoint,
   changeTags,
-  downTag,
   errorText,
   oneAtATime,
   tagsProblem,

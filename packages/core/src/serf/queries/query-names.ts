@@ -4,8 +4,8 @@ import type { KeyOperation } from '../input.js';
 export const internalPrefix = '_serf_';
 
 /**
- * Queries with this prefix are for the programs of the members, such as their agents. They are no events: only a responder for the
- * exact name sees them. A member of Serf acknowledges them and logs a warning.
+ * Queries with this prefix are for the programs of the members, such as their agents. They are no events: only a responder for
+ * their name sees them. A member of Serf acknowledges them and logs a warning.
  */
 export const programPrefix = '_serf_tserf_';
 

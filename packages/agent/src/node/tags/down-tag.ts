@@ -1,11 +1,8 @@
-import type { Tags } from '../serf/member.js';
-import { byCodePoint } from '../wire/tags.js';
+import type { Tags } from '@tserf/core';
+import { byCodePoint } from '@tserf/core/internal';
 
 /** The tag in which a member names its services that are down: `down=redis,web`. */
 export const downTag = 'down';
-
-/** Without a payload, it asks a member for the state of its services. With one, it asks the plugin `uptime` for a check. */
-export const servicesQuery = '_serf_tserf_uptime';
 
 /** What the name of a service may look like. */
 export const serviceName = /^[\w.-]{1,64}$/;

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { downServices } from '../../src/common/down-services.js';
+import { downServices } from '../../../src/node/tags/down-tag.js';
 
 test.each([
   [{}, []],

@@ -1,8 +1,7 @@
-import { readFile } from 'node:fs/promises';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorCode, readJson, replaceFile } from '@tserf/core/internal';
 import { z } from 'zod';
-import type { HandlerContext } from '../plugins/define-handler.js';
 import { reasonOf } from '../plugins/reason-of.js';
 
 const time = z.number().nonnegative();
@@ -13,7 +12,7 @@ type Shares = z.output<typeof sharesSchema>;
 
 const recordSchema = z.object({
   isDown: z.boolean(),
-  /** Why the last check that failed has failed. */
+  /** Reason for the most recent failure. */
   reason: z.string().optional(),
   /** When it went down or up. */
   sinceMs: time,
@@ -32,6 +31,13 @@ const fileSchema = z.object({
   services: z.record(z.string(), recordSchema),
 });
 
+export interface AvailabilityHost {
+  /** Created on first use, which may throw. */
+  readonly dir: string;
+  readonly log: { warn(text: string): void };
+  problem(text: string | undefined): void;
+}
+
 const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;
 const dayMs = 24 * hourMs;
@@ -42,32 +48,35 @@ const saveMs = 60_000;
  * Remembers the services of this node over restarts. It has a clock of its own, which stands still when the clock of the machine jumps: only
  * the time between two runs of the agent is taken from there.
  */
-export class History {
+export class Availability {
   readonly services = new Map<string, ServiceRecord>();
-  readonly #context: Pick<HandlerContext, 'dir' | 'log' | 'problem'>;
+  readonly #host: AvailabilityHost;
   /** The time of the history when `performance.now()` was 0. */
   #originMs = -performance.now();
   #savedMs = Number.NEGATIVE_INFINITY;
   #saving: Promise<void> | undefined;
   #knownPath: string | undefined;
 
-  constructor(context: Pick<HandlerContext, 'dir' | 'log' | 'problem'>) {
-    this.#context = context;
+  constructor(host: AvailabilityHost) {
+    this.#host = host;
   }
 
-  /** Reads what was known before the last end of the agent. */
-  async restore(): Promise<void> {
+  /** Reads what was saved before the last restart. It blocks once, like the creation of the directory. */
+  restore(): void {
     try {
-      const saved = readJson(fileSchema, await readFile(this.#path));
+      const saved = readJson(fileSchema, readFileSync(this.#path));
       if (saved === undefined) throw new Error('the file is damaged');
       const { clockMs, savedMs, services } = saved;
       // The clock may have been wrong then, or may be wrong now.
       const awayMs = Math.min(Math.max(0, Date.now() - savedMs), kept.days * dayMs);
       this.#originMs += clockMs + awayMs;
-      for (const [name, record] of Object.entries(services)) this.services.set(name, record);
+      // Services that the plugin no longer has are dropped when their last result is too old to count.
+      const firstDay = Math.floor(this.#nowMs() / dayMs) - kept.days;
+      for (const [name, record] of Object.entries(services))
+        if (shareOf(record.days, firstDay) !== undefined) this.services.set(name, record);
     } catch (error) {
       if (errorCode(error) !== 'ENOENT')
-        this.#context.log.warn(
+        this.#host.log.warn(
           `resetting the availability history of services: ${reasonOf(error)}`,
         );
     }
@@ -77,7 +86,7 @@ export class History {
   add(
     name: string,
     { isDown, reason }: Pick<ServiceRecord, 'isDown' | 'reason'>,
-    isFine: boolean,
+    isHealthy: boolean,
     everyMs: number,
   ): void {
     const nowMs = this.#nowMs();
@@ -91,9 +100,9 @@ export class History {
     const sinceMs = old.isDown === isDown ? old.sinceMs : nowMs;
     const { minutes, hours, days } = old;
     this.services.set(name, { isDown, reason, sinceMs, minutes, hours, days });
-    addShare(minutes, Math.floor(nowMs / minuteMs), kept.minutes, isFine, everyMs);
-    addShare(hours, Math.floor(nowMs / hourMs), kept.hours, isFine, everyMs);
-    addShare(days, Math.floor(nowMs / dayMs), kept.days, isFine, everyMs);
+    addShare(minutes, Math.floor(nowMs / minuteMs), kept.minutes, isHealthy, everyMs);
+    addShare(hours, Math.floor(nowMs / hourMs), kept.hours, isHealthy, everyMs);
+    addShare(days, Math.floor(nowMs / dayMs), kept.days, isHealthy, everyMs);
     if (old.isDown !== isDown || nowMs - this.#savedMs > saveMs) void this.save();
   }
 
@@ -135,15 +144,15 @@ export class History {
     const content = { clockMs: this.#savedMs, savedMs: Date.now(), services };
     try {
       await replaceFile(this.#path, JSON.stringify(content), 0o600);
-      this.#context.problem(undefined);
+      this.#host.problem(undefined);
     } catch (error) {
-      this.#context.problem(`cannot save the availability of services: ${reasonOf(error)}`);
+      this.#host.problem(`cannot save the availability of services: ${reasonOf(error)}`);
     }
   }
 
   /** Throws if the folder cannot be created. */
   get #path(): string {
-    this.#knownPath ??= join(this.#context.dir, 'uptime.json');
+    this.#knownPath ??= join(this.#host.dir, 'uptime.json');
     return this.#knownPath;
   }
 
@@ -152,9 +161,9 @@ export class History {
   }
 }
 
-function addShare(shares: Shares, at: number, count: number, isFine: boolean, ms: number): void {
+function addShare(shares: Shares, at: number, count: number, isHealthy: boolean, ms: number): void {
   const [fineMs, allMs] = shares[at] ?? [0, 0];
-  shares[at] = [fineMs + (isFine ? ms : 0), allMs + ms];
+  shares[at] = [fineMs + (isHealthy ? ms : 0), allMs + ms];
   if (allMs > 0) return;
   for (const key of Object.keys(shares)) if (Number(key) <= at - count) delete shares[key];
 }

@@ -1,0 +1,46 @@
+import { defineProtocol } from '@tserf/client';
+import { z } from 'zod';
+import { serviceName } from '../node/tags/down-tag.js';
+
+/** Maximum number of services of one plugin, and in the reply of one node. */
+export const serviceLimit = 1_000;
+
+/** Maximum length of the reason for a failure. */
+export const reasonLimit = 500;
+
+const share = z.number().min(0).max(1).optional();
+
+/** The state and availability of a service, as its node reports them. */
+export const serviceStatusSchema = z.object({
+  name: z.string().regex(serviceName),
+  /** `unknown` until the first result. */
+  state: z.enum(['up', 'down', 'unknown']),
+  /** Whether results alternate so often that the service is unreliable. It may be up or down. */
+  isFlapping: z.boolean(),
+  /** Reason for the most recent failure, even if the service has recovered since. */
+  reason: z.string().max(reasonLimit).optional(),
+  /** How long it has been in this state. */
+  forMs: z.number().nonnegative().optional(),
+  /** The share of the last day, week and month in which it was healthy, from 0 to 1. Time without results doesn't count. */
+  day: share,
+  week: share,
+  month: share,
+  /** One character per minute, oldest first. `1`: healthy, `0`: a check failed, `-`: no result. */
+  lastHour: z.string().regex(/^[01-]{60}$/),
+});
+
+export type ServiceStatus = z.output<typeof serviceStatusSchema>;
+
+/**
+ * Asks agents for the services of all their plugins.
+ *
+ * @example
+ * for await (const reply of client.ask(servicesQuery, {}))
+ *   if (reply.status === 'ok') console.log(reply.from, reply.output);
+ */
+export const servicesQuery = defineProtocol({
+  plugin: 'tserf',
+  queries: {
+    services: { permission: 'read', input: z.object({}), output: z.array(serviceStatusSchema).max(serviceLimit) },
+  },
+}).queries.services;

@@ -1,0 +1,73 @@
+import { defineProtocol } from '@tserf/client';
+import { decodeQuery, encodeFailure, parseWireName } from '@tserf/client/protocol';
+import type { QueryEvent } from '@tserf/core';
+import { freeBytes } from '@tserf/core/free-bytes';
+import { type ServiceStatus, serviceLimit, servicesQuery } from '../health/protocol.js';
+import { type Timeline, timelineQuery } from '../node/timeline.js';
+import { type CallShape, dispatcher, failure, findCall, type IncomingCall, type Outcome, type ProtocolShape, protocolShape } from './calls.js';
+import { reasonOf } from './reason-of.js';
+
+/** What answers declared queries: a running plugin, or the agent itself. */
+export interface QueryTarget {
+  readonly protocol: ProtocolShape;
+  /** Never rejects. */
+  answer(call: IncomingCall, declared: CallShape): Promise<Outcome>;
+}
+
+/**
+ * Replies to a declared query, which may contain anything. Never rejects, and logs nothing: read-only clients can send invalid queries.
+ *
+ * @param targetOf Finds what runs a plugin on this node, by the plugin's own name.
+ */
+export async function answerQuery(query: QueryEvent, targetOf: (plugin: string) => QueryTarget | undefined): Promise<void> {
+  const address = parseWireName(query.name);
+  const body = decodeQuery(query.payload);
+  if (address === undefined || body === undefined) return;
+  const { plugin, name, permission } = address;
+  const { isOneWay, ...content } = body;
+  const target = targetOf(plugin);
+  const declared = target && findCall(target.protocol, 'query', name);
+  let outcome: Outcome;
+  if (target === undefined) outcome = failure('NO_PLUGIN', `the plugin '${plugin}' does not run there`);
+  // The sender's agent checked the client's token against the permission in the name, so no other name may reach the function.
+  else if (declared?.permission !== permission)
+    outcome = failure('NO_PLUGIN', `the plugin '${plugin}' has no query '${name}' with the permission '${permission}' there`);
+  else outcome = await target.answer({ ...content, kind: 'query', name, from: query.from }, declared);
+  if (!isOneWay) await respond(query, outcome);
+}
+
+async function respond(query: QueryEvent, outcome: Outcome): Promise<void> {
+  const reply = outcome.status === 'ok' ? outcome.reply : encodeFailure(outcome);
+  try {
+    await query.respond(reply);
+  } catch (error) {
+    // Serf calls every query a key query here.
+    const reason = reasonOf(error).replace('failed to respond to key query: ', '');
+    const notice = encodeFailure(failure('FAILED', `the reply was not sent: ${reason}`));
+    // This reaches the sender if the reply was too large. If it was too late, nobody is listening.
+    await query.respond(notice).catch(() => undefined);
+  } finally {
+    freeBytes(reply);
+  }
+}
+
+/** The queries that every agent answers itself, under a name that no plugin may have. */
+export const agentProtocol = defineProtocol({
+  plugin: servicesQuery.plugin,
+  queries: { services: servicesQuery, timeline: timelineQuery },
+});
+
+/** Answers `agentProtocol`. */
+export function agentTarget(services: () => readonly ServiceStatus[], timeline: Pick<Timeline, 'recent'>): QueryTarget {
+  const dispatch = dispatcher(agentProtocol, {
+    queries: {
+      services: () => services().slice(0, serviceLimit),
+      timeline: ({ sinceMs }: { sinceMs: number }) => timeline.recent().filter(({ atMs }) => atMs >= sinceMs),
+    },
+  });
+  const hooks = {
+    signal: new AbortController().signal,
+    authorize: async () => failure('REFUSED', 'the agent has no signed queries'),
+  };
+  return { protocol: protocolShape(agentProtocol), answer: (call) => dispatch(call, hooks) };
+}

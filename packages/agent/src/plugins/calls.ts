@@ -1,0 +1,165 @@
+import type { CallError, CallSpec, Parsed, Permission, Protocol, Unparsed } from '@tserf/client';
+import { type CallBody, type CallKind, encodeSuccess, type Failure, parseInput, readInputLimitBytes } from '@tserf/client/protocol';
+import { freeBytes } from '@tserf/core/free-bytes';
+
+/** What the function for a declared request or query gets besides its validated input. */
+export interface Call {
+  /**
+   * The member that sent the query; for a request, this node. A member states its own name, but the reply goes only to the address of the
+   * member with that name. So use `from` to decide who may read something, and `signed` to decide who may change something.
+   */
+  readonly from: string;
+  /** The operator who signed the call. Undefined if it is not declared as `signed`, or was tolerated by `signatures: log`. */
+  readonly signer: string | undefined;
+  /** Aborted when the handler stops, and for a query also at the `timeout` of the handler's entry. */
+  readonly signal: AbortSignal;
+  /** The binary data that the sender attached; empty if there is none. */
+  readonly bytes: Uint8Array;
+  /**
+   * Attaches binary data to the reply. The whole reply may have 1 MiB for a query, and 16 MiB for a request. With `transfer`, the memory is
+   * freed once the reply is built, which empties every view of its buffer.
+   */
+  attach(bytes: Uint8Array, options?: { readonly transfer?: boolean }): void;
+}
+
+type MaybePromise<T> = T | Promise<T>;
+
+/** One function for each declared call. An error that it throws becomes a reply with the code `FAILED`, unless it is a `CallError`. */
+export type CallFunctions<Calls> = {
+  readonly [Name in keyof Calls]: Calls[Name] extends CallSpec
+    ? (input: Parsed<Calls[Name]['input']>, call: Call) => ResultOf<Calls[Name]>
+    : never;
+};
+
+type ResultOf<Spec> = Spec extends { readonly output: infer Output }
+  ? MaybePromise<Unparsed<Output>>
+  : unknown;
+
+/** The `requests` and `queries` that a plugin's `setup` returned. */
+export interface Implementation {
+  readonly requests?: Readonly<Record<string, AnyCallFunction>>;
+  readonly queries?: Readonly<Record<string, AnyCallFunction>>;
+}
+
+type AnyCallFunction = (input: never, call: Call) => unknown;
+
+/** A request or query as it arrived. It is plain data, so it can be passed to a thread. */
+export interface IncomingCall extends CallBody {
+  readonly kind: CallKind;
+  readonly name: string;
+  readonly from: string;
+}
+
+/** An encoded reply, or why there is none. */
+export type Outcome = { readonly status: 'ok'; readonly reply: Uint8Array } | Failure;
+
+export const failure = (code: Failure['code'], message: string): Failure => ({ status: 'error', code, message });
+
+/** The agent's decision about a signed call. */
+export type Authorization =
+  | { readonly status: 'accepted'; readonly signer: string | undefined }
+  | Failure;
+
+/** What the agent provides for one call. */
+export interface CallHooks {
+  readonly signal: AbortSignal;
+  /** Checks the signed command of the call, given the resource that the input names. */
+  authorize(resource: string): Promise<Authorization>;
+}
+
+/** Answers a call. Rejects if the plugin fails. */
+export type Dispatch = (call: IncomingCall, hooks: CallHooks) => Promise<Outcome>;
+
+/** A protocol without its schemas and functions, which stay in the plugin's thread. */
+export interface ProtocolShape {
+  readonly traits: readonly string[];
+  readonly calls: readonly CallShape[];
+}
+
+export interface CallShape {
+  readonly kind: CallKind;
+  readonly name: string;
+  readonly permission: Permission;
+  /** The action of the signed command that the call requires, if it requires one. */
+  readonly signedAction: string | undefined;
+}
+
+export function protocolShape(protocol: Protocol | undefined): ProtocolShape {
+  const { traits = [], requests = {}, queries = {} } = protocol ?? {};
+  const calls = [...Object.values(requests), ...Object.values(queries)].map(
+    ({ kind, name, permission, signed }) => ({ kind, name, permission, signedAction: signed?.action }),
+  );
+  return { traits, calls };
+}
+
+export function findCall({ calls }: ProtocolShape, kind: CallKind, name: string): CallShape | undefined {
+  return calls.find((call) => call.kind === kind && call.name === name);
+}
+
+/** Whether any member can make the plugin act through this query. */
+export function isUnsignedWrite({ kind, permission, signedAction }: CallShape): boolean {
+  return kind === 'query' && permission !== 'read' && signedAction === undefined;
+}
+
+/** Maximum size of the JSON input of a request. Large data belongs in the attached bytes. */
+const inputLimitBytes = 1_024 * 1_024;
+
+/** Validates and authorizes calls, and runs their functions. It runs in the plugin's thread, if the plugin has one. */
+export function dispatcher(protocol: Protocol | undefined, functions: Implementation): Dispatch {
+  return async (incoming, hooks) => {
+    const group = incoming.kind === 'request' ? 'requests' : 'queries';
+    const spec = protocol?.[group][incoming.name];
+    const run = functions[group]?.[incoming.name]?.bind(functions[group]);
+    if (spec === undefined || run === undefined)
+      throw new Error(`no function for the ${incoming.kind} '${incoming.name}'`);
+    try {
+      return await dispatch(spec, run, incoming, hooks);
+    } catch (error) {
+      if (isCallError(error) && error.code !== 'FAILED') return failure(error.code, error.message);
+      throw error;
+    }
+  };
+}
+
+async function dispatch(spec: CallSpec, run: AnyCallFunction, { json, bytes, from }: IncomingCall, { signal, authorize }: CallHooks): Promise<Outcome> {
+  const isRead = spec.permission === 'read';
+  const limitBytes = isRead ? readInputLimitBytes : inputLimitBytes;
+  if (json.length + (isRead ? bytes.length : 0) > limitBytes)
+    return failure('INVALID_INPUT', `invalid input: larger than ${limitBytes} bytes`);
+  const input = await parseInput(spec.input, json);
+  const authorization = spec.signed && (await authorize(spec.signed.resource(input)));
+  if (authorization?.status === 'error') return authorization;
+
+  let attached: { readonly bytes: Uint8Array; readonly transfer: boolean } | undefined;
+  const output = await run(input as never, {
+    from,
+    signer: authorization?.signer,
+    signal,
+    bytes,
+    attach(bytes, { transfer = false } = {}) {
+      attached = { bytes, transfer };
+    },
+  });
+  const reply = encodeSuccess(spec.output && output, attached?.bytes);
+  if (attached?.transfer) freeBytes(attached.bytes);
+  return { status: 'ok', reply };
+}
+
+/** Compared by name, because a plugin may bring its own copy of the class. */
+function isCallError(error: unknown): error is CallError {
+  return error instanceof Error && error.name === 'CallError';
+}
+
+/** Checks that `setup` returned exactly the functions that the protocol declares. */
+export function implementationProblem({ calls }: ProtocolShape, functions: Implementation): string | undefined {
+  for (const [kind, group] of [['request', 'requests'], ['query', 'queries']] as const) {
+    const declared = calls.filter((call) => call.kind === kind).map(({ name }) => name);
+    const missing = declared.find((name) => typeof functions[group]?.[name] !== 'function');
+    if (missing !== undefined)
+      return `the protocol declares the ${kind} '${missing}', but setup returned no ${group}.${missing}`;
+    const extra = Object.keys(functions[group] ?? {}).find((name) => !declared.includes(name));
+    if (extra !== undefined)
+      return `setup returned ${group}.${extra}, but the protocol declares no ${kind} '${extra}'`;
+  }
+  return undefined;
+}

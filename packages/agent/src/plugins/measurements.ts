@@ -1,0 +1,61 @@
+import type { GaugeRecord } from '@tserf/client';
+
+/** Names and labels may come from other machines. Beyond these limits, new counters and gauges are ignored. */
+const limits = { counters: 100, counterName: 100, gauges: 1_000 };
+
+/** The records of all handlers must fit into the reply to a query, so they show fewer gauges and shorter labels than the metrics do. */
+const shown = { gauges: 100, labels: 10, characters: 100 };
+
+/** The counters of a plugin. */
+export class Counters {
+  readonly #values = new Map<string, number>();
+
+  readonly add = (name: string, by = 1): void => {
+    // One bad value would make all metrics of the agent unreadable.
+    if (!Number.isFinite(by) || by < 0)
+      throw new Error(`invalid change of the counter "${name}": ${by} (it can only rise)`);
+    const key = String(name).slice(0, limits.counterName);
+    if (this.#values.has(key) || this.#values.size < limits.counters)
+      this.#values.set(key, (this.#values.get(key) ?? 0) + by);
+  };
+
+  values(): Record<string, number> {
+    return Object.fromEntries(this.#values);
+  }
+}
+
+/** A set of gauges. */
+export class Gauges {
+  /** By name and labels. */
+  readonly #values = new Map<string, GaugeRecord>();
+
+  readonly set = (name: string, value: number | undefined, labels: GaugeRecord['labels'] = {}): void => {
+    checkGauge(name, value, labels);
+    const key = JSON.stringify([name, labels]);
+    if (value === undefined) this.#values.delete(key);
+    else if (this.#values.has(key) || this.#values.size < limits.gauges)
+      this.#values.set(key, { name, value, labels: { ...labels } });
+  };
+
+  all(): GaugeRecord[] {
+    return [...this.#values.values()];
+  }
+
+  /** For handler records. They travel as JSON, which has only finite numbers. */
+  summary(): GaugeRecord[] {
+    const short = (text: string) => String(text).slice(0, shown.characters);
+    const finite = this.all().filter(({ value }) => Number.isFinite(value));
+    return finite.slice(0, shown.gauges).map(({ name, value, labels }) => {
+      const entries = Object.entries(labels).slice(0, shown.labels);
+      return { name: short(name), value, labels: Object.fromEntries(entries.map((entry) => entry.map(short))) };
+    });
+  }
+}
+
+/** @throws {Error} If the metrics could not show this gauge. */
+export function checkGauge(name: string, value: unknown, labels: GaugeRecord['labels'] = {}): void {
+  const invalid = [name, ...Object.keys(labels)].find((each) => !/^[a-z_][a-z\d_]*$/.test(each));
+  if (invalid !== undefined) throw new Error(`invalid name "${invalid}" of a gauge (example: queue_length)`);
+  if (value !== undefined && typeof value !== 'number')
+    throw new Error(`invalid value of the gauge "${name}": ${value} (expected a number)`);
+}
