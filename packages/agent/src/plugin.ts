@@ -1,5 +1,16 @@
 /** The entry point `@tserf/agent/plugin`: everything that a plugin needs, including the agent's copy of zod. */
 
+export {
+  type Asker,
+  type AskOptions,
+  CallError,
+  type CallErrorCode,
+  defineProtocol,
+  type InputOf,
+  type OutputOf,
+  type Protocol,
+  type Reply,
+} from '@tserf/client';
 export { freeBytes } from '@tserf/core/free-bytes';
 export {
   abortable,
@@ -33,26 +44,30 @@ export { z } from 'zod';
 export { duration } from './config/duration-schema.js';
 export {
   type Check,
-  checkSchema,
   type CheckResult,
+  checkSchema,
   resultOf,
   runCheck,
   targetShape,
 } from './health/check.js';
 export type { Refusal } from './health/contact.js';
 export { type ServiceStatus, serviceStatusSchema, servicesQuery } from './health/protocol.js';
-export type { HealthCheck, Services, WatchOptions } from './health/services.js';
-export { type TimelineEntry, type TimelineNote, timelineEntrySchema, timelineQuery } from './node/timeline.js';
-export type { Call, CallFunctions } from './plugins/calls.js';
-export type { EventContext, HandlerContext, HandlerLog } from './plugins/handler-context.js';
+export type { ServiceCheck, Services, WatchOptions } from './health/services.js';
 export { downServices, downTag, serviceName } from './node/tags/down-tag.js';
-export { type Asker, type AskOptions, CallError, type CallErrorCode, defineProtocol, type InputOf, type OutputOf, type Protocol, type Reply } from '@tserf/client';
+export {
+  type TimelineEntry,
+  type TimelineNote,
+  timelineEntrySchema,
+  timelineQuery,
+} from './node/timeline.js';
+export type { Call, CallFunctions } from './plugins/calls.js';
 export {
   defineHandler,
   type HandlerDefinition,
   type HandlerFunctions,
   HandlerRequest,
 } from './plugins/define-handler.js';
+export type { EventContext, HandlerContext, HandlerLog } from './plugins/handler-context.js';
 export { problemText } from './plugins/problem-text.js';
 export { reasonOf } from './plugins/reason-of.js';
 export { createDir } from './system/create-dir.js';

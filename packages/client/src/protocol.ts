@@ -7,7 +7,21 @@ import { protoKey } from './wire/object-reader.js';
 
 export type { CallAddress, CallKind } from './calls/define-protocol.js';
 export { askerOver, requestOutput } from './calls/send.js';
-export { bodyDigest, type CallBody, callBody, declaredQueryPrefix, decodeQuery, decodeReply, encodeFailure, encodeSuccess, type Failure, parseInput, parseWireName, type QueryAddress, readInputLimitBytes } from './calls/wire.js';
+export {
+  bodyDigest,
+  type CallBody,
+  callBody,
+  declaredQueryPrefix,
+  decodeQuery,
+  decodeReply,
+  encodeFailure,
+  encodeSuccess,
+  type Failure,
+  parseInput,
+  parseWireName,
+  type QueryAddress,
+  readInputLimitBytes,
+} from './calls/wire.js';
 export { ObjectReader } from './wire/object-reader.js';
 export { isPrivateFolder, privateFolders, privateSocketName } from './wire/sockets.js';
 

@@ -84,7 +84,11 @@ test('bytes with line breaks survive in both directions', async () => {
   const bytes = Buffer.from('a\nb\n');
   const body = callBody('x\ny', { bytes, signedCommand: 'one\ntwo' });
   expect(decodeQuery(encodeQuery(body, true))).toEqual({ ...body, isOneWay: true });
-  expect(await decodeReply(run, encodeSuccess(7, bytes))).toEqual({ status: 'ok', output: 7, bytes });
+  expect(await decodeReply(run, encodeSuccess(7, bytes))).toEqual({
+    status: 'ok',
+    output: 7,
+    bytes,
+  });
 });
 
 test.each(['', 'null\n', '{"output":"7"}\n', '{"code":"MINE","message":""}\n', '{"output":7}'])(

@@ -12,11 +12,7 @@ import { carriedEvent, onlyTserf } from '@tserf/core/internal';
 import type { Action, Rights } from './rights.js';
 
 /** Without a payload, these queries change nothing, start no script and return no secret. */
-const readingQueries: ReadonlySet<string> = new Set([
-  '_serf_ping',
-  handlersQuery,
-  operatorsQuery,
-]);
+const readingQueries: ReadonlySet<string> = new Set(['_serf_ping', handlersQuery, operatorsQuery]);
 
 /** A longer request for a plugin never counts as reading. */
 const readingLimitBytes = 4_096;
@@ -38,7 +34,8 @@ export function queryAction(
   const isPlain = Object.keys(filterTags).length === (isForTserf ? 1 : 0);
   if (!isPlain || relayFactor !== 0) return 'all';
   const declared = parseWireName(name);
-  if (declared === undefined) return readingQueries.has(name) && payload === undefined ? 'read' : 'all';
+  if (declared === undefined)
+    return readingQueries.has(name) && payload === undefined ? 'read' : 'all';
   const isTooLarge = declared.permission === 'read' && (payload?.length ?? 0) > readInputLimitBytes;
   return isTooLarge ? 'all' : pluginAction(declared.permission, declared.plugin);
 }

@@ -114,7 +114,8 @@ async function* pluginProblems(
   try {
     const shape = await loading;
     const plugin = `plugin '${shape.name}'`;
-    for (const { key, reason } of signatureProblems(shape, handler, Boolean(operators))) yield wrong(key, reason);
+    for (const { key, reason } of signatureProblems(shape, handler, Boolean(operators)))
+      yield wrong(key, reason);
     const hasDeclared = shape.protocol.calls.some(({ kind }) => kind === 'query');
     const queries = hasDeclared ? [shape.name] : ownQueries(shape);
     // A node answers a query once, so two entries would compete for it.
@@ -144,28 +145,42 @@ async function* pluginProblems(
 }
 
 /** Checks that the agent can verify the signed commands that a plugin takes, and that `signed: true` protects all that it promises to. */
-function* signatureProblems({ name, takesSignedCommands, protocol }: PluginShape, handler: HandlerConfig, hasOperators: boolean): Generator<{ readonly key: readonly string[]; readonly reason: string }> {
+function* signatureProblems(
+  { name, takesSignedCommands, protocol }: PluginShape,
+  handler: HandlerConfig,
+  hasOperators: boolean,
+): Generator<{ readonly key: readonly string[]; readonly reason: string }> {
   const plugin = `plugin '${name}'`;
   const { with: options, threads } = handler.runs as PluginConfig;
   const optOut = typeof takesSignedCommands === 'object' ? takesSignedCommands.unless : undefined;
   const hasOptedOut = optOut !== undefined && Object(options)[optOut] === true;
   if (hasOptedOut && hasOperators) {
     const remedy = "remove it ('signatures: log' tolerates unsigned commands for a while)";
-    yield { key: ['with', optOut], reason: `with this option, ${plugin} would ignore 'operators': ${remedy}` };
+    yield {
+      key: ['with', optOut],
+      reason: `with this option, ${plugin} would ignore 'operators': ${remedy}`,
+    };
   }
   const verifiesItself = Boolean(takesSignedCommands) && !hasOptedOut;
   const hasSignedCalls = protocol.calls.some(({ signedAction }) => signedAction !== undefined);
   if ((verifiesItself || hasSignedCalls) && !hasOperators) {
-    const alternative = optOut === undefined || hasSignedCalls ? '' : `, or the option '${optOut}: true', which accepts commands from every member`;
+    const alternative =
+      optOut === undefined || hasSignedCalls
+        ? ''
+        : `, or the option '${optOut}: true', which accepts commands from every member`;
     yield { key: ['use'], reason: `${plugin} ${needsOperators}${alternative}` };
   }
-  if (verifiesItself && threads > 0) yield { key: ['thread'], reason: `${plugin} cannot verify signed commands in a thread` };
+  if (verifiesItself && threads > 0)
+    yield { key: ['thread'], reason: `${plugin} cannot verify signed commands in a thread` };
   const unsigned = protocol.calls.filter(isUnsignedWrite).map((call) => `'${call.name}'`);
   if (handler.signed && unsigned.length > 0) {
     const remedy = takesSignedCommands
       ? 'remove it, because the plugin verifies signatures itself'
       : "remove it, or declare them as 'signed' in the plugin's protocol";
-    yield { key: ['signed'], reason: `would not cover these queries of ${plugin}: ${unsigned.join(', ')} (${remedy})` };
+    yield {
+      key: ['signed'],
+      reason: `would not cover these queries of ${plugin}: ${unsigned.join(', ')} (${remedy})`,
+    };
   }
 }
 

@@ -14,8 +14,8 @@ import type { OperatorConfig } from '../auth/operators/settings.js';
 import { scriptTokens } from '../auth/script-tokens.js';
 import type { Agent } from '../node/agent.js';
 import type { Service } from '../node/service.js';
-import { dataFolder } from '../system/data-dir.js';
 import { agentProtocol, agentTarget, answerQuery } from '../plugins/answer-query.js';
+import { dataFolder } from '../system/data-dir.js';
 import { Handlers } from './handlers.js';
 import { answerNodeQueries } from './node-report.js';
 import type { HandlersConfig } from './settings.js';
@@ -50,7 +50,9 @@ export async function startHandlers(
   const own = agentTarget(() => handlers.services(), agent.timeline);
   // Not awaited: each plugin has its own bounds, and a busy one must not use up those of this responder.
   agent.onQuery(declaredQueryPrefix, (query) => {
-    void answerQuery(query, (plugin) => plugin === agentProtocol.plugin ? own : handlers.queryTarget(plugin, query));
+    void answerQuery(query, (plugin) =>
+      plugin === agentProtocol.plugin ? own : handlers.queryTarget(plugin, query),
+    );
     return undefined;
   });
   agent.onQuery(execQuery, async (query) =>

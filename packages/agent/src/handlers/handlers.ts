@@ -1,18 +1,17 @@
-import type { ServiceStatus } from '../health/protocol.js';
-import type { PluginRequest } from '../node/service.js';
-import type { QueryTarget } from '../plugins/answer-query.js';
-import { failure, findCall, type Outcome } from '../plugins/calls.js';
-import { QueryQueue } from './query-queue.js';
 import { setMaxListeners } from 'node:events';
 import type { GaugeRecord, HandlerRecord, Permission } from '@tserf/client';
 import type { ClusterEvent, Payload, QueryEvent } from '@tserf/core';
 import { memberMismatch, printable, within } from '@tserf/core/internal';
+import type { ServiceStatus } from '../health/protocol.js';
 import {
   eventText,
   isPluginQuery,
   matchesEvent,
   parseEventPattern,
 } from '../node/events/event-pattern.js';
+import type { PluginRequest } from '../node/service.js';
+import type { QueryTarget } from '../plugins/answer-query.js';
+import { failure, findCall, type Outcome } from '../plugins/calls.js';
 import type { PluginHost, PluginRunner } from '../plugins/plugin-runner.js';
 import { eventsFor, missingFunction } from '../plugins/plugin-shape.js';
 import { type PreparedPlugin, preparePlugin } from '../plugins/prepare-plugin.js';
@@ -23,6 +22,7 @@ import { EventResults } from './event-results.js';
 import { type HandlerConfig, handlerConfig, isPlugin } from './handler-config.js';
 import { HandlerQueue, type QueueOptions, type RunHandler } from './handler-queue.js';
 import { OrderedHandlers, waitingLimit } from './ordered-handlers.js';
+import { QueryQueue } from './query-queue.js';
 import { type HandlerHost, type Script, ScriptRunner } from './script-runner.js';
 import type { HandlersConfig } from './settings.js';
 import { SignedEvents, unwrapEvent } from './signed-events.js';
@@ -201,7 +201,9 @@ export class Handlers {
 
   /** What answers this declared query for a plugin, given by its own name. Undefined if `where` does not select this node. */
   queryTarget(plugin: string, query: QueryEvent): QueryTarget | undefined {
-    const handler = this.#handlers.find(({ pluginName, mismatch }) => pluginName === plugin && mismatch() === undefined);
+    const handler = this.#handlers.find(
+      ({ pluginName, mismatch }) => pluginName === plugin && mismatch() === undefined,
+    );
     if (handler?.queries === undefined) return undefined;
     const { queries, gate } = handler;
     return {
@@ -220,13 +222,16 @@ export class Handlers {
     const plugin = this.#pluginFor(request);
     if (plugin !== undefined) return plugin.answer({ ...call, kind: 'request', from });
     const configured = this.#plugins.map((each) => `'${each.name}'`).join(', ') || 'none';
-    const what = handler === request.plugin ? '' : ` with the plugin '${printable(request.plugin)}'`;
+    const what =
+      handler === request.plugin ? '' : ` with the plugin '${printable(request.plugin)}'`;
     const message = `no handler '${printable(handler)}'${what} on node '${printable(from)}' (plugins there: ${configured}): add it to 'handlers' in the configuration of this node`;
     return failure('NO_PLUGIN', message);
   }
 
   /** The permission that the plugin declares for a request; undefined if there is no such plugin or request. */
-  permissionFor(request: Pick<PluginRequest, 'handler' | 'plugin' | 'name'>): Permission | undefined {
+  permissionFor(
+    request: Pick<PluginRequest, 'handler' | 'plugin' | 'name'>,
+  ): Permission | undefined {
     const plugin = this.#pluginFor(request);
     return plugin && findCall(plugin.shape.protocol, 'request', request.name)?.permission;
   }
@@ -322,9 +327,14 @@ export class Handlers {
   }
 
   /** The handler with the given name, or else the first one that runs the plugin, if the request names no other handler. */
-  #pluginFor({ handler, plugin }: Pick<PluginRequest, 'handler' | 'plugin'>): PluginRunner | undefined {
+  #pluginFor({
+    handler,
+    plugin,
+  }: Pick<PluginRequest, 'handler' | 'plugin'>): PluginRunner | undefined {
     const running = this.#plugins.filter(({ shape }) => shape.name === plugin);
-    return running.find(({ name }) => name === handler) ?? (handler === plugin ? running[0] : undefined);
+    return (
+      running.find(({ name }) => name === handler) ?? (handler === plugin ? running[0] : undefined)
+    );
   }
 
   #pluginCalled(name: string): PluginRunner | undefined {

@@ -1,6 +1,12 @@
 import { isTimeout, withSignal } from '@tserf/core/internal';
 import type { QueryTarget } from '../plugins/answer-query.js';
-import { type CallShape, failure, type IncomingCall, isUnsignedWrite, type Outcome } from '../plugins/calls.js';
+import {
+  type CallShape,
+  failure,
+  type IncomingCall,
+  isUnsignedWrite,
+  type Outcome,
+} from '../plugins/calls.js';
 import type { PluginRunner } from '../plugins/plugin-runner.js';
 import type { HandlerConfig } from './handler-config.js';
 import type { HandlerQueue } from './handler-queue.js';
@@ -27,7 +33,11 @@ export class QueryQueue implements QueryTarget {
   readonly #lanes = new Map<string, Lane>();
   #waiting = 0;
 
-  constructor(plugin: PluginRunner, counters: Pick<HandlerQueue, 'drop' | 'countQuery'>, options: Options) {
+  constructor(
+    plugin: PluginRunner,
+    counters: Pick<HandlerQueue, 'drop' | 'countQuery'>,
+    options: Options,
+  ) {
     this.#plugin = plugin;
     this.#counters = counters;
     this.#options = options;
@@ -65,10 +75,13 @@ export class QueryQueue implements QueryTarget {
   #run(call: IncomingCall, { signedAction }: CallShape): Promise<Outcome> {
     return withSignal([], this.#options.timeoutMs ?? Infinity, async (signal) => {
       const outcome = await this.#plugin.answer(call, signal);
-      if (outcome.status === 'ok') this.#counters.countQuery('succeeded', { isRun: signedAction !== undefined });
+      if (outcome.status === 'ok')
+        this.#counters.countQuery('succeeded', { isRun: signedAction !== undefined });
       // Other errors are the sender's fault, and any read-only client can cause them.
       else if (outcome.code === 'FAILED')
-        this.#counters.countQuery(isTimeout(signal) ? 'timed out' : 'failed', { error: outcome.message });
+        this.#counters.countQuery(isTimeout(signal) ? 'timed out' : 'failed', {
+          error: outcome.message,
+        });
       return outcome;
     });
   }

@@ -76,9 +76,7 @@ export class Availability {
         if (shareOf(record.days, firstDay) !== undefined) this.services.set(name, record);
     } catch (error) {
       if (errorCode(error) !== 'ENOENT')
-        this.#host.log.warn(
-          `resetting the availability history of services: ${reasonOf(error)}`,
-        );
+        this.#host.log.warn(`resetting the availability history of services: ${reasonOf(error)}`);
     }
   }
 

@@ -1,4 +1,3 @@
-import { reasonLimit } from './protocol.js';
 import { printable } from '@tserf/core/internal';
 import { z } from 'zod';
 import { duration } from '../config/duration-schema.js';
@@ -9,6 +8,7 @@ import {
   ShellCommandError,
 } from '../system/processes/run-command.js';
 import { contact, type Refusal } from './contact.js';
+import { reasonLimit } from './protocol.js';
 
 /** A text is the short form of a check. Something like `ftp://HOST` is a mistake, not a command. */
 function expandText(value: unknown): unknown {

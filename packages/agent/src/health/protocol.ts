@@ -41,6 +41,10 @@ export type ServiceStatus = z.output<typeof serviceStatusSchema>;
 export const servicesQuery = defineProtocol({
   plugin: 'tserf',
   queries: {
-    services: { permission: 'read', input: z.object({}), output: z.array(serviceStatusSchema).max(serviceLimit) },
+    services: {
+      permission: 'read',
+      input: z.object({}),
+      output: z.array(serviceStatusSchema).max(serviceLimit),
+    },
   },
 }).queries.services;

@@ -15,7 +15,12 @@ export interface ServiceState {
   readonly flapScore: number;
 }
 
-export const newService: ServiceState = { isDown: false, isFlapping: false, consecutiveResults: 0, flapScore: 0 };
+export const newService: ServiceState = {
+  isDown: false,
+  isFlapping: false,
+  consecutiveResults: 0,
+  flapScore: 0,
+};
 
 /** One failure adds 2, so flapping begins with the third one in a short time. It ends after about 35 equal results. */
 const flapping = { begin: 5, end: 3, most: 6 };
@@ -34,7 +39,9 @@ export function afterCheck(
   const flapScore = Math.min(flapping.most, state.flapScore * 0.98 + (isBad === wasBad ? 0 : 1));
   const isFlapping = flapScore > (state.isFlapping ? flapping.end : flapping.begin);
   const consecutiveResults = isBad === state.isDown ? 0 : state.consecutiveResults + 1;
-  const isEnough = isBad ? consecutiveResults >= failures : consecutiveResults >= recoveries && !isFlapping;
+  const isEnough = isBad
+    ? consecutiveResults >= failures
+    : consecutiveResults >= recoveries && !isFlapping;
   const hasTurned = consecutiveResults > 0 && (isEnough || state.wasBad === undefined);
   return {
     isDown: hasTurned ? isBad : state.isDown,

@@ -1,8 +1,8 @@
-import { formatGoDuration, printable, withSignal, within } from '@tserf/core/internal';
-import { reasonOf } from '../plugins/reason-of.js';
+import { formatGoDuration, printable, within, withSignal } from '@tserf/core/internal';
 import { serviceName } from '../node/tags/down-tag.js';
-import type { CheckResult } from './check.js';
+import { reasonOf } from '../plugins/reason-of.js';
 import { Availability, type AvailabilityHost } from './availability.js';
+import type { CheckResult } from './check.js';
 import { reasonLimit, type ServiceStatus, serviceLimit } from './protocol.js';
 import { newService } from './service-state.js';
 import { type Service, Watcher, type WatcherHost } from './watcher.js';
@@ -11,7 +11,9 @@ import { type Service, Watcher, type WatcherHost } from './watcher.js';
  * Checks a service once. The check fails if the function throws, or returns `false` or `{ problem }`. `'unknown'` means that the state
  * cannot be determined right now, and changes nothing. Any other result is a success.
  */
-export type HealthCheck = (signal: AbortSignal) => Verdict | Promise<Verdict> | void | Promise<void>;
+export type ServiceCheck = (
+  signal: AbortSignal,
+) => Verdict | Promise<Verdict> | void | Promise<void>;
 
 type Verdict = CheckResult | boolean | 'unknown' | undefined;
 
@@ -44,7 +46,7 @@ export interface Services {
    *
    * @throws {TypeError} For an invalid name or option.
    */
-  watch(name: string, check: HealthCheck, options?: WatchOptions): void;
+  watch(name: string, check: ServiceCheck, options?: WatchOptions): void;
   /**
    * Sets the state of a service until the next report: down with a `problem`, otherwise up. A flapping service stays down until its
    * reports have been stable for a few minutes.
@@ -87,14 +89,22 @@ export class ServiceTracker implements Services {
   readonly watch: Services['watch'] = (name, check, options = {}) => {
     const { everyMs, timeoutMs, failures, recoveries } = checkedWatch(name, options);
     const run = (signal: AbortSignal) => limitedCheck(check, signal, timeoutMs);
-    this.#add(name, { every: everyMs, failures, recoveries, check: run }, options.assumeUp === true);
+    this.#add(
+      name,
+      { every: everyMs, failures, recoveries, check: run },
+      options.assumeUp === true,
+    );
   };
 
   readonly report: Services['report'] = (name, given = {}) => {
     const { everyMs } = checkedWatch(name, {});
     const result = normalized(given) ?? {};
     // Sampling the last report weights the availability by time, however irregular the reports are.
-    this.#add(name, { every: everyMs, failures: 1, recoveries: 1, check: async () => result }, false);
+    this.#add(
+      name,
+      { every: everyMs, failures: 1, recoveries: 1, check: async () => result },
+      false,
+    );
     this.#watcher.record(name, result, 1);
   };
 
@@ -131,13 +141,15 @@ export class ServiceTracker implements Services {
   #add(name: string, service: Service, assumeUp: boolean): void {
     if (this.#isStopped) return;
     if (!this.#services.has(name)) {
-      if (this.#services.size >= serviceLimit) throw new RangeError(`a plugin can have at most ${serviceLimit} services`);
+      if (this.#services.size >= serviceLimit)
+        throw new RangeError(`a plugin can have at most ${serviceLimit} services`);
       if (!this.#isRestored) this.#availability.restore();
       this.#isRestored = true;
       const saved = this.#availability.services.get(name);
       const { states } = this.#watcher;
       if (assumeUp) states.set(name, { ...newService, wasBad: false });
-      else if (saved) states.set(name, { ...newService, isDown: saved.isDown, reason: saved.reason });
+      else if (saved)
+        states.set(name, { ...newService, isDown: saved.isDown, reason: saved.reason });
     }
     this.#services.set(name, service);
     this.#watcher.watch(this.#services);
@@ -159,7 +171,9 @@ export class ServiceTracker implements Services {
  */
 export function checkedWatch(name: string, options: WatchOptions): typeof defaults {
   if (typeof name !== 'string' || !serviceName.test(name))
-    throw new TypeError(`invalid service name "${name}" (expected 1 to 64 letters, digits, dots, dashes and underscores)`);
+    throw new TypeError(
+      `invalid service name "${name}" (expected 1 to 64 letters, digits, dots, dashes and underscores)`,
+    );
   const positive = (key: keyof typeof defaults) => {
     const value = options[key] ?? defaults[key];
     if (typeof value === 'number' && value > 0) return value;
@@ -174,7 +188,10 @@ export function checkedWatch(name: string, options: WatchOptions): typeof defaul
 }
 
 /** Runs a check. Resolves to `undefined` if the state is unknown, and never rejects. */
-export async function resultOfCheck(check: HealthCheck, signal: AbortSignal): Promise<CheckResult | undefined> {
+export async function resultOfCheck(
+  check: ServiceCheck,
+  signal: AbortSignal,
+): Promise<CheckResult | undefined> {
   try {
     return normalized((await check(signal)) as Verdict);
   } catch (error) {
@@ -182,11 +199,13 @@ export async function resultOfCheck(check: HealthCheck, signal: AbortSignal): Pr
   }
 }
 
-function limitedCheck(check: HealthCheck, signal: AbortSignal, timeoutMs: number) {
+function limitedCheck(check: ServiceCheck, signal: AbortSignal, timeoutMs: number) {
   return withSignal([signal], timeoutMs, async (limited) => {
     const result = await within(timeoutMs, resultOfCheck(check, limited), 'late' as const);
     if (result !== 'late' && !limited.aborted) return result;
-    return signal.aborted ? undefined : { problem: `no result within ${formatGoDuration(timeoutMs)}` };
+    return signal.aborted
+      ? undefined
+      : { problem: `no result within ${formatGoDuration(timeoutMs)}` };
   });
 }
 

@@ -1,6 +1,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Asker, Client, HandlerRecord } from '@tserf/client';
 import type { ClusterEvent, Coordinate, Query, QueryOptions, SerfMember } from '@tserf/core';
 import type { Action } from '../auth/rights.js';
+import type { Timeline } from '../node/timeline.js';
 import type { Log } from '../system/log/log-record.js';
 
 /**
@@ -74,6 +76,14 @@ export interface HttpHost {
   query(name: string, payload: Uint8Array | undefined, options: QueryOptions): Promise<Query>;
   /** Sends an internal query, which is not logged. */
   askAgents(name: string, payload: string | undefined, options: QueryOptions): Promise<Query>;
+  /** Sends a declared query to the plugins of members, or to their agents: see `servicesQuery` and `timelineQuery`. */
+  readonly ask: Asker['ask'];
+  /** Sends a declared request to a plugin of this agent, like `client.call`. */
+  readonly call: Client['call'];
+  /** The handlers of this agent, with the traits, counters and gauges of its plugins. */
+  handlers(): readonly HandlerRecord[];
+  /** The entries that this node's plugins add with `context.timeline`. `timelineQuery` fetches those of other nodes. */
+  readonly timeline: Pick<Timeline, 'recent' | 'subscribe'>;
   /** Sends a request to a plugin of this agent. */
   request(handler: string, payload: Uint8Array | undefined): Promise<Uint8Array | undefined>;
 }

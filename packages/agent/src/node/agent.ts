@@ -1,6 +1,21 @@
 import { arch, availableParallelism, cpus, platform } from 'node:os';
-import type { Asker, DeclaredRequest, GaugeRecord, HandlerRecord, InputOf, OutputOf, RequestOptions, Stats } from '@tserf/client';
-import { auditQuery, callBody, declaredQueryPrefix, execQuery, requestOutput } from '@tserf/client/protocol';
+import type {
+  Asker,
+  DeclaredRequest,
+  GaugeRecord,
+  HandlerRecord,
+  InputOf,
+  OutputOf,
+  RequestOptions,
+  Stats,
+} from '@tserf/client';
+import {
+  auditQuery,
+  callBody,
+  declaredQueryPrefix,
+  execQuery,
+  requestOutput,
+} from '@tserf/client/protocol';
 import {
   type Cluster,
   ClusterError,
@@ -26,14 +41,14 @@ import { limitedLog } from '../system/log/rare-log.js';
 import type { SystemConfig } from '../system/settings.js';
 import type { TelemetryConfig } from '../telemetry/settings.js';
 import { Telemetry } from '../telemetry/telemetry.js';
+import { askerOf, declaredQueryOptions } from './declared-queries.js';
 import type { EventLoop } from './events/event-loop.js';
 import { eventText } from './events/event-pattern.js';
 import { isProviderAddress, maskSecrets } from './provider-address.js';
 import type { NodeConfig } from './settings.js';
-import { askerOf, declaredQueryOptions } from './declared-queries.js';
 import type { PluginRequest, Service } from './service.js';
-import { Timeline } from './timeline.js';
 import type { LocalTags } from './tags/local-tags.js';
+import { Timeline } from './timeline.js';
 
 /** Why an agent has ended: on request, or because its engine failed or lost its name to another member. */
 export type AgentEnd =
@@ -296,7 +311,11 @@ export class Agent<Config = unknown> {
    *
    * @throws {CallError} If the plugin is missing, or refuses or fails.
    */
-  async call<Request extends DeclaredRequest>(request: Request, input: InputOf<Request>, options: RequestOptions = {}): Promise<OutputOf<Request>> {
+  async call<Request extends DeclaredRequest>(
+    request: Request,
+    input: InputOf<Request>,
+    options: RequestOptions = {},
+  ): Promise<OutputOf<Request>> {
     const { plugin, name } = request;
     const { handler = plugin } = options;
     const reply = await this.answerRequest({ handler, plugin, name, ...callBody(input, options) });

@@ -4,7 +4,9 @@ import type { Query, QueryOptions } from '@tserf/core';
 import { onlyTserf } from '@tserf/core/internal';
 
 /** `ask` and `tell`, on top of a function that sends Serf queries. */
-export function askerOf(send: (name: string, payload: Uint8Array, options: QueryOptions) => Promise<Query>): Asker {
+export function askerOf(
+  send: (name: string, payload: Uint8Array, options: QueryOptions) => Promise<Query>,
+): Asker {
   return askerOver(async (name, payload, options) => {
     const query = await send(name, payload, options);
     return { updates: query, close: () => query.close() };
@@ -14,5 +16,9 @@ export function askerOf(send: (name: string, payload: Uint8Array, options: Query
 /** A declared query skips members that run Serf, and goes directly to its targets if it names them. */
 export function declaredQueryOptions(options: QueryOptions): QueryOptions {
   const { filterTags, filterNodes = [] } = options;
-  return { ...options, filterTags: { ...filterTags, ...onlyTserf }, isDirect: filterNodes.length > 0 };
+  return {
+    ...options,
+    filterTags: { ...filterTags, ...onlyTserf },
+    isDirect: filterNodes.length > 0,
+  };
 }

@@ -18,7 +18,9 @@ export interface Service {
   /** Hands a declared request to its plugin, and resolves to the encoded reply. */
   answerRequest?(request: PluginRequest): Promise<Uint8Array>;
   /** The permission that the plugin declares for a request. */
-  permissionFor?(request: Pick<PluginRequest, 'handler' | 'plugin' | 'name'>): Permission | undefined;
+  permissionFor?(
+    request: Pick<PluginRequest, 'handler' | 'plugin' | 'name'>,
+  ): Permission | undefined;
   /** Hands a request of an RPC client to the handler of this name. */
   request?(handler: string, payload: Uint8Array | undefined): Promise<Uint8Array | undefined>;
   /** The types of requests that only read, for the handler of this name. */

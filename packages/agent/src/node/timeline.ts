@@ -64,9 +64,12 @@ export const timelineQuery = defineProtocol({
  */
 export function timelineEntry(note: TimelineNote, handler: string, self: string): TimelineEntry {
   const { title, level = 'info', nodes = [self], by, details = {} } = note;
-  if (typeof title !== 'string' || title === '') throw new TypeError('a timeline entry needs a title');
+  if (typeof title !== 'string' || title === '')
+    throw new TypeError('a timeline entry needs a title');
   if (!levels.includes(level))
-    throw new TypeError(`invalid level "${level}" of a timeline entry (expected ${levels.join(', ')})`);
+    throw new TypeError(
+      `invalid level "${level}" of a timeline entry (expected ${levels.join(', ')})`,
+    );
   const line = (value: unknown) => printable(String(value)).slice(0, limits.text);
   const shownDetails = Object.entries(details)
     .slice(0, limits.details)

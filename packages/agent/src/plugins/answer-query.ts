@@ -4,7 +4,16 @@ import type { QueryEvent } from '@tserf/core';
 import { freeBytes } from '@tserf/core/free-bytes';
 import { type ServiceStatus, serviceLimit, servicesQuery } from '../health/protocol.js';
 import { type Timeline, timelineQuery } from '../node/timeline.js';
-import { type CallShape, dispatcher, failure, findCall, type IncomingCall, type Outcome, type ProtocolShape, protocolShape } from './calls.js';
+import {
+  type CallShape,
+  dispatcher,
+  failure,
+  findCall,
+  type IncomingCall,
+  type Outcome,
+  type ProtocolShape,
+  protocolShape,
+} from './calls.js';
 import { reasonOf } from './reason-of.js';
 
 /** What answers declared queries: a running plugin, or the agent itself. */
@@ -19,7 +28,10 @@ export interface QueryTarget {
  *
  * @param targetOf Finds what runs a plugin on this node, by the plugin's own name.
  */
-export async function answerQuery(query: QueryEvent, targetOf: (plugin: string) => QueryTarget | undefined): Promise<void> {
+export async function answerQuery(
+  query: QueryEvent,
+  targetOf: (plugin: string) => QueryTarget | undefined,
+): Promise<void> {
   const address = parseWireName(query.name);
   const body = decodeQuery(query.payload);
   if (address === undefined || body === undefined) return;
@@ -28,11 +40,16 @@ export async function answerQuery(query: QueryEvent, targetOf: (plugin: string) 
   const target = targetOf(plugin);
   const declared = target && findCall(target.protocol, 'query', name);
   let outcome: Outcome;
-  if (target === undefined) outcome = failure('NO_PLUGIN', `the plugin '${plugin}' does not run there`);
+  if (target === undefined)
+    outcome = failure('NO_PLUGIN', `the plugin '${plugin}' does not run there`);
   // The sender's agent checked the client's token against the permission in the name, so no other name may reach the function.
   else if (declared?.permission !== permission)
-    outcome = failure('NO_PLUGIN', `the plugin '${plugin}' has no query '${name}' with the permission '${permission}' there`);
-  else outcome = await target.answer({ ...content, kind: 'query', name, from: query.from }, declared);
+    outcome = failure(
+      'NO_PLUGIN',
+      `the plugin '${plugin}' has no query '${name}' with the permission '${permission}' there`,
+    );
+  else
+    outcome = await target.answer({ ...content, kind: 'query', name, from: query.from }, declared);
   if (!isOneWay) await respond(query, outcome);
 }
 
@@ -58,11 +75,15 @@ export const agentProtocol = defineProtocol({
 });
 
 /** Answers `agentProtocol`. */
-export function agentTarget(services: () => readonly ServiceStatus[], timeline: Pick<Timeline, 'recent'>): QueryTarget {
+export function agentTarget(
+  services: () => readonly ServiceStatus[],
+  timeline: Pick<Timeline, 'recent'>,
+): QueryTarget {
   const dispatch = dispatcher(agentProtocol, {
     queries: {
       services: () => services().slice(0, serviceLimit),
-      timeline: ({ sinceMs }: { sinceMs: number }) => timeline.recent().filter(({ atMs }) => atMs >= sinceMs),
+      timeline: ({ sinceMs }: { sinceMs: number }) =>
+        timeline.recent().filter(({ atMs }) => atMs >= sinceMs),
     },
   });
   const hooks = {

@@ -1,5 +1,12 @@
 import type { CallError, CallSpec, Parsed, Permission, Protocol, Unparsed } from '@tserf/client';
-import { type CallBody, type CallKind, encodeSuccess, type Failure, parseInput, readInputLimitBytes } from '@tserf/client/protocol';
+import {
+  type CallBody,
+  type CallKind,
+  encodeSuccess,
+  type Failure,
+  parseInput,
+  readInputLimitBytes,
+} from '@tserf/client/protocol';
 import { freeBytes } from '@tserf/core/free-bytes';
 
 /** What the function for a declared request or query gets besides its validated input. */
@@ -53,7 +60,11 @@ export interface IncomingCall extends CallBody {
 /** An encoded reply, or why there is none. */
 export type Outcome = { readonly status: 'ok'; readonly reply: Uint8Array } | Failure;
 
-export const failure = (code: Failure['code'], message: string): Failure => ({ status: 'error', code, message });
+export const failure = (code: Failure['code'], message: string): Failure => ({
+  status: 'error',
+  code,
+  message,
+});
 
 /** The agent's decision about a signed call. */
 export type Authorization =
@@ -87,12 +98,21 @@ export interface CallShape {
 export function protocolShape(protocol: Protocol | undefined): ProtocolShape {
   const { traits = [], requests = {}, queries = {} } = protocol ?? {};
   const calls = [...Object.values(requests), ...Object.values(queries)].map(
-    ({ kind, name, permission, signed }) => ({ kind, name, permission, signedAction: signed?.action }),
+    ({ kind, name, permission, signed }) => ({
+      kind,
+      name,
+      permission,
+      signedAction: signed?.action,
+    }),
   );
   return { traits, calls };
 }
 
-export function findCall({ calls }: ProtocolShape, kind: CallKind, name: string): CallShape | undefined {
+export function findCall(
+  { calls }: ProtocolShape,
+  kind: CallKind,
+  name: string,
+): CallShape | undefined {
   return calls.find((call) => call.kind === kind && call.name === name);
 }
 
@@ -121,7 +141,12 @@ export function dispatcher(protocol: Protocol | undefined, functions: Implementa
   };
 }
 
-async function dispatch(spec: CallSpec, run: AnyCallFunction, { json, bytes, from }: IncomingCall, { signal, authorize }: CallHooks): Promise<Outcome> {
+async function dispatch(
+  spec: CallSpec,
+  run: AnyCallFunction,
+  { json, bytes, from }: IncomingCall,
+  { signal, authorize }: CallHooks,
+): Promise<Outcome> {
   const isRead = spec.permission === 'read';
   const limitBytes = isRead ? readInputLimitBytes : inputLimitBytes;
   if (json.length + (isRead ? bytes.length : 0) > limitBytes)
@@ -151,8 +176,14 @@ function isCallError(error: unknown): error is CallError {
 }
 
 /** Checks that `setup` returned exactly the functions that the protocol declares. */
-export function implementationProblem({ calls }: ProtocolShape, functions: Implementation): string | undefined {
-  for (const [kind, group] of [['request', 'requests'], ['query', 'queries']] as const) {
+export function implementationProblem(
+  { calls }: ProtocolShape,
+  functions: Implementation,
+): string | undefined {
+  for (const [kind, group] of [
+    ['request', 'requests'],
+    ['query', 'queries'],
+  ] as const) {
     const declared = calls.filter((call) => call.kind === kind).map(({ name }) => name);
     const missing = declared.find((name) => typeof functions[group]?.[name] !== 'function');
     if (missing !== undefined)

@@ -52,8 +52,10 @@ export interface HandlerFunctions<Options = unknown> {
  *
  * `on` is the default of the entry's `on:`. Without it, the handler gets every event for which it has a function.
  */
-export interface HandlerDefinition<Schema extends StandardSchemaV1 = StandardSchemaV1, P extends Protocol = Protocol>
-  extends HandlerFunctions<OptionsOf<Schema>> {
+export interface HandlerDefinition<
+  Schema extends StandardSchemaV1 = StandardSchemaV1,
+  P extends Protocol = Protocol,
+> extends HandlerFunctions<OptionsOf<Schema>> {
   /** Names the handler in logs, unless the configuration gives another name. */
   readonly name: string;
   /** Checks the `with:` of the configuration: a schema of Zod, or of any library that supports Standard Schema. */
@@ -78,9 +80,7 @@ export interface HandlerDefinition<Schema extends StandardSchemaV1 = StandardSch
    * Runs once for each entry of the configuration, before its first event. The functions that it returns share its variables: this is
    * where a handler keeps its state.
    */
-  setup?(
-    context: HandlerContext<OptionsOf<Schema>>,
-  ): SetupResult<OptionsOf<Schema>, NoInfer<P>>;
+  setup?(context: HandlerContext<OptionsOf<Schema>>): SetupResult<OptionsOf<Schema>, NoInfer<P>>;
 }
 
 /** With a protocol, `setup` must return a function for each of its requests and queries. */
@@ -114,5 +114,6 @@ type OptionsOf<Schema extends StandardSchemaV1> = StandardSchemaV1.InferOutput<S
 export function defineHandler<const Schema extends StandardSchemaV1, P extends Protocol = Protocol>(
   definition: HandlerDefinition<Schema, P>,
 ): HandlerDefinition<Schema> {
-  return definition as HandlerDefinition<Schema>;
+  // The protocol's type has served its purpose, which is to check what `setup` returns.
+  return definition as unknown as HandlerDefinition<Schema>;
 }

@@ -74,19 +74,37 @@ export interface EventContext<Options = unknown> extends HandlerContext<Options>
 }
 
 /** Copies the properties instead of inheriting them, so that spreading the result keeps them. Getters stay getters. */
-export function eventContext(context: HandlerContext, own: Pick<EventContext, 'eventId' | 'signal'>): EventContext {
-  const properties = { ...Object.getOwnPropertyDescriptors(context), ...Object.getOwnPropertyDescriptors(own) };
+export function eventContext(
+  context: HandlerContext,
+  own: Pick<EventContext, 'eventId' | 'signal'>,
+): EventContext {
+  const properties = {
+    ...Object.getOwnPropertyDescriptors(context),
+    ...Object.getOwnPropertyDescriptors(own),
+  };
   return Object.defineProperties({}, properties) as EventContext;
 }
 
 /** A member whose fields are always those of `current()`. */
 export function liveMember(current: () => SerfMember): SerfMember {
   return {
-    get name() { return current().name; },
-    get address() { return current().address; },
-    get port() { return current().port; },
-    get tags() { return current().tags; },
-    get status() { return current().status; },
-    get versions() { return current().versions; },
+    get name() {
+      return current().name;
+    },
+    get address() {
+      return current().address;
+    },
+    get port() {
+      return current().port;
+    },
+    get tags() {
+      return current().tags;
+    },
+    get status() {
+      return current().status;
+    },
+    get versions() {
+      return current().versions;
+    },
   };
 }

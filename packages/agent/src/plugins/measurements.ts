@@ -29,7 +29,11 @@ export class Gauges {
   /** By name and labels. */
   readonly #values = new Map<string, GaugeRecord>();
 
-  readonly set = (name: string, value: number | undefined, labels: GaugeRecord['labels'] = {}): void => {
+  readonly set = (
+    name: string,
+    value: number | undefined,
+    labels: GaugeRecord['labels'] = {},
+  ): void => {
     checkGauge(name, value, labels);
     const key = JSON.stringify([name, labels]);
     if (value === undefined) this.#values.delete(key);
@@ -47,7 +51,11 @@ export class Gauges {
     const finite = this.all().filter(({ value }) => Number.isFinite(value));
     return finite.slice(0, shown.gauges).map(({ name, value, labels }) => {
       const entries = Object.entries(labels).slice(0, shown.labels);
-      return { name: short(name), value, labels: Object.fromEntries(entries.map((entry) => entry.map(short))) };
+      return {
+        name: short(name),
+        value,
+        labels: Object.fromEntries(entries.map((entry) => entry.map(short))),
+      };
     });
   }
 }
@@ -55,7 +63,8 @@ export class Gauges {
 /** @throws {Error} If the metrics could not show this gauge. */
 export function checkGauge(name: string, value: unknown, labels: GaugeRecord['labels'] = {}): void {
   const invalid = [name, ...Object.keys(labels)].find((each) => !/^[a-z_][a-z\d_]*$/.test(each));
-  if (invalid !== undefined) throw new Error(`invalid name "${invalid}" of a gauge (example: queue_length)`);
+  if (invalid !== undefined)
+    throw new Error(`invalid name "${invalid}" of a gauge (example: queue_length)`);
   if (value !== undefined && typeof value !== 'number')
     throw new Error(`invalid value of the gauge "${name}": ${value} (expected a number)`);
 }

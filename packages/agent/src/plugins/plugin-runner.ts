@@ -1,21 +1,29 @@
 import { setMaxListeners } from 'node:events';
+import type { GaugeRecord } from '@tserf/client';
 import type { ClusterEvent, LogLevel, Payload, Query, QueryOptions, SerfMember } from '@tserf/core';
 import { after, formatGoDuration, printable, within, withSignal } from '@tserf/core/internal';
 import type { Operators } from '@tserf/signing';
-import { createDir } from '../system/create-dir.js';
-import type { GaugeRecord } from '@tserf/client';
 import { ServiceTracker } from '../health/services.js';
 import { askerOf } from '../node/declared-queries.js';
 import { type TimelineEntry, timelineEntry } from '../node/timeline.js';
-import { type Dispatch, dispatcher, failure, findCall, type IncomingCall, implementationProblem, type Outcome } from './calls.js';
+import { createDir } from '../system/create-dir.js';
+import {
+  type Dispatch,
+  dispatcher,
+  failure,
+  findCall,
+  type IncomingCall,
+  implementationProblem,
+  type Outcome,
+} from './calls.js';
 import { type HandlerFunctions, HandlerRequest } from './define-handler.js';
-import { eventContext, type HandlerContext, liveMember } from './handler-context.js';
-import { Counters, Gauges } from './measurements.js';
-import { SignedCall } from './signed-call.js';
 import { checkedPayload, eventIdOf, handleEvent } from './handle-event.js';
+import { eventContext, type HandlerContext, liveMember } from './handler-context.js';
 import type { LoadedPlugin } from './load-plugin.js';
+import { Counters, Gauges } from './measurements.js';
 import { allFunctions, namesOf, type PluginShape, setupProblem, shapeOf } from './plugin-shape.js';
 import { reasonOf, stackOf, withPlace } from './reason-of.js';
+import { SignedCall } from './signed-call.js';
 
 /** What plugins need of their agent. */
 export interface PluginHost {
@@ -83,7 +91,12 @@ export class PluginRunner {
     setMaxListeners(0, this.#ending.signal);
     const write = (level: LogLevel) => (text: string) =>
       host.log(level, `agent: ${name}: ${printable(String(text))}`);
-    const log = { debug: write('DEBUG'), info: write('INFO'), warn: write('WARN'), error: write('ERR') };
+    const log = {
+      debug: write('DEBUG'),
+      info: write('INFO'),
+      warn: write('WARN'),
+      error: write('ERR'),
+    };
     const current = () => this.#plugin;
     let created: string | undefined;
     const ownDir = () => {
@@ -132,7 +145,8 @@ export class PluginRunner {
       signal: this.#ending.signal,
       count: this.#counters.add,
       gauge: this.gauges.set,
-      problem: (text) => this.#report('own', text === undefined ? undefined : printable(String(text))),
+      problem: (text) =>
+        this.#report('own', text === undefined ? undefined : printable(String(text))),
     };
   }
 
@@ -207,7 +221,8 @@ export class PluginRunner {
   async answer(call: IncomingCall, signal?: AbortSignal): Promise<Outcome> {
     const { kind, name } = call;
     const declared = findCall(this.shape.protocol, kind, name);
-    if (declared === undefined) return failure('NO_PLUGIN', `${this.#label} has no ${kind} '${printable(name)}'`);
+    if (declared === undefined)
+      return failure('NO_PLUGIN', `${this.#label} has no ${kind} '${printable(name)}'`);
     const action = declared.signedAction ?? '';
     const signed = new SignedCall(this.#host.operators?.(), this.shape.name, action, call);
     const run = this.#answer(call, signed, signal).catch((error) =>
@@ -226,7 +241,10 @@ export class PluginRunner {
     if (ending.aborted) return failure('NO_PLUGIN', `${this.#label} has been stopped`);
     signal?.throwIfAborted();
     return withSignal(signal ? [signal, ending] : [ending], Number.POSITIVE_INFINITY, (limited) =>
-      this.#dispatch(call, { signal: limited, authorize: (resource) => signed.authorize(resource) }),
+      this.#dispatch(call, {
+        signal: limited,
+        authorize: (resource) => signed.authorize(resource),
+      }),
     );
   }
 
@@ -271,7 +289,10 @@ export class PluginRunner {
       try {
         await reconfigure(this.#context, options);
       } catch (error) {
-        this.#report('own', `cannot apply the new options: ${reasonOf(withPlace(error, plugin.file))}`);
+        this.#report(
+          'own',
+          `cannot apply the new options: ${reasonOf(withPlace(error, plugin.file))}`,
+        );
       }
     })();
     return true;
@@ -333,7 +354,9 @@ export class PluginRunner {
         this.shape = { ...this.shape, functions: namesOf(this.#functions) };
         const { [forwardCalls]: forward } = returned as { [forwardCalls]?: Dispatch };
         this.#dispatch = forward ?? dispatcher(definition.protocol, returned);
-        const problem = setupProblem(returned, this.shape) ?? (forward ? undefined : implementationProblem(this.shape.protocol, returned));
+        const problem =
+          setupProblem(returned, this.shape) ??
+          (forward ? undefined : implementationProblem(this.shape.protocol, returned));
         if (problem !== undefined) {
           await this.#functions.stop?.();
           throw new Error(problem);

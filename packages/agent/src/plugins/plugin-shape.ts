@@ -1,14 +1,14 @@
-import { servicesQuery } from '../health/protocol.js';
-import { type ProtocolShape, protocolShape } from './calls.js';
 import { memberEventTypes } from '@tserf/client/protocol';
 import type { ClusterEvent } from '@tserf/core';
 import { nearestWord } from '@tserf/core/internal';
+import { servicesQuery } from '../health/protocol.js';
 import {
   eventForms,
   isPluginQuery,
   matchesEvent,
   parseEventPattern,
 } from '../node/events/event-pattern.js';
+import { type ProtocolShape, protocolShape } from './calls.js';
 import type { HandlerDefinition, HandlerFunctions } from './define-handler.js';
 
 const eventFunctions = ['onMembers', 'onUser', 'onQuery', 'onRequest'] as const;
@@ -92,7 +92,8 @@ function protocolProblem(definition: HandlerDefinition): string | undefined {
     return "'requests' and 'queries' belong in what setup returns";
   if (protocol === undefined) return undefined;
   if (!Array.isArray(protocol?.traits)) return "'protocol' must be the result of defineProtocol";
-  if (protocol.plugin !== name) return `its protocol is for the plugin '${protocol.plugin}', but its name is '${name}'`;
+  if (protocol.plugin !== name)
+    return `its protocol is for the plugin '${protocol.plugin}', but its name is '${name}'`;
   if (name === servicesQuery.plugin) return `the name '${name}' is reserved for the agent`;
   return setup ? undefined : 'it has a protocol, but no setup that returns its functions';
 }
@@ -100,7 +101,9 @@ function protocolProblem(definition: HandlerDefinition): string | undefined {
 /** Checks what `setup` returned, as `definitionProblem` does. */
 export function setupProblem(returned: object, shape: PluginShape): string | undefined {
   if (typeof returned === 'function') return 'setup returned a function (return { stop() { … } })';
-  return misspeltKey(returned, [...functionNames, 'requests', 'queries']) ?? unhandledProblem(shape);
+  return (
+    misspeltKey(returned, [...functionNames, 'requests', 'queries']) ?? unhandledProblem(shape)
+  );
 }
 
 function misspeltKey(given: object, known: readonly string[]): string | undefined {

@@ -2,16 +2,16 @@ import { MessageChannel, parentPort, workerData } from 'node:worker_threads';
 import { type ClusterEvent, QueryEvent, QueryResponse, UserEvent } from '@tserf/core';
 import { RunningQuery } from '@tserf/core/internal';
 import { createBirpc } from 'birpc';
-import { createDir } from '../system/create-dir.js';
-import { checkedWatch, type HealthCheck, resultOfCheck } from '../health/services.js';
+import { checkedWatch, resultOfCheck, type ServiceCheck } from '../health/services.js';
 import { askerOf } from '../node/declared-queries.js';
 import { timelineEntry } from '../node/timeline.js';
+import { createDir } from '../system/create-dir.js';
 import { type Dispatch, dispatcher, failure, implementationProblem } from './calls.js';
 import { type HandlerFunctions, HandlerRequest } from './define-handler.js';
-import { eventContext, type HandlerContext, liveMember } from './handler-context.js';
-import { checkGauge } from './measurements.js';
 import { checkedPayload, handleEvent } from './handle-event.js';
+import { eventContext, type HandlerContext, liveMember } from './handler-context.js';
 import { type LoadedPlugin, loadPlugin, type PluginConfig, PluginError } from './load-plugin.js';
+import { checkGauge } from './measurements.js';
 import { allFunctions, setupProblem, shapeOf } from './plugin-shape.js';
 import { guardProcess } from './process-guard.js';
 import { reasonOf, withPlace } from './reason-of.js';
@@ -38,7 +38,7 @@ let functions: HandlerFunctions = {};
 let dispatch: Dispatch;
 let known: Members;
 /** The agent schedules the checks of services, and this thread runs them. */
-const checks = new Map<string, HealthCheck>();
+const checks = new Map<string, ServiceCheck>();
 
 function update(members: Members): void {
   if (known === undefined || members.version > known.version) known = members;
@@ -65,7 +65,8 @@ export function start({ config, members }: Start): Promise<Result> {
     functions = allFunctions(definition, returned);
     dispatch = dispatcher(definition.protocol, returned);
     const shape = shapeOf(definition, functions);
-    const problem = setupProblem(returned, shape) ?? implementationProblem(shape.protocol, returned);
+    const problem =
+      setupProblem(returned, shape) ?? implementationProblem(shape.protocol, returned);
     if (problem === undefined) return Object.keys(functions);
     await functions.stop?.();
     throw new Error(problem);

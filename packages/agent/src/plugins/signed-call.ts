@@ -10,7 +10,12 @@ export class SignedCall {
   readonly #call: IncomingCall;
   #accepted: Omit<AuditEntry, 'result'> | undefined;
 
-  constructor(operators: Operators | undefined, plugin: string, action: string, call: IncomingCall) {
+  constructor(
+    operators: Operators | undefined,
+    plugin: string,
+    action: string,
+    call: IncomingCall,
+  ) {
     this.#operators = operators;
     this.#plugin = plugin;
     this.#action = action;
@@ -18,7 +23,8 @@ export class SignedCall {
   }
 
   async authorize(resource: string): Promise<Authorization> {
-    if (this.#operators === undefined) return failure('REFUSED', "this node has no setting 'operators'");
+    if (this.#operators === undefined)
+      return failure('REFUSED', "this node has no setting 'operators'");
     const { kind, name, signedCommand: text } = this.#call;
     const subject = { action: this.#action, resource };
     const { refusal, signer, key } = await this.#operators.accept(text, {

@@ -17,8 +17,8 @@ import type { WatchOptions } from '../health/services.js';
 import type { Authorization, CallHooks, Dispatch, IncomingCall, Outcome } from './calls.js';
 import type { HandlerDefinition, HandlerFunctions } from './define-handler.js';
 import type { EventContext, HandlerContext } from './handler-context.js';
-import { forwardCalls } from './plugin-runner.js';
 import { type LoadedPlugin, type PluginConfig, PluginError } from './load-plugin.js';
+import { forwardCalls } from './plugin-runner.js';
 import type { PluginShape } from './plugin-shape.js';
 import { reasonOf } from './reason-of.js';
 
@@ -209,7 +209,7 @@ function definitionOf({ name, on, privileged, reads }: PluginShape): HandlerDefi
       const names = ['stop', ...threads.names];
       const own = Object.entries(functions).filter(([name]) => names.includes(name));
       const forward: Dispatch = (call, hooks) => threads.answer(call, hooks);
-      return { ...Object.fromEntries(own), [forwardCalls]: forward };
+      return Object.fromEntries([...own, [forwardCalls, forward]]);
     },
   };
 }
@@ -258,7 +258,11 @@ class PluginThreads {
   }
 
   /** Hands an event or a request to the thread with the least to do. */
-  async run(call: Omit<Call, 'id' | 'members'>, signal?: AbortSignal, id = ++this.#lastCall): Promise<unknown> {
+  async run(
+    call: Omit<Call, 'id' | 'members'>,
+    signal?: AbortSignal,
+    id = ++this.#lastCall,
+  ): Promise<unknown> {
     if (call.event?.type === 'query') this.#queries.set(id, call.event);
     let grace: Timer | undefined;
     const abort = () => {
@@ -331,7 +335,12 @@ class PluginThreads {
 
   #members(): Members {
     const { self, members, services } = this.#context;
-    return { version: ++this.#version, self: { ...self }, all: members(), services: services.list() };
+    return {
+      version: ++this.#version,
+      self: { ...self },
+      all: members(),
+      services: services.list(),
+    };
   }
 
   /** For work that goes on between events. */
@@ -357,7 +366,8 @@ class PluginThreads {
       log: (level, text) => log[level](text),
       event,
       setTag: (name, value) => setTag(name, value).then(() => this.#members()),
-      watchService: (name, options) => services.watch(name, (signal) => checkService(name, signal), options),
+      watchService: (name, options) =>
+        services.watch(name, (signal) => checkService(name, signal), options),
       reportService: services.report,
       removeService: services.remove,
       authorize: async (id, resource) => this.#hooks.get(id)?.authorize(resource),

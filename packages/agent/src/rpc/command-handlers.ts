@@ -1,4 +1,3 @@
-import type { PluginRequest } from '../node/service.js';
 import { DecodeError } from '@msgpack/msgpack';
 import {
   auditQuery,
@@ -26,6 +25,7 @@ import type { Budget } from '../auth/budget.js';
 import type { Rights } from '../auth/rights.js';
 import type { Agent } from '../node/agent.js';
 import { type EventFilter, parseEventFilter } from '../node/events/event-pattern.js';
+import type { PluginRequest } from '../node/service.js';
 import type { Log } from '../system/log/log-record.js';
 import { filterMembers } from './member-filter.js';
 import type { Subscriptions } from './subscriptions.js';

@@ -54,7 +54,9 @@ export function neededRights(
     case 'handler-request': {
       const { Handler, Payload, Plugin, Request } = request;
       if (Request !== undefined)
-        return [host.actionFor({ handler: text(Handler), plugin: text(Plugin), name: text(Request) })];
+        return [
+          host.actionFor({ handler: text(Handler), plugin: text(Plugin), name: text(Request) }),
+        ];
       // Without a copy, because it may be a part of a large file.
       const payload = Payload instanceof Uint8Array ? Payload : bytes(Payload);
       return [host.requestAction(text(Handler), payload)];

@@ -5,7 +5,7 @@ import { run } from '../support/terminal.js';
 test('a test of notifications shows each channel, and fails when one refuses the message', async () => {
   const ok = { channel: 'slack (hooks.slack.com)' };
   const refused = { channel: 'mail (x)', problem: 'wrong password' };
-  const answering = (...results: object[]) => fakeAgent({ request: () => JSON.stringify(results) });
+  const answering = (...results: object[]) => fakeAgent({ call: () => results });
 
   expect(await run(['notify', 'test'], answering(ok))).toMatchObject({ code: 0 });
   expect(await run(['notify', 'test'], answering(ok, refused))).toEqual({

@@ -1,13 +1,10 @@
-import { fakeAgent, fakeMember, fakePayload, recordIo } from '@tserf/command/testing';
+import { fakeAgent, fakeMember, recordIo } from '@tserf/command/testing';
 import { expect, test } from 'vitest';
 import { main } from '../../src/main/main.js';
 import { run } from '../support/terminal.js';
 
-const answer = (from: string, ...services: object[]) => ({
-  type: 'response' as const,
-  from,
-  ...fakePayload(JSON.stringify({ services })),
-});
+const answer = (from: string, ...services: object[]) =>
+  [from, services.map((service) => ({ isFlapping: false, lastHour: '-'.repeat(60), ...service }))] as const;
 
 const web = {
   name: 'web',
@@ -25,11 +22,8 @@ const redis = {
   day: 0.5,
 };
 
-function agentWith(members: Parameters<typeof member>[0][], ...answers: object[]) {
-  const agent = fakeAgent({ members: members.map(member) });
-  agent.updates.push(...(answers as ReturnType<typeof answer>[]));
-  agent.updates.end();
-  return agent;
+function agentWith(members: Parameters<typeof fakeMember>[0][], ...answers: ReturnType<typeof answer>[]) {
+  return fakeAgent({ members: members.map(fakeMember), ask: () => Object.fromEntries(answers) });
 }
 
 test('services that are down come first, and make the exit code 1', async () => {
@@ -78,12 +72,7 @@ test('asks only the nodes that are named, which must exist', async () => {
   const agent = agentWith([{ name: 'a' }, { name: 'b', tags: { down: 'x' } }], answer('a', web));
 
   expect(await run(['uptime', 'a'], agent)).toMatchObject({ code: 0 });
-  expect(agent.calls).toContainEqual([
-    'query',
-    expect.any(String),
-    undefined,
-    expect.objectContaining({ filterNodes: ['a'] }),
-  ]);
+  expect(agent.calls).toContainEqual(['ask', 'tserf', 'services', {}, ['a']]);
   expect(await run(['uptime', 'c'], agent)).toMatchObject({
     code: 1,
     stdout: 'Error asking for services: there is no member "c"\n',
@@ -91,10 +80,9 @@ test('asks only the nodes that are named, which must exist', async () => {
 });
 
 test('an agent of Serf knows what the tags say', async () => {
-  const refuse = { query: "Queries cannot contain the '_serf_' prefix" };
   const { connect } = fakeAgent({
     members: [fakeMember({ name: 'a', tags: { down: 'web' } })],
-    refuse,
+    isSerf: true,
   });
 
   expect((await run(['uptime'], { connect })).stdout).toMatch(/\na +web +down/);

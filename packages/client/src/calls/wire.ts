@@ -44,7 +44,9 @@ export function wireName({ permission, plugin, name }: QueryAddress): string {
 /** Undefined for any name that `wireName` cannot have produced. */
 export function parseWireName(text: string): QueryAddress | undefined {
   if (!text.startsWith(declaredQueryPrefix)) return undefined;
-  const [first, plugin = '', name = '', extra] = text.slice(declaredQueryPrefix.length).split('/', 4);
+  const [first, plugin = '', name = '', extra] = text
+    .slice(declaredQueryPrefix.length)
+    .split('/', 4);
   const permission = permissions.find((each) => each === first);
   if (!permission || !callName.test(plugin) || !callName.test(name) || extra !== undefined)
     return undefined;
@@ -74,7 +76,10 @@ export function callBody(input: unknown, attachments: Attachments): CallBody {
 }
 
 export function encodeQuery(body: CallBody, isOneWay: boolean): Uint8Array {
-  const header = { signedCommand: body.signedCommand || undefined, isOneWay: isOneWay || undefined };
+  const header = {
+    signedCommand: body.signedCommand || undefined,
+    isOneWay: isOneWay || undefined,
+  };
   const parts = [Buffer.from(`${JSON.stringify(header)}\n`), body.json, Buffer.of(newline)];
   return Buffer.concat([...parts, body.bytes]);
 }

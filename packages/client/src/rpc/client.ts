@@ -1,8 +1,10 @@
 import type { DeclaredRequest, InputOf, OutputOf } from '../calls/define-protocol.js';
 import { type Asker, askerOver, type RequestOptions, requestOutput } from '../calls/send.js';
 import { callBody } from '../calls/wire.js';
+import { bytes, fields, list, map, number, refusals, text } from '../protocol.js';
+import { RpcError } from '../wire/rpc-error.js';
 import { type CallOptions, Connection, foreignBody, type Link } from './connection.js';
-import { bytes, fields, list, map, number, text } from '../protocol.js';
+import { KeyError } from './key-error.js';
 import { ReconnectingLink } from './reconnecting.js';
 import { RecordStream } from './record-stream.js';
 import {
@@ -23,8 +25,6 @@ import {
   readQueryUpdate,
   type Stats,
 } from './records.js';
-import { KeyError } from './key-error.js';
-import { RpcError } from '../wire/rpc-error.js';
 
 export interface ConnectOptions extends CallOptions {
   /**
@@ -84,7 +84,10 @@ export class Client implements Asker, AsyncDisposable {
   readonly #link: Link;
   readonly #replyTimeoutMs: number | undefined;
   readonly #asker = askerOver(async (name, payload, options) => {
-    const updates = await this.query(name, payload, { ...options, early: true });
+    const updates = await this.query(name, payload, { ...options, early: true }).catch((cause) => {
+      if (!(cause instanceof RpcError) || cause.message !== refusals.reservedQueryName) throw cause;
+      throw new RpcError('UNSUPPORTED', 'the agent runs Serf, which has no plugins', { cause });
+    });
     return { updates, close: () => updates.stop() };
   });
   /** Sends a declared query to the plugins of members, and yields their replies. See {@link Asker.ask}. */

@@ -11,10 +11,10 @@ import {
   unsigned64,
 } from '../protocol.js';
 import { ObjectReader } from '../wire/object-reader.js';
+import { clientClosed, RpcError } from '../wire/rpc-error.js';
 import { defaultAddress, isSocketPath, serviceFolder, socketsFor } from '../wire/sockets.js';
 import { checkRequest } from './check-request.js';
 import { checkPortOwner } from './port-owner.js';
-import { clientClosed, RpcError } from '../wire/rpc-error.js';
 
 /** A member list is one object, with 7 MB for 10,000 members with the longest tags. */
 const objectLimitBytes = 64 * 1024 * 1024;

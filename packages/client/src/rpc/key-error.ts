@@ -12,4 +12,3 @@ export class KeyError extends RpcError {
     this.report = report;
   }
 }
-

@@ -1,3 +1,4 @@
+import { clientClosed, RpcError } from '../wire/rpc-error.js';
 import {
   type CallOptions,
   type Connection,
@@ -6,7 +7,6 @@ import {
   type RecordSink,
   type Unsubscribe,
 } from './connection.js';
-import { clientClosed, RpcError } from '../wire/rpc-error.js';
 
 /** The pause before another attempt. It doubles up to the longest pause. */
 const firstPauseMs = 100;

@@ -26,6 +26,8 @@ export type RpcErrorCode =
   /** The connection ended before the reply (`client closed`) or within it (`EOF`). */
   | 'CLOSED'
   | 'TIMEOUT'
+  /** The agent runs Serf, so it cannot send a declared query. */
+  | 'UNSUPPORTED'
   /** The agent refused the request. The message is the agent's. */
   | 'REFUSED'
   /** The other side does not speak this protocol. `cause` has the details. Serf's message is `client closed`. */
@@ -53,7 +55,6 @@ export class CallError extends RpcError {
   override readonly name = 'CallError';
   declare readonly code: CallErrorCode;
 
-  // biome-ignore lint/complexity/noUselessConstructor: It narrows the type of `code`.
   constructor(code: CallErrorCode, message: string, options?: ErrorOptions) {
     super(code, message, options);
   }

@@ -1,5 +1,8 @@
 import {
+  CallError,
   type CoordinateRecord,
+  type DeclaredQuery,
+  type DeclaredRequest,
   type EventRecord,
   type HandlerRecord,
   KeyError,
@@ -8,7 +11,10 @@ import {
   type QueryUpdate,
   type Received,
   RpcError,
+  type AskOptions,
+  type RequestOptions,
 } from '@tserf/client';
+import { decodeReply, encodeFailure, encodeSuccess, requestOutput } from '@tserf/client/protocol';
 import type { Connect, RecordSource, RpcClient, RpcTarget } from '../connection/rpc-client.js';
 
 /** Records that a test pushes. */
@@ -72,6 +78,12 @@ export interface FakeAgentOptions {
   readonly joined?: number;
   readonly coordinates?: Readonly<Record<string, CoordinateRecord>>;
   readonly keyReport?: Partial<KeyReport>;
+  /** Returns the output of a declared request, or throws. The output is validated as by a real client. */
+  readonly call?: (request: DeclaredRequest, input: never, options: RequestOptions) => unknown;
+  /** Returns each member's output for a declared query, or a `CallError` for an error reply. Outputs are validated as by a real client. */
+  readonly ask?: (query: DeclaredQuery, input: never, options: AskOptions) => Readonly<Record<string, unknown>>;
+  /** Whether the agent runs Serf, and so cannot send declared queries. */
+  readonly isSerf?: boolean;
   /** Answers requests to a handler plugin. */
   readonly request?: (payload: string) => string;
   /** The error messages of refused requests, by the name of the request. */
@@ -131,6 +143,21 @@ export function fakeAgent(options: FakeAgentOptions = {}): FakeAgent {
       const answered = await answer('request', [handler, text], options.request?.(text));
       return fakePayload(answered);
     },
+    async call(request, input, how = {}) {
+      await answer('call', [request.plugin, request.name, input], undefined);
+      const output = await options.call?.(request, input as never, how);
+      return requestOutput(request, encodeSuccess(output), how);
+    },
+    async *ask(query, input, how = {}) {
+      await answer('ask', [query.plugin, query.name, input, how.nodes], undefined);
+      if (options.isSerf) throw new RpcError('UNSUPPORTED', 'the agent runs Serf');
+      for (const [from, output] of Object.entries(options.ask?.(query, input as never, how) ?? {})) {
+        if (how.nodes?.includes(from) === false) continue;
+        const payload = output instanceof CallError ? encodeFailure(output) : encodeSuccess(output);
+        yield { from, ...(await decodeReply(query, payload)) } as never;
+      }
+    },
+    tell: (query, input, how) => answer('tell', [query.plugin, query.name, input, how?.nodes], undefined),
     monitor: (level) => answer('monitor', [level], log),
     events: () => answer('events', [], events),
     close: () => {

@@ -1,6 +1,6 @@
-import { programPrefix } from '../serf/queries/query-names.js';
 import { printable } from '../common/printable.js';
 import type { LogLevel } from '../engine/protocol.js';
+import { programPrefix } from '../serf/queries/query-names.js';
 import { ClusterError } from './cluster-error.js';
 import type { Json, Payload, QueryEvent } from './cluster-events.js';
 

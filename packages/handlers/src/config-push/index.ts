@@ -1,6 +1,6 @@
-import { defineHandler, type HandlerDefinition, servicesQuery, z } from '@tserf/agent/plugin';
+import { defineHandler, type HandlerDefinition, z } from '@tserf/agent/plugin';
 import type { Spec } from '@tserf/rollout';
-import { commandSchemas, onCommand, specCommandShape, RolloutPlugin } from '@tserf/rollout';
+import { commandSchemas, onCommand, RolloutPlugin, specCommandShape } from '@tserf/rollout';
 import { fileContentSchema, pathProblem } from './file-content.js';
 import { fileResource } from './file-resource.js';
 import { options, ruleFor } from './options.js';
@@ -41,7 +41,7 @@ const queryName = '_serf_tserf_config-push';
 const handler: HandlerDefinition<typeof options> = defineHandler({
   name: 'config-push',
   privileged: true,
-  takesSignedCommands: true,
+  takesSignedCommands: { unless: 'unsigned' },
   reads: ['status', 'history', 'key'],
   options,
   on: [
@@ -53,7 +53,6 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
     `query:${queryName}`,
     `query:${queryName}-file`,
     `query:${keyQuery}`,
-    `query:${servicesQuery}`,
   ],
   async setup(context) {
     // With a full disk, the first use tries again and reports the error.

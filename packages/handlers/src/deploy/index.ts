@@ -1,11 +1,5 @@
 import { join } from 'node:path';
-import {
-  defineHandler,
-  freeBytes,
-  type HandlerDefinition,
-  servicesQuery,
-  type z,
-} from '@tserf/agent/plugin';
+import { defineHandler, freeBytes, type HandlerDefinition, type z } from '@tserf/agent/plugin';
 import type { Resource, Version } from '@tserf/rollout';
 import { onCommand, RolloutPlugin, versionSha256 } from '@tserf/rollout';
 import { Artifacts } from './artifacts.js';
@@ -26,10 +20,10 @@ type SpecCommand = Extract<z.output<typeof commandSchema>, { type: 'spec' }>;
 const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
   name: 'deploy',
   privileged: true,
-  takesSignedCommands: true,
+  takesSignedCommands: { unless: 'unsigned' },
   reads: ['status', 'history'],
   options: optionsSchema,
-  on: ['member-join', `query:${queryName}`, `query:${queryName}-file`, `query:${servicesQuery}`],
+  on: ['member-join', `query:${queryName}`, `query:${queryName}-file`],
   async setup(context) {
     const { dir, signal } = context;
     const plugin = await RolloutPlugin.open(context, {
@@ -113,8 +107,12 @@ function appResources(
 ): ReadonlyMap<string, Resource> {
   const resources = new Map<string, Resource>();
   for (const [name, { dir: own, image, ...app }] of Object.entries(apps))
-    if (own !== undefined) resources.set(name, new ReleaseResource(name, { ...app, dir: own }, artifacts));
+    if (own !== undefined)
+      resources.set(name, new ReleaseResource(name, { ...app, dir: own }, artifacts));
     else if (image !== undefined)
-      resources.set(name, new ContainerResource(name, { ...app, image }, join(dir, `images-${name}.json`)));
+      resources.set(
+        name,
+        new ContainerResource(name, { ...app, image }, join(dir, `images-${name}.json`)),
+      );
   return resources;
 }

@@ -1,37 +1,19 @@
 import {
   defineHandler,
-  duration,
   type HandlerDefinition,
   printable,
   reasonOf,
   withSignal,
-  z,
 } from '@tserf/agent/plugin';
-import { mail, mailOptions, webhook } from './channels.js';
+import { mail, webhook } from './channels.js';
 import { eventNotice, MemberNotices, type Notice } from './notices.js';
 import { type Channel, Notifier } from './notifier.js';
+import { optionsSchema, webhookNames } from './options.js';
+import { protocol } from './protocol.js';
 import { withReasons } from './reasons.js';
-import { receivers } from './receivers.js';
-
-const names = Object.keys(receivers) as (keyof typeof receivers)[];
-
-const options = z
-  .strictObject({
-    ...z.strictObject(receivers).partial().shape,
-    mail: mailOptions.optional(),
-    /** The first event waits this long for others, so that one message has all of them. */
-    collect: duration('10s'),
-    /** The same news about a node or a service is sent no earlier than this after the last time. */
-    quiet: duration('5m'),
-    /** Whether to mention members that join and were not away before. */
-    joins: z.boolean().default(false),
-  })
-  .refine((given) => given.mail !== undefined || names.some((name) => given[name] !== undefined), {
-    error: `needs a channel: ${names.join(', ')} or mail`,
-  });
 
 /** Sends messages about members, services and events to people. */
-const handler: HandlerDefinition<typeof options> = defineHandler({
+const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
   name: 'notify',
   on: [
     'member-failed',
@@ -41,9 +23,10 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
     'user:deploy-failed',
     'user:push-failed',
   ],
-  options,
+  options: optionsSchema,
+  protocol,
   setup({ options, self, problem, count }) {
-    const channels = names.flatMap((name) => {
+    const channels = webhookNames.flatMap((name) => {
       const post = options[name];
       return post === undefined ? [] : [webhook(name, post, self.name)];
     });
@@ -69,10 +52,8 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
         add(await withReasons(notices, nodes, context));
       },
       onUser: (event) => add([eventNotice(event)]),
-      /** `tserf notify test`. */
-      async onRequest() {
-        const results = channels.map((channel) => test(channel, self.name));
-        return JSON.stringify(await Promise.all(results));
+      requests: {
+        test: () => Promise.all(channels.map((channel) => test(channel, self.name))),
       },
       async stop() {
         await Promise.all(notifiers.map((notifier) => notifier.stop()));

@@ -1,33 +1,20 @@
-import {
-  type HandlerContext,
-  onlyTserf,
-  printable,
-  readJson,
-  servicesQuery,
-  z,
-} from '@tserf/agent/plugin';
+import { type HandlerContext, printable, servicesQuery } from '@tserf/agent/plugin';
 import { type Notice, serviceOn } from './notices.js';
-
-const answerSchema = z.object({
-  services: z.array(z.object({ name: z.string(), reason: z.string().max(1_000).optional() })),
-});
 
 /** Adds why services are down, as far as their nodes tell it in time. */
 export async function withReasons(
   notices: readonly Notice[],
   nodes: readonly string[],
-  { query }: Pick<HandlerContext, 'query'>,
+  { ask }: Pick<HandlerContext, 'ask'>,
 ): Promise<readonly Notice[]> {
   const isDown = ({ kind, isProblem }: Notice) => kind === 'service' && isProblem === true;
   if (!notices.some(isDown)) return notices;
   const reasons = new Map<string, string>();
   try {
-    const options = { filterNodes: nodes, filterTags: onlyTserf, timeoutMs: 2_000 };
-    const asked = await query(servicesQuery, undefined, options);
-    for await (const { from, text } of asked.responses())
-      for (const { name, reason } of readJson(answerSchema, text)?.services ?? [])
+    for await (const reply of ask(servicesQuery, {}, { nodes, timeoutMs: 2_000 }))
+      for (const { name, reason } of reply.status === 'ok' ? reply.output : [])
         if (reason !== undefined)
-          reasons.set(serviceOn(name, from), printable(reason.slice(0, 200)));
+          reasons.set(serviceOn(name, reply.from), printable(reason.slice(0, 200)));
   } catch {
     // The message matters more than the reason.
   }

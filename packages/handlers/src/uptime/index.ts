@@ -1,86 +1,62 @@
 import {
-  checkSchema,
+  CallError,
   defineHandler,
   type HandlerDefinition,
-  parseNetwork,
   resultOf,
   runCheck,
-  type Service,
-  Services,
-  serviceName,
-  servicesQuery,
-  z,
 } from '@tserf/agent/plugin';
 import { machine, measures } from './machine.js';
+import { optionsSchema } from './options.js';
 import { OutsideChecks } from './outside.js';
-
-const network = z.string().refine((text) => {
-  try {
-    return Boolean(parseNetwork(text));
-  } catch {
-    return false;
-  }
-}, 'must be a network, such as 10.0.0.0/8');
-
-const options = z.strictObject({
-  /** The file system that `disk` reports: any path on it. */
-  disk: z.string().default('/'),
-  /** The services of this node, by name. */
-  checks: z
-    .record(z.string(), checkSchema)
-    .refine((checks) => Object.keys(checks).every((name) => serviceName.test(name)), {
-      error: 'names of services have 1 to 64 letters, digits, dots, dashes and underscores',
-    })
-    .default({}),
-  /** Whether this node runs checks for other members: of public addresses, and of the networks in a list. */
-  help_others: z.union([z.boolean(), z.array(network)]).default(true),
-});
-
-/** The queries of `tserf top`. The second one comes from agents of Serf, which do not send the first one. */
-const machineQueries = ['_serf_tserf_machine', 'machine'];
+import { protocol } from './protocol.js';
 
 /**
- * Watches services, and answers queries about them and about this machine: `uptime`, `load`, `memory`, `disk` and `versions`, as text, or as
- * JSON when the payload is `json`.
+ * Watches services, and answers ordinary queries about this machine: `uptime`, `load`, `memory`, `disk` and `versions` as text, or as JSON
+ * when the payload is `json`. `machine` returns all of them as JSON, for `tserf top` on a Serf agent, which sends no declared queries.
  */
-const handler: HandlerDefinition<typeof options> = defineHandler({
+const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
   name: 'uptime',
-  options,
-  on: [...Object.keys(measures), ...machineQueries, servicesQuery].map(
-    (name) => `query:${name}` as const,
-  ),
-  async setup(context) {
-    const services = new Services(context);
-    if (Object.keys(context.options.checks).length > 0) await services.restore();
+  options: optionsSchema,
+  protocol,
+  on: [...Object.keys(measures), 'machine'].map((name) => `query:${name}` as const),
+  setup(context) {
+    const { services } = context;
     const outside = new OutsideChecks(context);
 
-    function configure({ checks }: z.output<typeof options>): void {
-      const watched = Object.entries(checks).map(([name, check]): [string, Service] => {
+    function watchServices(): void {
+      const { checks } = context.options;
+      for (const { name } of services.list())
+        if (!Object.hasOwn(checks, name)) services.remove(name);
+      for (const [name, check] of Object.entries(checks)) {
+        const { every: everyMs, failures, recoveries } = check;
         const run = (signal: AbortSignal) =>
           check.from === undefined
             ? resultOf(runCheck(check, { signal }))
             : outside.check(check, signal);
-        return [name, { ...check, check: run }];
-      });
-      services.watch(new Map(watched));
+        // The check enforces its own timeout.
+        services.watch(name, run, { everyMs, failures, recoveries, timeoutMs: Infinity });
+      }
     }
-    configure(context.options);
+    watchServices();
 
     return {
-      reconfigure: ({ options }) => configure(options),
+      reconfigure: watchServices,
+      queries: {
+        machine: () => machine(context.options.disk),
+        check(request, { signal }) {
+          const { help_others: helps } = context.options;
+          if (!helps)
+            throw new CallError('REFUSED', "this node has the option 'help_others: false'");
+          return outside.answer(request, helps === true ? [] : helps, signal);
+        },
+      },
       async onQuery(query) {
-        const { disk, help_others } = context.options;
-        if (query.name === servicesQuery) {
-          if (query.text === '') return services.answer();
-          if (help_others) outside.answer(query, help_others === true ? [] : help_others);
-          return undefined;
-        }
-        if (machineQueries.includes(query.name)) return JSON.stringify(await machine(disk));
+        const { disk } = context.options;
+        if (query.name === 'machine') return JSON.stringify(await machine(disk));
         if (!Object.hasOwn(measures, query.name)) return undefined;
         const figures = await measures[query.name]?.(disk);
         return query.text.trim() === 'json' ? JSON.stringify(figures?.json) : figures?.text;
       },
-      stop: () => services.stop(),
     };
   },
 });

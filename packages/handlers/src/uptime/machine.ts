@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { cpus, freemem, loadavg, release, totalmem, type, uptime } from 'node:os';
-import { diskUsage } from '@tserf/agent/plugin';
+import { diskUsage, type z } from '@tserf/agent/plugin';
+import type { machineSchema } from './protocol.js';
 
 /** All packages of tserf share it. */
 const { version: tserf } = JSON.parse(
@@ -43,7 +44,7 @@ export const measures: Readonly<Record<string, Measure>> = {
 };
 
 /** Everything for `tserf top`. A disk that does not answer is left out. */
-export async function machine(diskPath: string): Promise<object> {
+export async function machine(diskPath: string): Promise<z.input<typeof machineSchema>> {
   const figures = Object.entries(measures).map(async ([name, measure]) => {
     try {
       const { json } = await measure(diskPath);

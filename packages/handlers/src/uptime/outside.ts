@@ -1,27 +1,19 @@
 import {
+  CallError,
   type Check,
+  type CheckResult,
   type HandlerContext,
-  onlyTserf,
-  type Result,
-  readJson,
+  reasonOf,
   resultOf,
   runCheck,
-  servicesQuery,
-  targetShape,
-  z,
+  type z,
 } from '@tserf/agent/plugin';
-import type { QueryEvent } from '@tserf/core';
 import { refusalFor } from './allowed-addresses.js';
+import { longestCheckMs, protocol } from './protocol.js';
 
-/** A check for another member takes no longer. */
-const longestMs = 30_000;
+const checkQuery = protocol.queries.check;
 
-/** A check that another member wants. It has no `command`: a member must not make others run anything. Without an address, it asks who can help. */
-const requestSchema = z.strictObject({ ...targetShape, timeout: z.number().min(1).max(longestMs) });
-
-const resultSchema = z.object({ problem: z.string().max(1_000).optional() });
-
-/** What this node does for others. Members that get no answer ask another one. */
+/** What this node does for others. Members that are turned down ask another one. */
 const limits = { running: 20, perSecond: 20 };
 
 /** In a cluster with too few helpers, the next search begins after this time, or when members have joined or left. */
@@ -46,40 +38,49 @@ export class OutsideChecks {
   }
 
   /**
-   * Has other members check a service. It fails only if all of them agree. Undefined if one of them does not answer: then the next check
+   * Has other members check a service. It fails only if all of them agree. Unknown if one of them does not answer: then the next check
    * asks another one.
    */
   async check(
     { http, tcp, headers, timeout, from = 1 }: Check,
     signal: AbortSignal,
-  ): Promise<Result | undefined> {
-    const request = { http, tcp, headers, timeout: Math.min(timeout, longestMs) };
+  ): Promise<CheckResult | 'unknown'> {
+    const request = { http, tcp, headers, timeout: Math.min(timeout, longestCheckMs) };
     if (this.#helpers.length < from) await this.#search(signal);
     const asked = this.#helpers.slice(0, from);
     const results = await this.#ask(request, asked, signal);
     this.#helpers = this.#helpers.filter((name) => !asked.includes(name) || results.has(name));
     const problems = [...results.values()].map(({ problem }) => problem);
     if (problems.includes(undefined)) return {};
-    if (asked.length === 0 || results.size < asked.length) return undefined;
+    if (asked.length === 0 || results.size < asked.length) return 'unknown';
     return { problem: `${problems[0]} (seen from ${asked.join(', ')})` };
   }
 
-  /** Checks for another member. The answer follows later, because other queries must not wait for it. */
-  answer(query: QueryEvent, networks: readonly string[]): void {
-    const request = readJson(requestSchema, query.text);
+  /**
+   * Checks a service for another member.
+   *
+   * @throws {CallError} With the code `BUSY` beyond the limits.
+   */
+  async answer(
+    request: z.output<typeof checkQuery.input>,
+    networks: readonly string[],
+    signal: AbortSignal,
+  ): Promise<CheckResult> {
     const nowMs = performance.now();
     while ((this.#starts[0] ?? nowMs) < nowMs - 1_000) this.#starts.shift();
-    const isBusy = this.#running >= limits.running || this.#starts.length >= limits.perSecond;
-    if (request === undefined || isBusy) return;
+    if (this.#running >= limits.running || this.#starts.length >= limits.perSecond)
+      throw new CallError('BUSY', 'this node runs too many checks for others');
     this.#starts.push(nowMs);
     this.#running += 1;
-    const { self, signal } = this.#context;
-    void resultOf(runCheck(request, { signal, refusal: refusalFor(self.address, networks) }))
-      .then((result) => query.respond(JSON.stringify(result)))
-      .catch(() => undefined)
-      .finally(() => {
-        this.#running -= 1;
-      });
+    try {
+      const refusal = refusalFor(this.#context.self.address, networks);
+      const result = await resultOf(runCheck(request, { signal, refusal }));
+      // An aborted check says nothing about the service.
+      if (signal.aborted) throw new CallError('BUSY', 'the check was aborted');
+      return result;
+    } finally {
+      this.#running -= 1;
+    }
   }
 
   async #search(signal: AbortSignal): Promise<void> {
@@ -95,19 +96,18 @@ export class OutsideChecks {
 
   /** Asks these members, or all. */
   async #ask(
-    request: z.input<typeof requestSchema>,
+    request: z.input<typeof checkQuery.input>,
     names: readonly string[] | undefined,
     signal: AbortSignal,
-  ): Promise<Map<string, Result>> {
-    const results = new Map<string, Result>();
-    if (names?.length === 0) return results;
-    const timeoutMs = request.timeout + travelMs;
-    const receivers = names === undefined ? {} : { filterNodes: names, isDirect: true };
-    const options = { ...receivers, filterTags: onlyTserf, timeoutMs, signal };
-    const query = await this.#context.query(servicesQuery, JSON.stringify(request), options);
-    for await (const { from, text } of query.responses()) {
-      const result = readJson(resultSchema, text);
-      if (result !== undefined && names?.includes(from) !== false) results.set(from, result);
+  ): Promise<Map<string, CheckResult>> {
+    const results = new Map<string, CheckResult>();
+    const options = { nodes: names, timeoutMs: request.timeout + travelMs, signal };
+    try {
+      for await (const reply of this.#context.ask(checkQuery, request, options))
+        if (reply.status === 'ok') results.set(reply.from, reply.output);
+    } catch (error) {
+      // A query that cannot be sent says nothing about the service.
+      this.#context.log.debug(`cannot ask other members for a check: ${reasonOf(error)}`);
     }
     return results;
   }

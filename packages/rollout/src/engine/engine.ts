@@ -1,4 +1,4 @@
-import type { Service } from '@tserf/agent/plugin';
+import type { ServiceCheck } from '@tserf/agent/plugin';
 import { reasonOf, resultOf } from '@tserf/agent/plugin';
 import { Admission } from '../coordinator/admission.js';
 import { Rollout, type RolloutRequest } from '../coordinator/rollout.js';
@@ -12,13 +12,15 @@ import type { Member, RolloutHost } from '../host/host.js';
 import type {
   Answer,
   HistoryEntry,
-  ResourceState,
   LeaseMessage,
   Message,
+  ResourceState,
 } from '../protocol/messages.js';
-import { hasSameTargets, type Spec, readSpec, writeSpec } from '../protocol/spec.js';
+import { hasSameTargets, readSpec, type Spec, writeSpec } from '../protocol/spec.js';
 import type { HealthCheck } from '../resource/resource.js';
 import { HistoryStore } from './history-store.js';
+
+type Service = HealthCheck['watch'] & { readonly check: ServiceCheck };
 
 /** So many resources of which only the name is known can be locked at the same time. */
 const blankLimit = 1_000;
@@ -94,7 +96,10 @@ export class Engine {
         return this.#obey(message);
       case 'unlock':
         this.#rollouts.get(message.resource)?.stop();
-        await this.verifier.close(message.resource, this.#executors.get(message.resource)?.unlock());
+        await this.verifier.close(
+          message.resource,
+          this.#executors.get(message.resource)?.unlock(),
+        );
         return {};
       case 'behind': {
         const spec = readSpec(message.spec);
@@ -163,7 +168,7 @@ export class Engine {
       const check = async (signal: AbortSignal) => {
         const health = isBusy() ? undefined : resources[0]?.[1].health;
         const result = health && (await resultOf(health.check(signal)));
-        return isBusy() ? undefined : result;
+        return isBusy() ? 'unknown' : (result ?? 'unknown');
       };
       return [resources[0]?.[0] ?? '', { ...watch, check }];
     });
@@ -224,7 +229,9 @@ export class Engine {
     const lack = this.#host.resource(resource);
     if (typeof lack === 'string')
       return {
-        reports: { [resource]: { fencingToken: '', isUnavailable: false, inBackoff: false, refuses: lack } },
+        reports: {
+          [resource]: { fencingToken: '', isUnavailable: false, inBackoff: false, refuses: lack },
+        },
       };
     const spec = readSpec(message.spec);
     // The spec of a reconciliation has succeeded, and so has one that ends with its text.

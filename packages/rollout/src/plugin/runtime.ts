@@ -4,15 +4,11 @@ import {
   byCodePoint,
   type HandlerContext,
   memberSelector,
-  newService,
   onlyTserf,
   pause,
   problemText,
   readJson,
   reasonOf,
-  type Service,
-  Services,
-  servicesQuery,
   within,
   writingTo,
   z,
@@ -29,12 +25,12 @@ import {
   type Answer,
   answerSchema,
   type HistoryEntry,
-  type ResourceState,
   type Message,
   messageSchema,
+  type ResourceState,
 } from '../protocol/messages.js';
-import type { SpecCommand, RolloutCommand, StatusReport } from '../protocol/requests.js';
-import { type Spec, readSpec, type Version } from '../protocol/spec.js';
+import type { RolloutCommand, SpecCommand, StatusReport } from '../protocol/requests.js';
+import { readSpec, type Spec, type Version } from '../protocol/spec.js';
 import { StateFiles } from './state-files.js';
 import { viewOf } from './view.js';
 
@@ -57,8 +53,7 @@ interface Options {
   /** The name of the plugin, such as `deploy`. It begins the names of its events. */
   readonly name: string;
   /**
-   * The name of the queries between the members. Those for files have `-file` behind it. The plugin must pass both to `answer`,
-   * and `servicesQuery`, too.
+   * The name of the queries between the members. Those for files have `-file` behind it. The plugin must pass both to `answer`.
    */
   readonly queryName: string;
   /** The name of the directory for sent files, and the size of the largest one. */
@@ -77,7 +72,6 @@ export class RolloutPlugin {
   readonly #context: HandlerContext;
   readonly #ask: Ask;
   readonly #openedMs = performance.now();
-  readonly #services: Services;
 
   /** Call `rollouts.start()` when the resources are available. */
   static async open(
@@ -88,13 +82,6 @@ export class RolloutPlugin {
     const store = await StateFiles.open(dir);
     /** The resources that keep this node out of the load balancers. */
     const draining = new Set<string>();
-    /** Why the availability of the services cannot be saved. */
-    let unsaved: string | undefined;
-    const problem = (text: string | undefined) => {
-      unsaved = text;
-    };
-    const watcher = new Services({ ...context, problem });
-    await watcher.restore();
     const ask = askerOf(context, options.queryName, (message) => engine.answer(message));
     const { log, signal } = context;
     const { resource, resources = () => [], action = () => options.name } = options;
@@ -138,10 +125,10 @@ export class RolloutPlugin {
           .catch((error) => log.debug(`cannot tell the others: ${reasonOf(error)}`));
       },
       ended: (entry) => announce(context, options.name, entry),
-      report: (problems) => context.problem(problemText(problems) ?? unsaved),
+      report: (problems) => context.problem(problemText(problems)),
       failure(name) {
-        const service = watcher.states.get(serviceName(name));
-        return service?.isDown ? `its service is down: ${service.reason}` : undefined;
+        const service = context.services.list().find((each) => each.name === serviceName(name));
+        return service?.state === 'down' ? `its service is down: ${service.reason}` : undefined;
       },
       clockMs: () => Date.now(),
       nowMs: () => performance.now(),
@@ -159,16 +146,22 @@ export class RolloutPlugin {
     });
     let isStart = true;
     const watch = setInterval(() => {
-      const services = new Map<string, Service>();
-      for (const [resource, service] of engine.services) {
+      const unused = new Set(context.services.list().map(({ name }) => name));
+      for (const [resource, { check, every, failures, recoveries }] of engine.services) {
         const name = serviceName(resource);
-        services.set(name, service);
+        unused.delete(name);
         // What has just been installed was healthy. After a start of the agent, the first check decides.
-        if (!watcher.states.has(name))
-          watcher.states.set(name, isStart ? newService : { ...newService, wasBad: false });
+        const options = {
+          everyMs: every,
+          timeoutMs: Infinity,
+          failures,
+          recoveries,
+          assumeUp: !isStart,
+        };
+        context.services.watch(name, check, options);
       }
+      for (const name of unused) context.services.remove(name);
       isStart = false;
-      watcher.watch(services);
     }, servicesMs);
     signal.addEventListener('abort', () => clearInterval(watch));
     const files = await FileTransfer.open(context, {
@@ -177,32 +170,23 @@ export class RolloutPlugin {
       limitBytes: options.files.limitBytes,
       mayRead: (sha256, member) => mayRead(engine.specs, sha256, member),
     });
-    return new RolloutPlugin(context, engine, files, ask, watcher);
+    return new RolloutPlugin(context, engine, files, ask);
   }
 
-  private constructor(
-    context: HandlerContext,
-    engine: Engine,
-    files: FileTransfer,
-    ask: Ask,
-    services: Services,
-  ) {
-    this.#services = services;
+  private constructor(context: HandlerContext, engine: Engine, files: FileTransfer, ask: Ask) {
     this.engine = engine;
     this.files = files;
     this.#context = context;
     this.#ask = ask;
   }
 
-  /** Resolves when no step runs, and the availability of the services is saved. */
+  /** Resolves when no step runs. */
   async stop(): Promise<void> {
-    await Promise.all([this.#services.stop(), this.engine.idle()]);
+    await this.engine.idle();
   }
 
   /** Answers a query of another member, which may be anything. */
   async answer(query: QueryEvent): Promise<Payload> {
-    if (query.name === servicesQuery)
-      return query.text === '' ? this.#services.answer() : undefined;
     if (query.name.endsWith('-file')) return this.files.answer(query);
     if (query.text === 'view') return JSON.stringify(await viewOf(this.engine));
     const message = readJson(messageSchema, query.text);
@@ -284,7 +268,10 @@ export class RolloutPlugin {
       await pause(100, signal);
   }
 
-  async #give(request: RolloutRequest, { isDraft, isKept }: { isDraft: boolean | undefined; isKept: boolean }) {
+  async #give(
+    request: RolloutRequest,
+    { isDraft, isKept }: { isDraft: boolean | undefined; isKept: boolean },
+  ) {
     if (!isDraft) return this.engine.begin(request).progress;
     const askOthers = async () => {
       const answers = await this.#ask({

@@ -1,4 +1,4 @@
-import type { Service } from '@tserf/agent/plugin';
+import type { Check } from '@tserf/agent/plugin';
 import type { Spec } from '../protocol/spec.js';
 
 /** What a step gets from the engine. */
@@ -31,7 +31,7 @@ export interface HealthCheck {
   /** How long it must stay healthy then. */
   readonly healthyForMs: number;
   /** How the service is watched between two changes. Resources with the same object here have the same service. */
-  readonly watch: Omit<Service, 'check'>;
+  readonly watch: Pick<Check, 'every' | 'failures' | 'recoveries'>;
   /** Checks once. Rejects with the reason when the service is not healthy. */
   check(signal: AbortSignal): Promise<void>;
   /** What the service printed lately, to be shown when it does not become healthy. */

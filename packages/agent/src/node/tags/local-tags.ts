@@ -1,4 +1,3 @@
-import { downTag } from './down-tag.js';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import type { LogLevel, TagChanges, Tags } from '@tserf/core';
 import {
@@ -10,6 +9,7 @@ import {
   withRemedy,
 } from '@tserf/core/internal';
 import type { NodeConfig } from '../settings.js';
+import { downTag } from './down-tag.js';
 import { readTagsFile, TagsFileError, writeTagsFile } from './tags-file.js';
 
 type TagSettings = Pick<NodeConfig, 'tags' | 'tagsFile' | 'protocol'>;

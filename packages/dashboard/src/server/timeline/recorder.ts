@@ -1,10 +1,9 @@
 import { join } from 'node:path';
 import type { HttpHost } from '@tserf/agent/http';
+import { downServices, downTag } from '@tserf/agent/plugin';
 import type { MemberEvent, QueryEvent, SerfMember, Tags, UserEvent } from '@tserf/core';
 import {
   after,
-  downServices,
-  downTag,
   joinHostPort,
   type Timer,
   within,

@@ -1,6 +1,7 @@
 import type { HttpHost } from '@tserf/agent/http';
+import { downServices } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
-import { downServices, pause, within } from '@tserf/core/internal';
+import { pause, within } from '@tserf/core/internal';
 import type { App, Entry, Node, Problem } from '../../api/schemas.js';
 import type { Recorder } from '../timeline/recorder.js';
 import { Apps } from './apps.js';
@@ -152,7 +153,7 @@ export class ClusterView {
     const report = this.#reports.of(name);
     const down = downServices(tags);
     const ofServices = down.map((service): Problem => {
-      const check = this.#checks.of(name)?.services.find((each) => each.name === service);
+      const check = this.#checks.of(name)?.find((each) => each.name === service);
       const { reason, since } = check?.state === 'down' ? check : ({} as Partial<Problem>);
       return { kind: 'service', name: service, reason, since };
     });

@@ -21,5 +21,5 @@ export async function nodeDetail(
   ]);
   if (handlers === undefined)
     return nothing(`${name} does not answer, or is not an agent of tserf`);
-  return { checks: checks?.services ?? [], handlers, log };
+  return { checks: checks ?? [], handlers, log };
 }

@@ -1,6 +1,6 @@
-import { z } from '@tserf/agent/plugin';
+import { defineProtocol, servicesQuery, z } from '@tserf/agent/plugin';
+import type { TwoWayQuery } from '@tserf/client';
 import { handlersQuery, nodeQuery } from '@tserf/client/protocol';
-import { servicesQuery } from '@tserf/core/internal';
 import { rolloutReportSchema } from '@tserf/rollout/protocol';
 import {
   type Check,
@@ -14,6 +14,8 @@ import {
 export interface Question<Answer> {
   readonly name: string;
   readonly payload?: string;
+  /** For a declared query without input. `schema` converts its output. */
+  readonly declared?: TwoWayQuery;
   readonly schema: z.ZodType<Answer>;
 }
 
@@ -28,15 +30,22 @@ const serviceSchema = checkSchema
     }),
   );
 
+const loadSchema = nodeSchema.pick({ load: true, cores: true });
+
 /** The first three are those of `tserf top`, `tserf uptime` and `tserf handlers -all`. */
 export const questions = {
   machine: {
-    name: '_serf_tserf_machine',
-    schema: nodeSchema.pick({ load: true, cores: true }),
+    name: 'machine',
+    declared: defineProtocol({
+      plugin: 'uptime',
+      queries: { machine: { permission: 'read', input: z.object({}), output: loadSchema } },
+    }).queries.machine,
+    schema: loadSchema,
   },
   checks: {
-    name: servicesQuery,
-    schema: z.object({ services: z.array(serviceSchema).max(1_000) }),
+    name: 'services',
+    declared: servicesQuery,
+    schema: z.array(serviceSchema),
   },
   handlers: { name: handlersQuery, schema: z.array(handlerSchema).max(1_000) },
   node: {

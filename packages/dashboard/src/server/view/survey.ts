@@ -33,13 +33,20 @@ export class Survey<Answer> {
   /** Asks some nodes, or all. Answers count as soon as they arrive. Never rejects. */
   async ask(filterNodes?: readonly string[]): Promise<void> {
     if (filterNodes?.length === 0 || this.#host.leaving.aborted) return;
-    const { name, payload } = this.#question;
+    const { name, payload, declared } = this.#question;
+    const asked = new Set(filterNodes ?? this.#host.members().map((member) => member.name));
     try {
+      if (declared !== undefined) {
+        const options = filterNodes && { nodes: filterNodes, timeoutMs: directMs };
+        for await (const reply of this.#host.ask(declared, {}, options))
+          if (reply.status === 'ok' && asked.has(reply.from))
+            this.#hear(reply.from, JSON.stringify(reply.output));
+        return;
+      }
       const query = await this.#host.askAgents(name, payload, {
         filterTags: onlyTserf,
         ...(filterNodes && { filterNodes, isDirect: true, timeoutMs: directMs }),
       });
-      const asked = new Set(filterNodes ?? this.#host.members().map((member) => member.name));
       for await (const { from, text } of query.responses())
         if (asked.has(from)) this.#hear(from, text);
     } catch (error) {

@@ -1,16 +1,11 @@
-import type { JsonValue } from '@tserf/command';
 import {
-  askPlugin,
   commandTable,
   defineAgentCommand,
   defineCommandGroup,
   showValue,
+  toJson,
 } from '@tserf/command';
-
-interface Result {
-  readonly channel: string;
-  readonly problem?: string;
-}
+import { protocol } from '../protocol.js';
 
 const test = defineAgentCommand({
   usage: 'notify test [options] [handler]',
@@ -20,14 +15,13 @@ const test = defineAgentCommand({
   examples: [['tserf notify test', 'Send a test message to all channels.']],
   failure: 'Error sending a test message',
   async run(context, client) {
-    const [handler = 'notify'] = context.args;
-    const sample = [{ channel: '', 'problem?': '' }];
-    const results = await askPlugin<readonly Result[]>(client, handler, { type: 'test' }, sample);
+    const [handler] = context.args;
+    const results = await client.call(protocol.requests.test, {}, { handler });
     const lines = results.map(({ channel, problem = 'ok' }) => `${channel}: ${problem}`);
     const exitCode = results.every(({ problem }) => problem === undefined) ? 0 : 1;
     return {
       text: lines.map(showValue).join('\n'),
-      json: results as unknown as JsonValue,
+      json: toJson(results),
       exitCode,
     };
   },

@@ -2,7 +2,7 @@ import {
   abortable,
   byCodePoint,
   downServices,
-  onlyTserf,
+  type ServiceStatus,
   servicesQuery,
 } from '@tserf/agent/plugin';
 import type { RpcClient } from '@tserf/command';
@@ -10,32 +10,16 @@ import {
   bool,
   CommandError,
   defineAgentCommand,
-  failureText,
   formatTable,
   onStopSignal,
   printResult,
-  readLike,
   showDuration,
   toJson,
 } from '@tserf/command';
 import { choosePaint, joinCells, noColors, type Paint, watch } from '@tserf/command/terminal';
+import { isSerfAgentRefusal } from '../serf-agent.js';
 
-/** What a node says about a service. */
-interface Service {
-  readonly name: string;
-  readonly state: string;
-  readonly isFlapping?: boolean;
-  /** How long it has had this state. */
-  readonly forMs?: number;
-  /** Why the last check that failed has failed. */
-  readonly reason?: string;
-  /** The share of the last day, week and month in which it was fine. */
-  readonly day?: number;
-  readonly week?: number;
-  readonly month?: number;
-}
-
-interface Row extends Omit<Service, 'name'> {
+interface Row extends Partial<Omit<ServiceStatus, 'name'>> {
   readonly node: string;
   /** Undefined: all that the node has. */
   readonly service?: string;
@@ -45,7 +29,7 @@ export const command = defineAgentCommand({
   usage: 'uptime [options] [node ...]',
   argument: 'node',
   description: [
-    'Shows each service that the plugins uptime, deploy and config-push watch, on each node or on some: whether it is up, since when, why it failed last, and the share of the last day, week and month in which it was fine.',
+    'Shows each service that plugins such as uptime and deploy watch, on each node or on some: whether it is up, since when, why it failed last, and the share of the last day, week and month in which it was fine.',
     'Exits with 1 when a service or a node is down.',
   ],
   flags: {
@@ -89,21 +73,6 @@ export const command = defineAgentCommand({
   },
 });
 
-const sample = {
-  services: [
-    {
-      name: '',
-      state: '',
-      'isFlapping?': false,
-      'forMs?': 0,
-      'reason?': '',
-      'day?': 0,
-      'week?': 0,
-      'month?': 0,
-    },
-  ],
-};
-
 /** The services of these members, or of all: those that are down come first. */
 async function readRows(client: RpcClient, names: readonly string[]): Promise<readonly Row[]> {
   const members = await client.members();
@@ -124,26 +93,22 @@ async function readRows(client: RpcClient, names: readonly string[]): Promise<re
       (name) => !known.some(({ service }) => service === name),
     );
     const reason = 'the node names it in its tag "down"';
-    return [...known, ...others.map((service) => ({ node, service, state: 'down', reason }))];
+    return [...known, ...others.map((service): Row => ({ node, service, state: 'down', reason }))];
   });
   const rank = ({ state, node, service = '' }: Row) =>
     `${state === 'down' ? 0 : 1} ${node} ${service}`;
   return rows.sort((one, other) => byCodePoint(rank(one), rank(other)));
 }
 
-async function readServices(client: RpcClient, filterNodes: readonly string[]) {
-  const services = new Map<string, readonly Service[]>();
-  const options = { early: true, filterTags: onlyTserf, filterNodes };
+/** A member that sends no valid reply is left out. Its tags still say what is down. */
+async function readServices(client: RpcClient, names: readonly string[]) {
+  const services = new Map<string, readonly ServiceStatus[]>();
+  const nodes = names.length === 0 ? undefined : names;
   try {
-    for await (const update of await client.query(servicesQuery, undefined, options)) {
-      const answer = update.type === 'response' && readLike<typeof sample>(update.text, sample);
-      // Without an answer that can be read, the tags of the member say what is down.
-      if (answer) services.set(update.from, answer.services);
-    }
+    for await (const reply of client.ask(servicesQuery, {}, { nodes }))
+      if (reply.status === 'ok') services.set(reply.from, reply.output);
   } catch (error) {
-    const { refusals } = await import('@tserf/client/protocol');
-    // An agent of Serf does not send this query. The tags say what is down.
-    if (failureText(error) !== refusals.reservedQueryName) throw error;
+    if (!isSerfAgentRefusal(error)) throw error;
   }
   return services;
 }

@@ -1,17 +1,12 @@
-import { distanceNanoseconds, onlyTserf, pause } from '@tserf/agent/plugin';
-import type { MemberRecord, QueryUpdate, Received } from '@tserf/client';
-import type { RecordSource, RpcClient } from '@tserf/command';
-import { failureText, readLike } from '@tserf/command';
+import { distanceNanoseconds, pause, readJson, type z } from '@tserf/agent/plugin';
+import type { MemberRecord } from '@tserf/client';
+import type { RpcClient } from '@tserf/command';
+import { machineSchema, protocol } from '../protocol.js';
+import { isSerfAgentRefusal } from '../serf-agent.js';
 import type { Machine, TopRow } from './rows.js';
 
 /** Coordinates change slowly. */
 const rttIntervalMs = 10_000;
-
-/**
- * The query that the plugin `uptime` answers. It goes to no event handler, and the logs of the members do not mention it. Agents of Serf
- * refuse to send it; they send `machine`, which is an ordinary query.
- */
-const machineQuery = '_serf_tserf_machine';
 
 /** A member that has not answered for so many questions in a row has no figures any more. */
 const missedAnswers = 3;
@@ -82,10 +77,19 @@ export class Sampler {
 
   async #askMachines(): Promise<void> {
     const round = this.#rounds;
-    for await (const update of await this.#openQuery()) {
-      const machine = update.type === 'response' ? machineOf(update) : undefined;
-      if (machine === undefined) continue;
-      this.#answers.set(update.from, { machine, round });
+    for await (const [
+      from,
+      { uptime, load, cores, memory, disk, ...versions },
+    ] of this.#replies()) {
+      const machine = {
+        uptime,
+        load: load[0] ?? 0,
+        cores,
+        memory,
+        ...(disk && { disk }),
+        ...versions,
+      };
+      this.#answers.set(from, { machine, round });
       this.#onChange();
     }
     this.#rounds += 1;
@@ -94,18 +98,22 @@ export class Sampler {
     this.#onChange();
   }
 
-  async #openQuery(): Promise<RecordSource<QueryUpdate>> {
+  async *#replies(): AsyncGenerator<[from: string, z.output<typeof machineSchema>]> {
     if (!this.#isSerfAgent) {
-      const { refusals } = await import('@tserf/client/protocol');
-      const options = { early: true, filterTags: onlyTserf };
       try {
-        return await this.#client.query(machineQuery, undefined, options);
+        for await (const reply of this.#client.ask(protocol.queries.machine, {}))
+          if (reply.status === 'ok') yield [reply.from, reply.output];
+        return;
       } catch (error) {
-        if (failureText(error) !== refusals.reservedQueryName) throw error;
+        if (!isSerfAgentRefusal(error)) throw error;
         this.#isSerfAgent = true;
       }
     }
-    return this.#client.query('machine', undefined, { early: true });
+    // Any script may answer an ordinary query with this name.
+    for await (const update of await this.#client.query('machine', undefined, { early: true })) {
+      const machine = update.type === 'response' ? readJson(machineSchema, update.text) : undefined;
+      if (machine !== undefined) yield [update.from, machine];
+    }
   }
 
   async #readRtts(): Promise<void> {
@@ -124,12 +132,4 @@ export class Sampler {
     this.#rtts = rtts;
     this.#onChange();
   }
-}
-
-/** Undefined when the answer is from another program: any may answer a query of this name. */
-function machineOf(answer: Received): Machine | undefined {
-  const usage = { used: 0, total: 0 };
-  const sample = { uptime: 0, load: [0], cores: 0, memory: usage, 'disk?': usage };
-  const machine = readLike<typeof sample>(answer.text, sample);
-  return machine && { ...machine, load: machine.load[0] ?? 0 };
 }

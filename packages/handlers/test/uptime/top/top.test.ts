@@ -1,6 +1,4 @@
 import { stripVTControlCharacters } from 'node:util';
-import { RpcError } from '@tserf/client';
-import type { Connect } from '@tserf/command';
 import {
   fakeAgent,
   fakeMember,
@@ -15,12 +13,12 @@ import { pressed } from '../../../src/uptime/top/session.js';
 const gibibyte = 2 ** 30;
 
 /** A member's answer: its load, and its used share of memory and disk. */
-function answer(from: string, load: number, memory: number, disk: number) {
+function figures(load: number, memory: number, disk: number) {
   const usage = (share: number) => ({ used: share * gibibyte, total: gibibyte });
-  const figures = { uptime: 90_000, load: [load, 0, 0], cores: 2 };
-  const text = JSON.stringify({ ...figures, memory: usage(memory), disk: usage(disk) });
-  return { type: 'response' as const, from, ...fakePayload(text) };
+  return { uptime: 90_000, load: [load, 0, 0], cores: 2, memory: usage(memory), disk: usage(disk) };
 }
+
+const replies = { 'web-1': figures(0.5, 0.9, 0.1), 'web-2': figures(1.5, 0.2, 0.2), 'db-1': { load: 'high' } };
 
 const members = [
   fakeMember({ name: 'web-1', tags: { role: 'web' } }),
@@ -29,16 +27,7 @@ const members = [
   fakeMember({ name: 'old', status: 'failed' }),
 ];
 
-function cluster() {
-  const agent = fakeAgent({ members });
-  agent.updates.push(answer('web-1', 0.5, 0.9, 0.1), answer('web-2', 1.5, 0.2, 0.2), {
-    type: 'response',
-    from: 'db-1',
-    ...fakePayload('{"load":"high"}'),
-  });
-  agent.updates.end();
-  return agent;
-}
+const cluster = () => fakeAgent({ members, ask: () => replies });
 
 const names = (text: string) => text.match(/web-\d|db-1|old/g);
 
@@ -63,7 +52,6 @@ test.each([
 test('a member whose service is down comes after those that have failed', async () => {
   const down = fakeMember({ name: 'db-2', tags: { down: 'redis' } });
   const agent = fakeAgent({ members: [...members, down] });
-  agent.updates.end();
 
   const { stdout } = await invokeCommand(command, ['-sort=status'], agent);
 
@@ -83,25 +71,17 @@ test('JSON has the figures, and null for members that do not report them', async
 test('the question is not logged by the members, except when an agent of Serf sends it', async () => {
   const agent = cluster();
   await invokeCommand(command, [], agent);
-  const names = agent.calls.filter(([request]) => request === 'query').map(([, name]) => name);
-  expect(names).toEqual(['_serf_tserf_machine']);
+  expect(agent.calls.map(([request]) => request)).not.toContain('query');
 
-  const serf = cluster();
-  const connect: Connect = async (target) => {
-    const client = await serf.connect(target);
-    const refusal = new RpcError('REFUSED', "Queries cannot contain the '_serf_' prefix");
-    return {
-      ...client,
-      query: (name, ...rest) =>
-        name.startsWith('_serf_') ? Promise.reject(refusal) : client.query(name, ...rest),
-    };
-  };
-  expect((await invokeCommand(command, [], { ...serf, connect })).stdout).toContain('1.50 of 2');
+  const serf = fakeAgent({ members, isSerf: true });
+  for (const [from, reply] of Object.entries(replies))
+    serf.updates.push({ type: 'response', from, ...fakePayload(JSON.stringify(reply)) });
+  serf.updates.end();
+  expect((await invokeCommand(command, [], serf)).stdout).toContain('1.50 of 2');
 });
 
 test('without the plugin, a message says what to add', async () => {
   const agent = fakeAgent({ members });
-  agent.updates.end();
 
   expect((await invokeCommand(command, [], agent)).stderr).toContain('@tserf/handlers/uptime');
 });

@@ -1,0 +1,39 @@
+import { defineProtocol, targetShape, z } from '@tserf/agent/plugin';
+
+/** Maximum duration of a check for another member. */
+export const longestCheckMs = 30_000;
+
+/** In bytes. */
+const usageSchema = z.object({ used: z.number(), total: z.number() });
+
+/** What a member reports about its machine. */
+export const machineSchema = z.object({
+  /** In seconds. */
+  uptime: z.number(),
+  /** The load averages of 1, 5 and 15 minutes. */
+  load: z.array(z.number()).max(3),
+  cores: z.number(),
+  memory: usageSchema,
+  /** Missing when the disk does not respond. */
+  disk: usageSchema.optional(),
+  os: z.string().optional(),
+  node: z.string().optional(),
+  tserf: z.string().optional(),
+});
+
+export const protocol = defineProtocol({
+  plugin: 'uptime',
+  queries: {
+    /** For `tserf top`. */
+    machine: { permission: 'read', input: z.object({}), output: machineSchema },
+    /**
+     * Checks a service for another member. There is no `command`, because members must not make each other run anything. Without an
+     * address, it only finds out who can help.
+     */
+    check: {
+      permission: 'member',
+      input: z.strictObject({ ...targetShape, timeout: z.number().min(1).max(longestCheckMs) }),
+      output: z.object({ problem: z.string().max(1_000).optional() }),
+    },
+  },
+});
