@@ -45,8 +45,8 @@ import { askerOf, declaredQueryOptions } from './declared-queries.js';
 import type { EventLoop } from './events/event-loop.js';
 import { eventText } from './events/event-pattern.js';
 import { isProviderAddress, maskSecrets } from './provider-address.js';
-import type { NodeConfig } from './settings.js';
 import type { PluginRequest, Service } from './service.js';
+import type { NodeConfig } from './settings.js';
 import type { LocalTags } from './tags/local-tags.js';
 import { Timeline } from './timeline.js';
 
@@ -95,7 +95,9 @@ export class Agent<Config = unknown> {
   /** The timeline entries that this node's plugins add. */
   readonly timeline = new Timeline();
   /** Sends a declared query to the plugins of members, and yields their replies. */
-  readonly ask: Asker['ask'] = askerOf((name, payload, options) => this.query(name, payload, options)).ask;
+  readonly ask: Asker['ask'] = askerOf((name, payload, options) =>
+    this.query(name, payload, options),
+  ).ask;
   #config: BaseConfig & Config;
   readonly #reloadableOf: (config: object) => object;
   readonly #rpcListener: RpcPort;

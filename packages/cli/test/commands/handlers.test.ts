@@ -22,6 +22,9 @@ function handler(changes: Partial<HandlerRecord>): HandlerRecord {
     lastError: undefined,
     lastErrorAt: undefined,
     counters: {},
+    gauges: [],
+    plugin: undefined,
+    traits: [],
     ...changes,
   };
 }

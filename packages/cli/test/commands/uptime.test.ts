@@ -4,7 +4,10 @@ import { main } from '../../src/main/main.js';
 import { run } from '../support/terminal.js';
 
 const answer = (from: string, ...services: object[]) =>
-  [from, services.map((service) => ({ isFlapping: false, lastHour: '-'.repeat(60), ...service }))] as const;
+  [
+    from,
+    services.map((service) => ({ isFlapping: false, lastHour: '-'.repeat(60), ...service })),
+  ] as const;
 
 const web = {
   name: 'web',
@@ -22,7 +25,10 @@ const redis = {
   day: 0.5,
 };
 
-function agentWith(members: Parameters<typeof fakeMember>[0][], ...answers: ReturnType<typeof answer>[]) {
+function agentWith(
+  members: Parameters<typeof fakeMember>[0][],
+  ...answers: ReturnType<typeof answer>[]
+) {
   return fakeAgent({ members: members.map(fakeMember), ask: () => Object.fromEntries(answers) });
 }
 

@@ -1,4 +1,5 @@
 import {
+  type AskOptions,
   CallError,
   type CoordinateRecord,
   type DeclaredQuery,
@@ -10,9 +11,8 @@ import {
   type MemberRecord,
   type QueryUpdate,
   type Received,
-  RpcError,
-  type AskOptions,
   type RequestOptions,
+  RpcError,
 } from '@tserf/client';
 import { decodeReply, encodeFailure, encodeSuccess, requestOutput } from '@tserf/client/protocol';
 import type { Connect, RecordSource, RpcClient, RpcTarget } from '../connection/rpc-client.js';
@@ -81,7 +81,11 @@ export interface FakeAgentOptions {
   /** Returns the output of a declared request, or throws. The output is validated as by a real client. */
   readonly call?: (request: DeclaredRequest, input: never, options: RequestOptions) => unknown;
   /** Returns each member's output for a declared query, or a `CallError` for an error reply. Outputs are validated as by a real client. */
-  readonly ask?: (query: DeclaredQuery, input: never, options: AskOptions) => Readonly<Record<string, unknown>>;
+  readonly ask?: (
+    query: DeclaredQuery,
+    input: never,
+    options: AskOptions,
+  ) => Readonly<Record<string, unknown>>;
   /** Whether the agent runs Serf, and so cannot send declared queries. */
   readonly isSerf?: boolean;
   /** Answers requests to a handler plugin. */
@@ -151,13 +155,16 @@ export function fakeAgent(options: FakeAgentOptions = {}): FakeAgent {
     async *ask(query, input, how = {}) {
       await answer('ask', [query.plugin, query.name, input, how.nodes], undefined);
       if (options.isSerf) throw new RpcError('UNSUPPORTED', 'the agent runs Serf');
-      for (const [from, output] of Object.entries(options.ask?.(query, input as never, how) ?? {})) {
+      for (const [from, output] of Object.entries(
+        options.ask?.(query, input as never, how) ?? {},
+      )) {
         if (how.nodes?.includes(from) === false) continue;
         const payload = output instanceof CallError ? encodeFailure(output) : encodeSuccess(output);
         yield { from, ...(await decodeReply(query, payload)) } as never;
       }
     },
-    tell: (query, input, how) => answer('tell', [query.plugin, query.name, input, how?.nodes], undefined),
+    tell: (query, input, how) =>
+      answer('tell', [query.plugin, query.name, input, how?.nodes], undefined),
     monitor: (level) => answer('monitor', [level], log),
     events: () => answer('events', [], events),
     close: () => {

@@ -2,12 +2,7 @@ import { join } from 'node:path';
 import type { HttpHost } from '@tserf/agent/http';
 import { downServices, downTag } from '@tserf/agent/plugin';
 import type { MemberEvent, QueryEvent, SerfMember, Tags, UserEvent } from '@tserf/core';
-import {
-  after,
-  joinHostPort,
-  type Timer,
-  within,
-} from '@tserf/core/internal';
+import { after, joinHostPort, type Timer, within } from '@tserf/core/internal';
 import type { Entry } from '../../api/schemas.js';
 import { entryId, TimelineFile } from './timeline-file.js';
 

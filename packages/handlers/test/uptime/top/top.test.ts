@@ -18,7 +18,11 @@ function figures(load: number, memory: number, disk: number) {
   return { uptime: 90_000, load: [load, 0, 0], cores: 2, memory: usage(memory), disk: usage(disk) };
 }
 
-const replies = { 'web-1': figures(0.5, 0.9, 0.1), 'web-2': figures(1.5, 0.2, 0.2), 'db-1': { load: 'high' } };
+const replies = {
+  'web-1': figures(0.5, 0.9, 0.1),
+  'web-2': figures(1.5, 0.2, 0.2),
+  'db-1': { load: 'high' },
+};
 
 const members = [
   fakeMember({ name: 'web-1', tags: { role: 'web' } }),
