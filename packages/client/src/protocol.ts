@@ -70,12 +70,6 @@ export const handlersQuery = '_serf_tserf_handlers';
 /** Asks an agent for its problems, or for its log if the payload is `log`. */
 export const nodeQuery = '_serf_tserf_node';
 
-/** Asks agents with the setting `operators` who may give them orders. They answer with an `OperatorsReport` as JSON. */
-export const operatorsQuery = '_serf_tserf_operators';
-
-/** Asks one such agent for its audit log, from `{"offset":BYTES}` on. It answers with an `AuditPage` as JSON. */
-export const auditQuery = '_serf_tserf_audit';
-
 /** Starts, reads or stops a command of `tserf exec` on one member. Without the plugin `exec`, the answer is empty. */
 export const execQuery = '_serf_tserf_exec';
 
@@ -92,6 +86,25 @@ export interface EventResult {
   readonly outcome: 'succeeded' | 'failed' | 'unhandled';
   /** Why it has failed. */
   readonly error?: string | undefined;
+}
+
+/** Parses a member's answer to `eventResultsQuery`. Undefined if it is not a list of results. */
+export function parseEventResults(json: string): readonly EventResult[] | undefined {
+  try {
+    const results: unknown = JSON.parse(json);
+    return Array.isArray(results) && results.every(isEventResult) ? results : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function isEventResult(value: unknown): value is EventResult {
+  const { handler, outcome, error = '' } = Object(value) as Readonly<Record<string, unknown>>;
+  return (
+    typeof handler === 'string' &&
+    (outcome === 'succeeded' || outcome === 'failed' || outcome === 'unhandled') &&
+    typeof error === 'string'
+  );
 }
 
 export const memberEventTypes = [

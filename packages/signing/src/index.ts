@@ -15,16 +15,19 @@ export { newTickets, ticketRefusal } from './commands/tickets.js';
 export { fingerprintOf, isSignedBy, readKey, readKeyLine, type SshKey } from './ssh/key.js';
 export { readSignature } from './ssh/signature.js';
 export { roleMistakes } from './trust/role-mistakes.js';
-export { parseTrust, readTrustFiles, type TrustFiles } from './trust/trust-files.js';
+export { isTrustFiles, parseTrust, readTrustFiles, type TrustFiles } from './trust/trust-files.js';
 export { checkKey, type Trust, type Verdict, verifyCommand } from './trust/verify-command.js';
 export {
   type AuditEntry,
   type AuditPage,
   type AuditRecord,
+  auditQuery,
   auditSubject,
+  parseAuditPage,
+  parseAuditRecord,
   recordedResource,
 } from './verifier/audit.js';
-export type { OperatorsHost, OperatorsReport } from './verifier/operators.js';
+export type { OperatorsHost } from './verifier/operators.js';
 export {
   type Expected,
   expiry,
@@ -32,3 +35,8 @@ export {
   Operators,
   type SigningPolicy,
 } from './verifier/operators.js';
+export {
+  type OperatorsReport,
+  operatorsQuery,
+  parseOperatorsReport,
+} from './verifier/operators-report.js';

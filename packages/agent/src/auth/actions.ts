@@ -3,12 +3,12 @@ import {
   eventResultsQuery,
   execQuery,
   handlersQuery,
-  operatorsQuery,
   parseWireName,
   readInputLimitBytes,
 } from '@tserf/client/protocol';
 import type { QueryOptions } from '@tserf/core';
 import { carriedEvent, onlyTserf } from '@tserf/core/internal';
+import { operatorsQuery } from '@tserf/signing';
 import type { Action, Rights } from './rights.js';
 
 /** Without a payload, these queries change nothing, start no script and return no secret. */

@@ -1,15 +1,14 @@
 import {
-  auditQuery,
   declaredQueryPrefix,
   encodeFailure,
   eventResultsQuery,
   execQuery,
   handlersQuery,
   nodeQuery,
-  operatorsQuery,
 } from '@tserf/client/protocol';
 import type { Payload } from '@tserf/core';
 import type { Operators } from '@tserf/signing';
+import { auditQuery, operatorsQuery } from '@tserf/signing';
 import type { OperatorConfig } from '../auth/operators/settings.js';
 import { scriptTokens } from '../auth/script-tokens.js';
 import type { Agent } from '../node/agent.js';

@@ -10,7 +10,6 @@ import type {
   Stats,
 } from '@tserf/client';
 import {
-  auditQuery,
   callBody,
   declaredQueryPrefix,
   execQuery,
@@ -30,7 +29,7 @@ import {
   type TagChanges,
 } from '@tserf/core';
 import { errorText, goQuote, printable, statsOf } from '@tserf/core/internal';
-import { unwrapPayload } from '@tserf/signing';
+import { auditQuery, unwrapPayload } from '@tserf/signing';
 import { Access } from '../auth/access.js';
 import { pluginAction, requestAction } from '../auth/actions.js';
 import type { Action } from '../auth/rights.js';

@@ -1,6 +1,5 @@
 import { DecodeError } from '@msgpack/msgpack';
 import {
-  auditQuery,
   bool,
   bytes,
   count,
@@ -20,6 +19,7 @@ import {
 import { type KeyReport, KeysError, type LogLevel } from '@tserf/core';
 import { freeBytes } from '@tserf/core/free-bytes';
 import { errorText, GoRegexError, printable, wireMember } from '@tserf/core/internal';
+import { auditQuery } from '@tserf/signing';
 import { maySee } from '../auth/actions.js';
 import type { Budget } from '../auth/budget.js';
 import type { Rights } from '../auth/rights.js';

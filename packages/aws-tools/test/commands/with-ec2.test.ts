@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { invokeCommand } from '@tserf/command/testing';
+import { invokeCommand, nonSnakeCaseKeys } from '@tserf/command/testing';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test, vi } from 'vitest';
 import { command as aws } from '../../src/commands/index.js';
 
@@ -47,6 +47,16 @@ test('does not terminate instances that tserf has not launched', async () => {
 
   expect(stderr).toContain('Error: the instance "web" was not made by tserf\n');
   expect(code).toBe(5);
+});
+
+test.each(['ls', 'show web'])('%s -format=json prints keys in snake_case', async (line) => {
+  const args = [...line.split(' '), '-format=json', `-endpoint-url=${url}`];
+
+  const instances = JSON.parse((await invokeCommand(aws, args)).stdout);
+
+  expect(instances).toMatchObject([{ id: 'i-1' }]);
+  // `Name` is the name of a tag.
+  expect(nonSnakeCaseKeys(instances)).toEqual(['0.tags.Name']);
 });
 
 test('ssh reads flags behind the instance, but not those of the program', async () => {

@@ -3,6 +3,7 @@ import type { CommandContext, RpcClient } from '@tserf/command';
 import {
   agentFlags,
   bool,
+  CommandError,
   defineCommand,
   type FlagTable,
   findTargets,
@@ -10,7 +11,6 @@ import {
   printFailure,
   printResult,
   printText,
-  readAnswer,
   showText,
   showValue,
   signFlags,
@@ -126,7 +126,7 @@ async function sendAndWait(
   context: EventContext,
 ): Promise<number> {
   const { name, payload } = event;
-  const { eventResultsQuery } = await import('@tserf/client/protocol');
+  const { eventResultsQuery, parseEventResults } = await import('@tserf/client/protocol');
   const { missing, filters } = await findTserf(client, context.flags.to);
   const reports = await client.query(eventResultsQuery, Buffer.from(name), {
     ...filters,
@@ -145,9 +145,11 @@ async function sendAndWait(
         if (missing.size === 0) allReady.abort();
         continue;
       }
-      const result = readAnswer(report, [
-        { handler: '', outcome: '', 'error?': '' },
-      ]) as EventResult[];
+      const result = parseEventResults(report.text);
+      if (result === undefined)
+        throw new CommandError(
+          `the result from '${from}' cannot be read (is another version of tserf running there?)`,
+        );
       results.set(from, result);
       printText(context, `${showValue(from)}: ${resultText(result)}`);
       busy.delete(from);

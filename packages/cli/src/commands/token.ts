@@ -67,7 +67,7 @@ const temporary = defineAgentCommand({
       permissions: rightsOf(permissions),
       ...(ttl !== undefined && { ttlMs: ttl }),
     });
-    return { text: made.token, json: made };
+    return { text: made.token, json: { token: made.token, permissions: made.permissions } };
   },
 });
 

@@ -1,6 +1,6 @@
 import { deflateSync, inflateSync } from 'node:zlib';
-import { CommandError, readLike } from '@tserf/command';
-import type { TrustFiles } from '@tserf/signing';
+import { CommandError } from '@tserf/command';
+import { isTrustFiles, type TrustFiles } from '@tserf/signing';
 
 /** All that a machine needs to become a member. */
 export interface Invitation {
@@ -19,13 +19,27 @@ export function encodeInvitation(invitation: Invitation): string {
 
 /** @throws {CommandError} */
 export function decodeInvitation(text: string): Invitation {
-  const sample = { name: '', key: '', join: [''], trust: { operators: '', 'revokedKeys?': '' } };
+  const incomplete = (options?: ErrorOptions) =>
+    new CommandError(
+      'standard input has no complete invitation ("tserf init" on a member prints the command with it)',
+      options,
+    );
+  let value: unknown;
   try {
     const json = inflateSync(Buffer.from(text, 'base64url'), { maxOutputLength: 2 ** 22 });
-    const invitation = readLike<Invitation>(json.toString(), sample);
-    if (invitation !== undefined) return invitation;
-  } catch {}
-  throw new CommandError(
-    'standard input has no complete invitation ("tserf init" on a member prints the command with it)',
+    value = JSON.parse(json.toString());
+  } catch (cause) {
+    throw incomplete({ cause });
+  }
+  if (!isInvitation(value)) throw incomplete();
+  return value;
+}
+
+function isInvitation(value: unknown): value is Invitation {
+  const { name, key, join, trust } = Object(value) as Readonly<Record<string, unknown>>;
+  return (
+    Array.isArray(join) &&
+    [name, key, ...join].every((each) => typeof each === 'string') &&
+    isTrustFiles(trust)
   );
 }

@@ -19,6 +19,7 @@ function signed(text: string) {
 }
 
 const good = {
+  node: 'web-1',
   time: '2020-01-01T00:00:00Z',
   action: 'deploy',
   resource: 'shop',

@@ -1,10 +1,11 @@
 import type { Received } from '@tserf/client';
-import { operatorsQuery } from '@tserf/client/protocol';
-import { errorText } from '@tserf/core/internal';
 import type { OperatorsReport } from '@tserf/signing';
+import { operatorsQuery, parseOperatorsReport } from '@tserf/signing';
 import type { RpcClient } from '../connection/rpc-client.js';
 import { sortedByName } from '../output/order.js';
-import { readAnswer } from '../rpc/plugin-answer.js';
+
+export const unreadableReport =
+  'the answer cannot be read (is another version of tserf running there?)';
 
 /** What a member says about its operators. With neither `report` nor `problem`, it does not have the setting. */
 export interface NodeReport {
@@ -12,9 +13,6 @@ export interface NodeReport {
   readonly report?: OperatorsReport;
   readonly problem?: string;
 }
-
-const files = { operators: '', 'revokedKeys?': '' };
-const sample = { cluster: '', signatures: '', files, 'texts?': files, 'problem?': '' };
 
 /** Asks all members that have not left. The result is sorted by name. */
 export async function askAllOperators(client: RpcClient): Promise<readonly NodeReport[]> {
@@ -30,10 +28,7 @@ export async function askAllOperators(client: RpcClient): Promise<readonly NodeR
     .map(({ name: node }) => ({ node, ...(answers.get(node) ?? { problem: 'no answer' }) }));
 }
 
-function read(answer: Received): Omit<NodeReport, 'node'> {
-  try {
-    return { report: readAnswer<OperatorsReport>(answer, sample) };
-  } catch (error) {
-    return { problem: errorText(error) };
-  }
+function read({ text }: Received): Omit<NodeReport, 'node'> {
+  const report = parseOperatorsReport(text);
+  return report === undefined ? { problem: unreadableReport } : { report };
 }

@@ -1,12 +1,13 @@
 import { randomBytes } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
-import { operatorsQuery } from '@tserf/client/protocol';
 import { errorText } from '@tserf/core/internal';
 import {
   checkKey,
   commandLifetimeMs,
   joinSignedText,
   type OperatorsReport,
+  operatorsQuery,
+  parseOperatorsReport,
   parseTrust,
   payloadHash,
   readKeyLine,
@@ -20,8 +21,8 @@ import {
 } from '@tserf/signing';
 import type { RpcClient } from '../connection/rpc-client.js';
 import { CommandError, printLine, showValue } from '../output/output.js';
-import { readAnswer } from '../rpc/plugin-answer.js';
 import { findIdentities, type Identity, signWith } from './identities.js';
+import { unreadableReport } from './operator-reports.js';
 import type { SignerContext } from './sign-flags.js';
 
 /** A command without the fields that all have. `atMs` is the present time by default. */
@@ -113,8 +114,12 @@ async function askOperators(client: RpcClient): Promise<OperatorsReport | undefi
   const { agent, signing } = await client.stats();
   if (signing === undefined) return undefined;
   const options = { filterNodes: [agent?.['name'] ?? ''], early: true, timeoutMs: 10_000 };
-  for await (const update of await client.query(operatorsQuery, undefined, options))
-    if (update.type === 'response') return readAnswer(update, { cluster: '' });
+  for await (const update of await client.query(operatorsQuery, undefined, options)) {
+    if (update.type !== 'response') continue;
+    const report = parseOperatorsReport(update.text);
+    if (report === undefined) throw new CommandError(unreadableReport);
+    return report;
+  }
   throw new CommandError('the agent did not say who its operators are');
 }
 

@@ -7,4 +7,5 @@ export {
   fakePayload,
 } from './fake-agent.js';
 export { type CommandOutput, type InvokeOptions, invokeCommand } from './invoke.js';
+export { nonSnakeCaseKeys } from './json-keys.js';
 export { type Recording, recordIo, type TerminalOptions } from './record-io.js';

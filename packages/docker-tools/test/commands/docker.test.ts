@@ -1,6 +1,6 @@
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { invokeCommand, recordIo } from '@tserf/command/testing';
+import { invokeCommand, nonSnakeCaseKeys, recordIo } from '@tserf/command/testing';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { command as docker } from '../../src/commands/index.js';
 
@@ -67,6 +67,18 @@ test('lists clusters', async () => {
     stderr: '',
   });
 });
+
+test.each(['cluster ls', 'cluster status lab', 'doctor', 'map', 'network ls'])(
+  '%s -format=json prints keys in snake_case',
+  async (line) => {
+    const env = { DOCKER_HOST: await fakeEngine() };
+
+    const { stdout } = await invokeCommand(docker, [...line.split(' '), '-format=json'], { env });
+
+    expect(JSON.parse(stdout)).not.toHaveProperty('error');
+    expect(nonSnakeCaseKeys(JSON.parse(stdout))).toEqual([]);
+  },
+);
 
 test('lists networks', async () => {
   const network = {
@@ -180,9 +192,13 @@ test('secrets do not go into a volume of others', async () => {
 test('published RPC needs a token', async () => {
   const env = { DOCKER_HOST: await fakeEngine() };
 
-  const { code, stderr } = await invokeCommand(docker, ['cluster', 'up', 'lab', '-publish=rpc'], {
-    env,
-  });
+  const { code, stderr } = await invokeCommand(
+    docker,
+    ['cluster', 'up', 'lab', 'serf', '-publish=rpc'],
+    {
+      env,
+    },
+  );
 
   expect(stderr).toContain('$TSERF_RPC_AUTH');
   expect(code).toBe(2);

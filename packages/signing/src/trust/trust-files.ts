@@ -9,6 +9,12 @@ export interface TrustFiles {
   readonly revokedKeys?: string | undefined;
 }
 
+/** Checks the shape of untrusted data. */
+export function isTrustFiles(value: unknown): value is TrustFiles {
+  const { operators, revokedKeys = '' } = Object(value) as Readonly<Record<string, unknown>>;
+  return typeof operators === 'string' && typeof revokedKeys === 'string';
+}
+
 /** @throws {Error} when a file cannot be read, or when all users may change it */
 export async function readTrustFiles({ operators, revokedKeys }: TrustFiles): Promise<TrustFiles> {
   return {

@@ -1,5 +1,8 @@
 import type { Subject } from '../commands/signed-command.js';
 import type { Verdict } from '../trust/verify-command.js';
+import { isOptionalNumber, isOptionalString, isString, parseObject } from './json.js';
+
+const results = ['accepted', 'refused', 'tolerated', 'succeeded', 'failed'] as const;
 
 /** A line of the audit log. */
 export interface AuditRecord extends Subject, Pick<Verdict, 'signer' | 'key'> {
@@ -10,13 +13,26 @@ export interface AuditRecord extends Subject, Pick<Verdict, 'signer' | 'key'> {
    * Before anything is done: `accepted`, `refused`, or `tolerated` where `signatures: require` would refuse. Afterwards: `succeeded` or
    * `failed`.
    */
-  readonly result: 'accepted' | 'refused' | 'tolerated' | 'succeeded' | 'failed';
+  readonly result: (typeof results)[number];
   readonly reason?: string | undefined;
   /** The exact text that was signed, and its signature in base64. They are shortened if no operator has signed them. */
   readonly command: string;
   readonly signature: string;
   /** How many refusals were left out before this record, because there were too many. */
   readonly skipped?: number | undefined;
+}
+
+/** Parses a line of an audit log, which may contain anything. Undefined if it is not a record. */
+export function parseAuditRecord(line: string): AuditRecord | undefined {
+  const record = parseObject(line);
+  if (record === undefined) return undefined;
+  const { time, node, action, resource, command, signature, signer, key, reason } = record;
+  const isValid =
+    [time, node, action, resource, command, signature].every(isString) &&
+    [signer, key, reason].every(isOptionalString) &&
+    isOptionalNumber(record['skipped']) &&
+    results.some((result) => result === record['result']);
+  return isValid ? (record as unknown as AuditRecord) : undefined;
 }
 
 /** What happened to the signed command `text`. */
@@ -30,13 +46,23 @@ export type AuditEntry = Omit<
 /** The `resource` of a record. The command has all of a long one. */
 export const recordedResource = (resource: string): string => resource.slice(0, 500);
 
+/** Asks one agent for its audit log, from `{"offset":BYTES}` on. It answers with an `AuditPage` as JSON. */
+export const auditQuery = '_serf_tserf_audit';
+
 /** The answer of a node to `auditQuery`. */
 export interface AuditPage {
   /** The next bytes of the audit log, in base64. Empty at its end. */
   readonly bytes: string;
   /** Changes when the log is rotated. */
-  readonly inode?: number;
-  readonly problem?: string;
+  readonly inode?: number | undefined;
+  readonly problem?: string | undefined;
+}
+
+/** Parses a member's answer. Undefined if it is not a page. */
+export function parseAuditPage(json: string): AuditPage | undefined {
+  const { bytes, inode, problem } = parseObject(json) ?? {};
+  const isValid = isString(bytes) && isOptionalNumber(inode) && isOptionalString(problem);
+  return isValid ? { bytes, inode, problem } : undefined;
 }
 
 /** The command to read the log. It needs a signature, because the log contains the commands of `exec`. */

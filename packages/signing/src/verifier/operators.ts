@@ -21,13 +21,6 @@ export interface SigningPolicy {
   readonly files: TrustFiles;
 }
 
-/** The answer of a node to `operatorsQuery`. */
-export interface OperatorsReport extends SigningPolicy {
-  /** The contents of the files, or why they cannot be read. */
-  readonly texts?: TrustFiles;
-  readonly problem?: string;
-}
-
 /** What the caller knows about a command, and what the signed text must therefore say. */
 export interface Expected extends Subject {
   /** Checks the further fields of a command whose signature is valid. Returns the reason to refuse it. */

@@ -1,9 +1,10 @@
 import { join, resolve } from 'node:path';
-import { auditQuery, operatorsQuery } from '@tserf/client/protocol';
 import { errorText } from '@tserf/core/internal';
 import {
+  auditQuery,
   Operators,
   type OperatorsReport,
+  operatorsQuery,
   readTrustFiles,
   type SigningPolicy,
 } from '@tserf/signing';

@@ -1,6 +1,11 @@
 import { systemErrorText } from '@tserf/agent/plugin';
-import { readLike } from '@tserf/command';
-import { type AuditRecord, recordedResource, type Trust, verifyCommand } from '@tserf/signing';
+import {
+  type AuditRecord,
+  parseAuditRecord,
+  recordedResource,
+  type Trust,
+  verifyCommand,
+} from '@tserf/signing';
 
 /** What records are compared with. Nothing of it comes from a member. */
 export interface Rules {
@@ -39,7 +44,7 @@ export async function checkLog(
     for await (const text of linesOf(chunks)) {
       line += 1;
       if (text === '') continue;
-      const record = readLike<AuditRecord>(text, sample);
+      const record = parseAuditRecord(text);
       if (record !== undefined && Date.parse(record.time) < rules.sinceMs) continue;
       const problem = record ? problemOf(record, rules) : 'the line is no audit record';
       report[problem ? 'invalid' : record?.result === 'refused' ? 'refused' : 'valid'] += 1;
@@ -62,18 +67,6 @@ async function* linesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<strin
   }
   yield rest;
 }
-
-const sample = {
-  time: '',
-  action: '',
-  resource: '',
-  result: '',
-  command: '',
-  signature: '',
-  'signer?': '',
-  'key?': '',
-  'reason?': '',
-};
 
 function problemOf(record: AuditRecord, { trust, cluster }: Rules): string | undefined {
   const isRefused = record.result === 'refused';

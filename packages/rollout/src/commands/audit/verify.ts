@@ -1,7 +1,6 @@
 import { createReadStream } from 'node:fs';
 import { join } from 'node:path';
 import { errorText } from '@tserf/agent/plugin';
-import { auditQuery } from '@tserf/client/protocol';
 import type { Outcome, Result } from '@tserf/command';
 import {
   type AgentContext,
@@ -12,7 +11,6 @@ import {
   formatTable,
   type NodeReport,
   nodeAsker,
-  readAnswer,
   showValue,
   signCommand,
   toJson,
@@ -20,8 +18,10 @@ import {
 } from '@tserf/command';
 import {
   type AuditPage,
+  auditQuery,
   auditSubject,
   newTickets,
+  parseAuditPage,
   parseTrust,
   readTrustFiles,
 } from '@tserf/signing';
@@ -72,7 +72,9 @@ async function* pagesOf({ node, problem }: NodeReport, ask: AskNode): AsyncGener
   for (let offset = 0, count = 0; count < pageLimit; count += 1) {
     const answer = (await ask(node, { offset })) ?? (await ask(node, { offset }));
     if (answer === undefined) throw new Error('no answer');
-    const page = readAnswer<AuditPage>(answer, { bytes: '', 'inode?': 0, 'problem?': '' });
+    const page = parseAuditPage(answer.text);
+    if (page === undefined)
+      throw new Error('the answer cannot be read (is another version of tserf running there?)');
     if (page.problem !== undefined) throw new Error(page.problem);
     first ??= page;
     if (page.inode !== first.inode) throw new Error('the log was rotated meanwhile (try again)');

@@ -1,0 +1,103 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type Agent, handlerConfig, startAgent } from '@tserf/agent';
+import type { CommandEntry } from '@tserf/command';
+import { nonSnakeCaseKeys } from '@tserf/command/testing';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { TestKey } from '../../signing/test/keys.js';
+import { listCommands } from '../src/index.js';
+import { run } from './support/terminal.js';
+
+const home = mkdtempSync(join(tmpdir(), 'tserf-json-'));
+const key = TestKey.make(home, 'ada');
+const operators = join(home, 'operators');
+let agent: Agent;
+
+beforeAll(async () => {
+  writeFileSync(operators, `ada namespaces="*@tserf" ${key.line}`, { mode: 0o600 });
+  agent = await startAgent({
+    node: 'one',
+    profile: 'local',
+    bind: { host: '127.0.0.1', port: 0 },
+    rpcAddr: '127.0.0.1:0',
+    dataDir: join(home, 'data'),
+    operators,
+    trustDomain: 'test',
+    handlers: [handlerConfig({ name: 'uptime', use: '@tserf/handlers/uptime' })],
+  });
+});
+afterAll(async () => {
+  await agent.shutdown();
+  rmSync(home, { recursive: true });
+});
+
+/** In this order, because the last one stops the agent. */
+const lines = [
+  'config show',
+  'event -wait greet now',
+  'event -to=name=one greet now',
+  'event greet now',
+  'force-leave nobody',
+  'handlers',
+  'handlers -all',
+  'members',
+  'operators',
+  'reachability -early',
+  'rtt one',
+  'simulate -nodes=3 -events=1 -kill=1',
+  'tags -set=role=web',
+  'token new ci -permissions=read',
+  'token temporary',
+  'top',
+  'uptime',
+  'version',
+  'leave',
+];
+
+/** Serf defines the output of these. */
+const asInSerf = ['info', 'query'];
+
+/** These need more than one plain agent, and are left to their own tests. */
+const testedElsewhere =
+  /^(aws|docker|deploy|push|history|exec|notify|dashboard|init|join|keys|monitor)\b/;
+
+test.each(lines)('tserf %s -format=json prints keys in snake_case', async (line) => {
+  const env = { TSERF_RPC_ADDR: `${agent.rpcAddress.host}:${agent.rpcAddress.port}` };
+
+  const { stdout, stderr } = await run([...line.split(' '), '-format=json'], { env });
+
+  // `event -wait` adds a line after the document when no handler took the event.
+  const document = stdout.replace(/\nError: .*\n$/, '');
+  expect(document, stderr).toMatch(/^[[{]/);
+  expect(nonSnakeCaseKeys(JSON.parse(document))).toEqual([]);
+});
+
+test('every command with -format is covered', async () => {
+  const builtIn = listCommands().filter(({ name }) => readme.includes(`\`${name}\``));
+  const names = await withFormatFlag(builtIn);
+
+  const isCovered = (name: string) =>
+    asInSerf.includes(name) ||
+    testedElsewhere.test(name) ||
+    lines.some((line) => line.startsWith(name));
+  expect(names).toContain('token new');
+  expect(names.filter((name) => !isCovered(name))).toEqual([]);
+});
+
+test('a key in camelCase is found at any depth', () => {
+  expect(nonSnakeCaseKeys({ for_ms: 1, nodes: [{ beganMs: 2 }] })).toEqual(['nodes.0.beganMs']);
+});
+
+/** The examples in this workspace add commands that are not built in. */
+const readme = readFileSync(new URL('../README.md', import.meta.url), 'utf8');
+
+async function withFormatFlag(entries: readonly CommandEntry[]): Promise<string[]> {
+  const names: string[] = [];
+  for (const { name, load } of entries) {
+    const { flags, commands = [] } = await load();
+    if ('format' in flags) names.push(name);
+    names.push(...(await withFormatFlag(commands)).map((word) => `${name} ${word}`));
+  }
+  return names;
+}

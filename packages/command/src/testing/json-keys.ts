@@ -1,0 +1,14 @@
+/**
+ * The paths of the keys in a JSON document that are not in snake_case, such as `nodes.0.beganMs`. tserf's commands print none.
+ * Keys that are data, such as the names of tags, are checked too: choose test data in snake_case.
+ *
+ * @example
+ * assert.deepEqual(nonSnakeCaseKeys(JSON.parse(stdout)), []);
+ */
+export function nonSnakeCaseKeys(value: unknown): string[] {
+  if (typeof value !== 'object' || value === null) return [];
+  return Object.entries(value).flatMap(([key, item]) => [
+    ...(/^[a-z0-9]+(_[a-z0-9]+)*$/.test(key) ? [] : [key]),
+    ...nonSnakeCaseKeys(item).map((path) => `${key}.${path}`),
+  ]);
+}

@@ -1,0 +1,40 @@
+import { expect, test } from 'vitest';
+import { parseAuditPage, parseAuditRecord, parseOperatorsReport } from '../src/index.js';
+
+const report = {
+  cluster: 'prod',
+  signatures: 'require',
+  files: { operators: '/etc/operators', revokedKeys: '/etc/revoked' },
+  texts: { operators: '' },
+  problem: 'none',
+};
+const record = {
+  time: '2026-01-01T00:00:00Z',
+  node: 'web-1',
+  action: 'backup',
+  resource: 'db',
+  result: 'accepted',
+  command: '{}',
+  signature: 'AA==',
+  signer: 'ada',
+  key: 'SHA256:a',
+  reason: 'none',
+  skipped: 1,
+};
+const page = { bytes: 'AA==', inode: 7, problem: 'none' };
+
+test.each([
+  ['an operators report', parseOperatorsReport, report],
+  ['an audit record', parseAuditRecord, record],
+  ['an audit page', parseAuditPage, page],
+])('%s is accepted only if every field has its type', (_, parse, valid) => {
+  expect(parse(JSON.stringify(valid))).toEqual(valid);
+  for (const field of Object.keys(valid))
+    for (const wrong of [null, [], {}, true])
+      expect(parse(JSON.stringify({ ...valid, [field]: wrong })), field).toBeUndefined();
+  for (const text of ['', '{', 'null', '[]', '{}', '7']) expect(parse(text)).toBeUndefined();
+});
+
+test('an audit record with an unknown result is not a record', () => {
+  expect(parseAuditRecord(JSON.stringify({ ...record, result: 'fine' }))).toBeUndefined();
+});
