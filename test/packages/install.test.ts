@@ -1,17 +1,10 @@
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { Agent, tserf } from '../harness/agents.ts';
+import { pack, published, withDependencies } from '../harness/pack.ts';
 import { freePort } from '../harness/ports.ts';
 import { endAll, type Finished, run } from '../harness/processes.ts';
 
@@ -19,17 +12,6 @@ import { endAll, type Finished, run } from '../harness/processes.ts';
 
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 const tool = (path: string) => join(root, 'node_modules', ...path.split('/'));
-
-interface Published {
-  readonly folder: string;
-  readonly name: string;
-  readonly dependencies: readonly string[];
-}
-
-const published: Published[] = readdirSync(join(root, 'packages')).map((folder) => {
-  const manifest = JSON.parse(readFileSync(join(root, 'packages', folder, 'package.json'), 'utf8'));
-  return { folder, name: manifest.name, dependencies: Object.keys(manifest.dependencies ?? {}) };
-});
 
 /** Strict settings, which also check the type declarations of the packages. */
 const compilerOptions = {
@@ -43,29 +25,18 @@ const compilerOptions = {
 };
 
 let workshop = '';
-const tarballs = new Map<string, string>();
+let tarballs = new Map<string, string>();
 
 beforeAll(async () => {
   workshop = mkdtempSync(join(tmpdir(), 'tserf-packages-'));
-  for (const { folder, name } of published) {
-    const packed = await run('npm', [
-      'pack',
-      join(root, 'packages', folder),
-      '--json',
-      '--silent',
-      `--pack-destination=${workshop}`,
-    ]);
-    expect(packed.code, packed.stderr).toBe(0);
-    const answer = JSON.parse(packed.stdout);
-    const [entry] = Array.isArray(answer) ? answer : Object.values(answer);
-    tarballs.set(name, join(workshop, entry.filename));
-  }
+  const dirs = published.map(({ dir }) => join(root, 'packages', dir));
+  tarballs = await pack(dirs, workshop);
 }, 120_000);
 
 afterAll(() => rmSync(workshop, { recursive: true, force: true }));
 afterEach(endAll);
 
-describe.each(published)('$name', ({ folder, name }) => {
+describe.each(published)('$name', ({ dir, name }) => {
   test('passes publint and attw', async () => {
     const tarball = tarballs.get(name) as string;
 
@@ -83,7 +54,7 @@ describe.each(published)('$name', ({ folder, name }) => {
   test('installs into an empty folder, where the first example of its README runs', async () => {
     const home = await install(name);
 
-    const example = firstExample(readFileSync(join(root, 'packages', folder, 'README.md'), 'utf8'));
+    const example = firstExample(readFileSync(join(root, 'packages', dir, 'README.md'), 'utf8'));
     // The client's example needs an agent at the default address.
     const agent =
       name === '@tserf/client'
@@ -157,21 +128,10 @@ async function install(name: string): Promise<string> {
     '--no-audit',
     '--no-fund',
     `--prefix=${home}`,
-    ...withDependencies(name).map((each) => tarballs.get(each) as string),
+    ...withDependencies(name).map((each) => tarballs.get(each.name) as string),
   ]);
   expect(installed.code, installed.stdout + installed.stderr).toBe(0);
   return home;
-}
-
-/** The package and the workspace packages that it depends on: the registry may not have these versions yet. */
-function withDependencies(name: string): string[] {
-  const all = new Set([name]);
-  for (const each of all) {
-    const found = published.find((candidate) => candidate.name === each);
-    for (const dependency of found?.dependencies ?? [])
-      if (tarballs.has(dependency)) all.add(dependency);
-  }
-  return [...all];
 }
 
 function firstExample(readme: string): { language: string; code: string } {

@@ -48,7 +48,8 @@ test("an agent without a configuration file doesn't load zod", async () => {
 // Without a compile cache, each megabyte delays the RPC port by a tenth of a second, and scripts call an agent at once.
 test.each([
   ['the agent opens its RPC port before Node.js has read the rest of its code', 'run.js'],
-  ['a job thread reads little of the agent', 'job.js'],
+  ['a job thread reads little of the agent', 'job-thread.js'],
+  ['the helpers for jobs load little of the agent', 'job.js'],
 ])('%s', (_, entry) => {
   const files = new Set([entry]);
   let code = '';

@@ -6,6 +6,7 @@ import { errorCode, nearestWord, within } from '@tserf/core/internal';
 import { resolve as resolveModule } from 'import-meta-resolve';
 import type { z } from 'zod';
 import { kindOf, typeText } from '../config/issue-text.js';
+import { shareInstallation } from '../system/installation.js';
 import type { HandlerDefinition } from './define-handler.js';
 import { definitionProblem, type PluginShape } from './plugin-shape.js';
 import { forbidExit } from './process-guard.js';
@@ -132,6 +133,7 @@ const typeScriptRemedies: Readonly<Record<string, string>> = {
 export async function importDefault(use: string, url: string): Promise<unknown> {
   let module: { readonly default?: unknown } | undefined;
   try {
+    await shareInstallation(url);
     module = await within(loadLimitMs, import(url), undefined);
   } catch (cause) {
     const reason = `${reasonOf(cause)}${placeOf(cause, url)}`;

@@ -36,6 +36,8 @@ export function loadThirdParty(declaration: Declaration): Promise<Command> {
     const url = import.meta.resolve(specifier);
     const file = realpathSync(fileURLToPath(url));
     if (!file.startsWith(owner.dir + sep)) throw new Error(`${file} is outside of ${owner.dir}`);
+    const { shareInstallation } = await import('@tserf/agent/installation');
+    await shareInstallation(url);
     return import(url);
   });
 }

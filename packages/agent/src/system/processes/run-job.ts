@@ -1,5 +1,6 @@
 import { formatGoDuration, isTimeout, withSignal } from '@tserf/core/internal';
 import type { Piscina } from 'piscina';
+import type { JobTask } from './job-thread.js';
 
 export interface JobOptions {
   /** When aborted, the thread of the job is ended. Pass the `signal` of the plugin's context. */
@@ -24,7 +25,8 @@ let idle: NodeJS.Timeout | undefined;
 
 /**
  * Runs a function of a module in another thread, so that a long computation does not block the agent. All plugins share a few threads.
- * Input and result are cloned, and of an error only the message is left.
+ * Input and result are cloned, and of an error only the message is left. Each thread loads its own copy of what the module imports, so
+ * prefer `@tserf/agent/job` to `@tserf/agent/plugin` there.
  *
  * ```ts
  * import type { compress } from './compress.js';
@@ -49,7 +51,8 @@ export async function runJob<Job extends (input: never) => unknown = (input: unk
       const threads = await opening;
       // Piscina replaces the thread of an aborted job only up to the minimum. With a lower one, waiting jobs could wait for ever.
       threads.options.minThreads = Math.min(openJobs, maxThreads);
-      return await threads.run(input, { filename: module.href, name, signal: limited });
+      const task: JobTask = { url: module.href, name, input };
+      return await threads.run(task, { signal: limited });
     } catch (error) {
       if (isTimeout(limited)) throw new Error(`timed out after ${formatGoDuration(timeoutMs)}`);
       signal.throwIfAborted();
@@ -65,6 +68,8 @@ async function openPool(): Promise<Piscina> {
   // Loaded on first use: most agents have no such jobs.
   const { Piscina } = await import('piscina');
   const opened = new Piscina({
+    filename: new URL('./job-thread.js', import.meta.url).href,
+    name: 'run',
     // Each thread needs 10 MB, so the second one starts with a second job.
     minThreads: 1,
     maxThreads,

@@ -1,0 +1,145 @@
+// A plugin must use the tserf packages of the process that loads it. It may have none of its own (a lone file, or a package with
+// optional peer dependencies), and a copy of its own would waste memory and have other classes and state than the agent's.
+import { existsSync, lstatSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
+import nodeModule, { type ResolveHookContext } from 'node:module';
+import { dirname, join } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+
+/** A package needs another version of a tserf package than the one that is running. */
+export class IncompatibleVersionError extends Error {
+  override readonly name = 'IncompatibleVersionError';
+  readonly code = 'INCOMPATIBLE_VERSION';
+}
+
+/** A package of the running installation. */
+interface Installed {
+  readonly name: string;
+  readonly version: string;
+  /** Without symbolic links. */
+  readonly dir: string;
+}
+
+let installed: readonly Installed[] | undefined;
+let hasHook = false;
+
+/**
+ * Prepares this thread for importing third-party code: from now on, its imports of `@tserf/…` packages lead to the running installation.
+ * Packages that the installation lacks are resolved as usual. Call it before `import(url)`.
+ *
+ * @param url The `file:` URL of an ES module.
+ * @throws {IncompatibleVersionError} If the module's package.json excludes the version of an installed tserf package.
+ */
+export async function shareInstallation(url: string): Promise<void> {
+  installed ??= findInstalled();
+  const dir = dirname(realpathSync(fileURLToPath(url)));
+  await checkVersions(dir, installed);
+  if (hasHook || installed.every((each) => findPackage(dir, each.name) === each.dir)) return;
+  registerHook(installed);
+  hasHook = true;
+}
+
+/**
+ * The agent's package and the tserf packages in the same directory. Node.js would also search all directories above that one, where
+ * other users may be able to create a `node_modules`.
+ */
+function findInstalled(): readonly Installed[] {
+  const agentDir = packageDirOf(dirname(fileURLToPath(import.meta.url)));
+  // An application may have bundled the agent.
+  if (agentDir === undefined || readManifest(agentDir).name !== '@tserf/agent') return [];
+  const scope = dirname(agentDir);
+  const owner = statSync(agentDir).uid;
+  return readdirSync(scope).flatMap((entry) => {
+    const dir = join(scope, entry);
+    // A linked package can be in a directory that others write to, such as /tmp.
+    if (!existsSync(join(dir, 'package.json')) || lstatSync(dir).uid !== owner) return [];
+    const { name, version } = readManifest(dir);
+    if (typeof name !== 'string' || !name.startsWith('@tserf/')) return [];
+    return { name, version: String(version), dir: realpathSync(dir) };
+  });
+}
+
+async function checkVersions(dir: string, packages: readonly Installed[]): Promise<void> {
+  const packageDir = packageDirOf(dir);
+  if (packageDir === undefined) return;
+  const { dependencies, peerDependencies } = readManifest(packageDir);
+  const ranges = { ...dependencies, ...peerDependencies };
+  for (const { name, version } of packages) {
+    const given = ranges[name];
+    if (typeof given !== 'string' || given === version) continue;
+    const { validRange, satisfies } = (await import('semver')).default;
+    // A path or a URL says nothing about versions.
+    if (validRange(given) === null || satisfies(version, given, { includePrerelease: true }))
+      continue;
+    throw new IncompatibleVersionError(
+      `it needs ${name} ${given}, but this tserf has ${version} (see ${join(packageDir, 'package.json')}; install versions of the two that match)`,
+    );
+  }
+}
+
+type Resolve = (specifier: string, context: ResolveHookContext) => unknown;
+
+/** Not in the types of the oldest supported Node.js. */
+type WithRegisterHooks = typeof nodeModule & {
+  readonly registerHooks?: (hooks: {
+    resolve(specifier: string, context: ResolveHookContext, next: Resolve): unknown;
+  }) => void;
+};
+
+/** Resolves each package as if it imported itself by name, which applies its `exports` and searches no directory. */
+function registerHook(packages: readonly Installed[]): void {
+  const parents = packages.map(({ name, dir }) => {
+    return [name, pathToFileURL(join(dir, 'package.json')).href] as const;
+  });
+  const { registerHooks } = nodeModule as WithRegisterHooks;
+  if (registerHooks !== undefined) {
+    const parentOf = new Map<string, string>(parents);
+    registerHooks({
+      resolve(specifier, context, next) {
+        const parentURL = parentOf.get(specifier.split('/', 2).join('/')) ?? context.parentURL;
+        return next(specifier, { ...context, parentURL });
+      },
+    });
+    return;
+  }
+  // Before Node.js 22.15, hooks are a module that runs in an extra thread.
+  const source = `
+    const parentOf = new Map(${JSON.stringify(parents)});
+    export function resolve(specifier, context, next) {
+      const parentURL = parentOf.get(specifier.split('/', 2).join('/')) ?? context.parentURL;
+      return next(specifier, { ...context, parentURL });
+    }`;
+  nodeModule.register(`data:text/javascript,${encodeURIComponent(source)}`);
+}
+
+/** The directory that an import of `name` from `dir` leads to without the hook. */
+function findPackage(dir: string, name: string): string | undefined {
+  const found = withAncestors(dir)
+    .map((each) => join(each, 'node_modules', name))
+    .find((candidate) => existsSync(candidate));
+  return found === undefined ? undefined : realpathSync(found);
+}
+
+function packageDirOf(dir: string): string | undefined {
+  return withAncestors(dir).find((each) => existsSync(join(each, 'package.json')));
+}
+
+function withAncestors(dir: string): readonly string[] {
+  const parent = dirname(dir);
+  return parent === dir ? [dir] : [dir, ...withAncestors(parent)];
+}
+
+interface Manifest {
+  readonly name?: unknown;
+  readonly version?: unknown;
+  readonly dependencies?: Readonly<Record<string, unknown>>;
+  readonly peerDependencies?: Readonly<Record<string, unknown>>;
+}
+
+function readManifest(dir: string): Manifest {
+  try {
+    return Object(JSON.parse(readFileSync(join(dir, 'package.json'), 'utf8').trim()));
+  } catch {
+    // Node.js reports an invalid package.json itself if an import depends on it.
+    return {};
+  }
+}

@@ -1,0 +1,42 @@
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { root } from '../../tools/setup.mjs';
+import { run } from './processes.ts';
+
+export interface Published {
+  /** In `packages/`. */
+  readonly dir: string;
+  readonly name: string;
+  readonly dependencies: readonly string[];
+}
+
+export const published: readonly Published[] = readdirSync(join(root, 'packages')).map((dir) => {
+  const manifest = JSON.parse(readFileSync(join(root, 'packages', dir, 'package.json'), 'utf8'));
+  return { dir, name: manifest.name, dependencies: Object.keys(manifest.dependencies ?? {}) };
+});
+
+/** A package and the workspace packages that it depends on: the registry may not have these versions yet. */
+export function withDependencies(name: string): Published[] {
+  const all = new Set(published.filter((each) => each.name === name));
+  for (const { dependencies } of all)
+    for (const each of published) if (dependencies.includes(each.name)) all.add(each);
+  return [...all];
+}
+
+/** Runs npm, and resolves to its output. Rejects if it fails. */
+export async function npm(...args: readonly string[]): Promise<string> {
+  const { code, stdout, stderr } = await run('npm', [...args, '--no-audit', '--no-fund']);
+  if (code !== 0) throw new Error(`npm ${args.join(' ')} failed:\n${stdout}${stderr}`);
+  return stdout;
+}
+
+/** Packs the packages in `dirs` into `destination`. Resolves to the paths of the tarballs, by the names of the packages. */
+export async function pack(
+  dirs: readonly string[],
+  destination: string,
+): Promise<Map<string, string>> {
+  const output = await npm('pack', ...dirs, '--json', `--pack-destination=${destination}`);
+  // An array or an object, depending on the version of npm.
+  const entries = Object.values<{ name: string; filename: string }>(JSON.parse(output));
+  return new Map(entries.map(({ name, filename }) => [name, join(destination, filename)]));
+}
