@@ -6,3 +6,4 @@
 export type { Action as Permission } from './auth/rights.js';
 export type { HttpApp, HttpClient, HttpExchange, HttpHost, StartHttpApp } from './http/app.js';
 export { closed, HttpError, sendJson } from './http/exchange.js';
+export { downServices, downTag } from './node/tags/down-tag.js';

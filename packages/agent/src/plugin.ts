@@ -43,6 +43,13 @@ export {
 export { z } from 'zod';
 export { duration } from './config/duration-schema.js';
 export {
+  handlerSummariesQuery,
+  handlerSummarySchema,
+  logQuery,
+  type NodeReport,
+  nodeReportQuery,
+} from './handlers/report-protocol.js';
+export {
   type Check,
   type CheckResult,
   checkSchema,

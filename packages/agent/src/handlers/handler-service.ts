@@ -12,8 +12,9 @@ import { auditQuery, operatorsQuery } from '@tserf/signing';
 import type { OperatorConfig } from '../auth/operators/settings.js';
 import { scriptTokens } from '../auth/script-tokens.js';
 import type { Agent } from '../node/agent.js';
+import { agentPlugin } from '../node/declared-queries.js';
 import type { Service } from '../node/service.js';
-import { agentProtocol, agentTarget, answerQuery } from '../plugins/answer-query.js';
+import { answerQuery, type QueryTarget } from '../plugins/answer-query.js';
 import { dataFolder } from '../system/data-dir.js';
 import { Handlers } from './handlers.js';
 import { answerNodeQueries } from './node-report.js';
@@ -46,11 +47,19 @@ export async function startHandlers(
     ran: (handler, ms) => agent.telemetry.metrics.add('agent.invoke', ms, handler),
   });
   agent.onQuery(eventResultsQuery, (query) => handlers.results.answer(query));
-  const own = agentTarget(() => handlers.services(), agent.timeline);
+  const startedAtMs = Date.now();
+  let own: Promise<QueryTarget> | undefined;
+  // Loaded by the first query, because its schemas need zod.
+  const ownTarget = () => {
+    own ??= import('./agent-queries.js').then(({ agentTarget }) =>
+      agentTarget(agent, handlers, startedAtMs),
+    );
+    return own;
+  };
   // Not awaited: each plugin has its own bounds, and a busy one must not use up those of this responder.
   agent.onQuery(declaredQueryPrefix, (query) => {
     void answerQuery(query, (plugin) =>
-      plugin === agentProtocol.plugin ? own : handlers.queryTarget(plugin, query),
+      plugin === agentPlugin ? ownTarget() : handlers.queryTarget(plugin, query),
     );
     return undefined;
   });

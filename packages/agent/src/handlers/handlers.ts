@@ -4,6 +4,7 @@ import type { ClusterEvent, Payload, QueryEvent } from '@tserf/core';
 import { memberMismatch, printable, within } from '@tserf/core/internal';
 import type { ServiceStatus } from '../health/protocol.js';
 import {
+  type EventPattern,
   eventText,
   isPluginQuery,
   matchesEvent,
@@ -46,6 +47,7 @@ interface Handler extends Runner {
   readonly isSigned: boolean;
   /** The names of the queries between the members with this plugin. */
   readonly pluginQueries: readonly string[];
+  readonly patterns: readonly EventPattern[];
   isFor(event: ClusterEvent): boolean;
   /** Why the handler does not run on this node: `where` does not select it. */
   mismatch(): string | undefined;
@@ -154,6 +156,7 @@ export class Handlers {
         isSigned: handler.signed,
         pluginQueries: patterns.filter(isPluginQuery).map(({ name }) => name),
         mismatch,
+        patterns,
         isFor: (event) =>
           patterns.some((pattern) => matchesEvent(pattern, event)) &&
           (!runner.plugin || missingFunction(runner.plugin.shape, event.type) === undefined) &&
@@ -279,6 +282,17 @@ export class Handlers {
         script,
       ]),
     );
+  }
+
+  /** The names of the Serf queries that the active handlers listen for. */
+  queryNames(): string[] {
+    const active = this.#handlers.filter(({ mismatch }) => mismatch() === undefined);
+    const patterns = [
+      ...this.#ordered.handlers.map(({ pattern }) => pattern),
+      ...active.flatMap(({ patterns }) => patterns),
+    ];
+    const names = patterns.flatMap(({ event, name }) => (event === 'query' && name ? name : []));
+    return [...new Set(names)].filter((name) => !name.startsWith('_serf_'));
   }
 
   states(): HandlerRecord[] {

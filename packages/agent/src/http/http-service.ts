@@ -10,7 +10,6 @@ import {
   splitHostPort,
   systemErrorText,
 } from '@tserf/core/internal';
-import { logOf } from '../handlers/node-report.js';
 import type { Agent } from '../node/agent.js';
 import type { Service } from '../node/service.js';
 import { dataFolder } from '../system/data-dir.js';
@@ -95,7 +94,7 @@ function hostOf(agent: Agent): HttpHost {
     },
     leaving: agent.leaving,
     log: agent.log,
-    recentLog: () => logOf(agent),
+    recentLog: () => agent.logs.recentLines(),
     members: () => agent.members(),
     coordinate: (node) => agent.coordinate(node),
     subscribe: (listener) => agent.subscribe(listener),

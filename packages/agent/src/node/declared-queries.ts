@@ -3,6 +3,9 @@ import { askerOver } from '@tserf/client/protocol';
 import type { Query, QueryOptions } from '@tserf/core';
 import { onlyTserf } from '@tserf/core/internal';
 
+/** Addresses the queries that every agent answers itself. No plugin may have this name. */
+export const agentPlugin = 'tserf';
+
 /** `ask` and `tell`, on top of a function that sends Serf queries. */
 export function askerOf(
   send: (name: string, payload: Uint8Array, options: QueryOptions) => Promise<Query>,

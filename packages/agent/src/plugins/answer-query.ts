@@ -1,18 +1,13 @@
-import { defineProtocol } from '@tserf/client';
 import { decodeQuery, encodeFailure, parseWireName } from '@tserf/client/protocol';
 import type { QueryEvent } from '@tserf/core';
 import { freeBytes } from '@tserf/core/free-bytes';
-import { type ServiceStatus, serviceLimit, servicesQuery } from '../health/protocol.js';
-import { type Timeline, timelineQuery } from '../node/timeline.js';
 import {
   type CallShape,
-  dispatcher,
   failure,
   findCall,
   type IncomingCall,
   type Outcome,
   type ProtocolShape,
-  protocolShape,
 } from './calls.js';
 import { reasonOf } from './reason-of.js';
 
@@ -30,14 +25,14 @@ export interface QueryTarget {
  */
 export async function answerQuery(
   query: QueryEvent,
-  targetOf: (plugin: string) => QueryTarget | undefined,
+  targetOf: (plugin: string) => QueryTarget | Promise<QueryTarget> | undefined,
 ): Promise<void> {
   const address = parseWireName(query.name);
   const body = decodeQuery(query.payload);
   if (address === undefined || body === undefined) return;
   const { plugin, name, permission } = address;
   const { isOneWay, ...content } = body;
-  const target = targetOf(plugin);
+  const target = await targetOf(plugin);
   const declared = target && findCall(target.protocol, 'query', name);
   let outcome: Outcome;
   if (target === undefined)
@@ -66,29 +61,4 @@ async function respond(query: QueryEvent, outcome: Outcome): Promise<void> {
   } finally {
     freeBytes(reply);
   }
-}
-
-/** The queries that every agent answers itself, under a name that no plugin may have. */
-export const agentProtocol = defineProtocol({
-  plugin: servicesQuery.plugin,
-  queries: { services: servicesQuery, timeline: timelineQuery },
-});
-
-/** Answers `agentProtocol`. */
-export function agentTarget(
-  services: () => readonly ServiceStatus[],
-  timeline: Pick<Timeline, 'recent'>,
-): QueryTarget {
-  const dispatch = dispatcher(agentProtocol, {
-    queries: {
-      services: () => services().slice(0, serviceLimit),
-      timeline: ({ sinceMs }: { sinceMs: number }) =>
-        timeline.recent().filter(({ atMs }) => atMs >= sinceMs),
-    },
-  });
-  const hooks = {
-    signal: new AbortController().signal,
-    authorize: async () => failure('REFUSED', 'the agent has no signed queries'),
-  };
-  return { protocol: protocolShape(agentProtocol), answer: (call) => dispatch(call, hooks) };
 }

@@ -1,6 +1,8 @@
 import type { LogLevel } from '@tserf/core';
 import { isAtLeast, type LogRecord } from './log-record.js';
 
+const recent = { lines: 100, characters: 500 };
+
 /** As many as Serf keeps. */
 const capacity = 512;
 
@@ -43,5 +45,12 @@ export class LogRing {
       replay: this.#records.filter(({ level }) => isAtLeast(level, minimum)),
       stop: () => void this.#followers.delete(follower),
     };
+  }
+
+  /** The last lines at level INFO and above, truncated. Lower levels contain payloads and the output of scripts, so they are not shown. */
+  recentLines(): string[] {
+    const { replay, stop } = this.follow('INFO', () => {});
+    stop();
+    return replay.slice(-recent.lines).map(({ line }) => line.slice(0, recent.characters));
   }
 }

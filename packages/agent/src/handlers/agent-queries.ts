@@ -1,0 +1,82 @@
+import { cpus, loadavg } from 'node:os';
+import { defineProtocol, type HandlerRecord } from '@tserf/client';
+import { serviceLimit, servicesQuery } from '../health/protocol.js';
+import type { Agent } from '../node/agent.js';
+import { agentPlugin } from '../node/declared-queries.js';
+import { timelineQuery } from '../node/timeline.js';
+import type { QueryTarget } from '../plugins/answer-query.js';
+import { dispatcher, failure, protocolShape } from '../plugins/calls.js';
+import type { Handlers } from './handlers.js';
+import {
+  handlerSummariesQuery,
+  logQuery,
+  type NodeReport,
+  nodeReportQuery,
+  reportLimits,
+} from './report-protocol.js';
+
+const agentProtocol = defineProtocol({
+  plugin: agentPlugin,
+  queries: {
+    services: servicesQuery,
+    timeline: timelineQuery,
+    report: nodeReportQuery,
+    handlers: handlerSummariesQuery,
+    log: logQuery,
+  },
+});
+
+const logNotShared =
+  '[WARN] This node does not share its log (disable_log_sharing). Use its own dashboard, or "tserf monitor" there.';
+
+/** Answers the declared queries that are addressed to the agent itself. */
+export function agentTarget(agent: Agent, handlers: Handlers, startedAtMs: number): QueryTarget {
+  const cores = cpus().length;
+  const dispatch = dispatcher(agentProtocol, {
+    queries: {
+      services: () => handlers.services().slice(0, serviceLimit),
+      timeline: ({ sinceMs }: { sinceMs: number }) =>
+        agent.timeline.recent().filter(({ atMs }) => atMs >= sinceMs),
+      report(): NodeReport {
+        const records = handlers.states();
+        return {
+          startedAtMs,
+          load: loadavg(),
+          cores,
+          problems: records.flatMap(problemOf).slice(0, reportLimits.problems),
+          plugins: records.flatMap(traitsOf).slice(0, reportLimits.plugins),
+          queries: handlers
+            .queryNames()
+            .filter(({ length }) => length <= reportLimits.characters)
+            .slice(0, reportLimits.queries),
+          newestTimelineId: agent.timeline.recent().at(-1)?.id,
+        };
+      },
+      handlers: () => handlers.states(),
+      log: () => (agent.config.disableLogSharing ? [logNotShared] : agent.logs.recentLines()),
+    },
+  });
+  const hooks = {
+    signal: new AbortController().signal,
+    authorize: async () => failure('REFUSED', 'the agent has no signed queries'),
+  };
+  return { protocol: protocolShape(agentProtocol), answer: (call) => dispatch(call, hooks) };
+}
+
+function problemOf({
+  name,
+  plugin,
+  state,
+  problem,
+  runningSince,
+}: HandlerRecord): NodeReport['problems'] {
+  const short = (text: string) => text.slice(0, reportLimits.characters);
+  const source = { handler: short(name), plugin: plugin && short(plugin) };
+  if (state === 'hung') return [{ ...source, reason: 'hangs', sinceMs: runningSince }];
+  return problem === undefined ? [] : [{ ...source, reason: short(problem) }];
+}
+
+function traitsOf({ plugin, traits, mismatch }: HandlerRecord): NodeReport['plugins'] {
+  if (plugin === undefined || traits.length === 0 || mismatch !== undefined) return [];
+  return [{ name: plugin, traits: traits.slice(0, reportLimits.traits) }];
+}

@@ -1,0 +1,105 @@
+import { defineProtocol } from '@tserf/client';
+import { z } from 'zod';
+import { agentPlugin } from '../node/declared-queries.js';
+
+/** An agent truncates its report to these sizes, and rejects a larger one from another member. */
+export const reportLimits = {
+  problems: 100,
+  plugins: 50,
+  traits: 10,
+  queries: 20,
+  characters: 500,
+};
+
+/** The same for the counters and gauges of one handler. */
+const metricLimits = { count: 100, labels: 10, characters: 100 };
+
+const time = z.number().describe('Milliseconds since the epoch.');
+const text = z.string().max(20_000);
+const shortText = z.string().max(reportLimits.characters);
+const metricText = z.string().max(metricLimits.characters);
+const callName = z.string().regex(/^[\w.-]{1,64}$/);
+
+function boundedRecord<Value extends z.ZodType>(value: Value, limit: number) {
+  return z
+    .record(metricText, value)
+    .refine((record) => Object.keys(record).length <= limit, 'too many keys');
+}
+
+/** A summary of one node that is small enough to poll from all of them. */
+const nodeReportSchema = z.object({
+  /** When its agent started. */
+  startedAtMs: time,
+  /** Load averages over 1, 5 and 15 minutes. */
+  load: z.array(z.number()).max(3),
+  cores: z.int(),
+  /** Handlers that hang or report a problem. */
+  problems: z
+    .array(
+      z.object({
+        handler: shortText,
+        plugin: shortText.optional(),
+        reason: shortText,
+        sinceMs: time.optional(),
+      }),
+    )
+    .max(reportLimits.problems),
+  /** The active plugins that have traits. */
+  plugins: z
+    .array(z.object({ name: callName, traits: z.array(callName).max(reportLimits.traits) }))
+    .max(reportLimits.plugins),
+  /** The names of the Serf queries that its handlers listen for. */
+  queries: z.array(shortText).max(reportLimits.queries),
+  /** The newest entry that `timelineQuery` would return. */
+  newestTimelineId: z.string().max(64).optional(),
+});
+
+export type NodeReport = z.output<typeof nodeReportSchema>;
+
+/** The part of a handler record that a dashboard shows. */
+export const handlerSummarySchema = z.object({
+  name: text,
+  kind: shortText,
+  state: shortText.describe('As in `tserf handlers`: idle, running, hung, inactive, problem, …'),
+  problem: text.optional(),
+  waiting: z.number(),
+  succeeded: z.number(),
+  failed: z.number(),
+  timedOut: z.number(),
+  dropped: z.number(),
+  lastResult: shortText.optional(),
+  lastResultAt: time.optional(),
+  lastError: text.optional(),
+  lastErrorAt: time.optional(),
+  counters: boundedRecord(z.number(), metricLimits.count).describe('From `context.count`.'),
+  gauges: z
+    .array(
+      z.object({
+        name: metricText,
+        value: z.number(),
+        labels: boundedRecord(metricText, metricLimits.labels),
+      }),
+    )
+    .max(metricLimits.count)
+    .describe('From `context.gauge`.'),
+});
+
+const noInput = { permission: 'member', input: z.object({}) } as const;
+
+const { queries } = defineProtocol({
+  plugin: agentPlugin,
+  queries: {
+    report: { ...noInput, output: nodeReportSchema },
+    handlers: { ...noInput, output: z.array(handlerSummarySchema).max(1_000) },
+    log: { ...noInput, output: z.array(z.string().max(1_000)).max(1_000) },
+  },
+});
+
+/** Asks agents for their load, their problems and the traits of their plugins. */
+export const nodeReportQuery = queries.report;
+
+/** Asks agents for the state of their handlers, with the counters and gauges of plugins. */
+export const handlerSummariesQuery = queries.handlers;
+
+/** Asks agents for the last lines of their log, oldest first. With `disable_log_sharing`, the only line says so. */
+export const logQuery = queries.log;
