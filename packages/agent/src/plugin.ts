@@ -10,6 +10,7 @@ export {
   type OutputOf,
   type Protocol,
   type Reply,
+  type Schema,
 } from '@tserf/client';
 export { freeBytes } from '@tserf/core/free-bytes';
 export {

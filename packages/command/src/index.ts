@@ -47,7 +47,7 @@ export {
 } from './output/columns.js';
 export { type Io, onStopSignal, type Signal, type TextSink } from './output/io.js';
 export { formatJson, formatJsonLine, type JsonValue, toJson } from './output/json.js';
-export { groupNodes } from './output/node-groups.js';
+export { countNodes, groupNodes } from './output/node-groups.js';
 export { sortedByName, sortedEntries } from './output/order.js';
 export {
   CommandError,

@@ -19,3 +19,8 @@ export function groupNodes<Value>(
   }
   return [...groups.values()];
 }
+
+/** Such as `1 node` or `3 nodes`. */
+export function countNodes(count: number): string {
+  return count === 1 ? '1 node' : `${count} nodes`;
+}

@@ -4,7 +4,11 @@
  */
 
 import { z } from '@tserf/agent/plugin';
-import { appNodeSchema, rolloutSchema, specSchema } from '@tserf/rollout/protocol';
+import {
+  localViewSchema,
+  rolloutViewSchema as rolloutSchema,
+  specViewSchema as specSchema,
+} from '@tserf/rollout/protocol';
 
 const time = z.number().describe('Milliseconds since the epoch.');
 const name = z.string().max(4_096);
@@ -37,7 +41,13 @@ export const nodeSchema = z.object({
   problems: z.array(problemSchema),
 });
 
-export { appNodeSchema, rolloutSchema, specSchema };
+export { rolloutSchema, specSchema };
+
+export const appNodeSchema = z.object({
+  name,
+  ...localViewSchema.shape,
+  state: z.enum(['current', 'changing', 'behind', 'unknown']).describe('`unknown`: no answer.'),
+});
 
 export const appSchema = z.object({
   name: name.describe('The name of an app, or the path of a file.'),

@@ -1,6 +1,8 @@
 import { normalize } from 'node:path';
 import { z } from '@tserf/agent/plugin';
-import { fileRefSchema } from '@tserf/rollout';
+import { fileRefSchema } from '@tserf/rollout/protocol';
+
+export const fileLimitBytes = 16 * 1_024 ** 2;
 
 const command = z.string().min(1).max(1_024);
 
@@ -31,6 +33,11 @@ export const fileContentSchema = z.strictObject({
 });
 
 export type FileContent = Readonly<z.output<typeof fileContentSchema>>;
+
+/** Describes in one line how a value differs from its schema. */
+export function problemsOf({ issues }: z.ZodError): string {
+  return issues.map(({ path, message }) => `${path.join('.')} ${message}`.trim()).join('; ');
+}
 
 /** Other characters could change the meaning of a command that contains the path. */
 const safePath = /^\/[\w./@%+=:,-]{0,1023}[\w@%+=:,-]$/;

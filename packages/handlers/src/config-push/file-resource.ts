@@ -1,9 +1,9 @@
 import { readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { fromDisk, type HandlerContext, runCommand } from '@tserf/agent/plugin';
-import type { FileTransfer, Resource, Spec, StepContext } from '@tserf/rollout';
-import { healthOf, problemsOf, sha256Of } from '@tserf/rollout';
-import { type FileContent, fileContentSchema, pathProblem } from './file-content.js';
+import type { Resource, RolloutFiles, Spec, StepContext } from '@tserf/rollout';
+import { healthOf, sha256Of } from '@tserf/rollout';
+import { type FileContent, fileContentSchema, pathProblem, problemsOf } from './file-content.js';
 import { ManagedFile } from './managed-file.js';
 import { type Options, type Rule, ruleFor, ruleSchema } from './options.js';
 import { hideOutput, withoutOutput } from './secret/hide-output.js';
@@ -18,13 +18,11 @@ export interface FileResourceHost {
     HandlerContext<Options>,
     'dir' | 'operators' | 'options' | 'self' | 'signal'
   >;
-  readonly files: Pick<FileTransfer, 'fetch'>;
+  readonly files: Pick<RolloutFiles, 'fetch'>;
   readonly members: Pick<TemplateMembers, 'current' | 'ready'>;
   key(): Promise<NodeKey>;
   /** All specs that this node knows, including those that it tries. */
   specs(): readonly Spec[];
-  /** Deletes the sent files that no spec needs. Several resources may have the same content. */
-  prune(): Promise<void>;
 }
 
 /** The file at this path, or the reason why this node does not accept it. */
@@ -119,11 +117,6 @@ class FileResource implements Resource {
 
   async prune(specs: readonly Spec[]): Promise<void> {
     if (specs.every(({ content }) => content === undefined)) await this.#file.forget();
-    await this.#host.prune();
-  }
-
-  async find(): Promise<undefined> {
-    return undefined;
   }
 
   async difference(): Promise<string | undefined> {
@@ -163,8 +156,7 @@ class FileResource implements Resource {
 
   /** Rejects if the file has changes that would be lost. */
   async #protect(spec: Spec): Promise<void> {
-    if (contentOf(spec).overwrites || (await this.#file.difference()) !== 'changed by hand')
-      return;
+    if (contentOf(spec).overwrites || (await this.#file.difference()) !== 'changed by hand') return;
     throw new Error('the file was changed by hand (to replace it, push with -overwrite)');
   }
 
@@ -189,7 +181,10 @@ class FileResource implements Resource {
   }
 
   /** Fetches the file, and decrypts a secret or renders a template. */
-  async #read(spec: Spec, { sources, signal, enter }: StepContext): Promise<Uint8Array> {
+  async #read(
+    spec: Spec,
+    { sources, signal, enter }: Pick<StepContext, 'sources' | 'signal' | 'enter'>,
+  ): Promise<Uint8Array> {
     const { files, members, context, key } = this.#host;
     const { file, isTemplate, secretFor } = contentOf(spec);
     const onProgress = (bytes: number) =>

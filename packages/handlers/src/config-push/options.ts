@@ -16,8 +16,6 @@ export const ruleSchema = z.strictObject({
 export type Rule = z.output<typeof ruleSchema>;
 
 export const options = z.strictObject({
-  /** Carries out the specs of every member, without a signature. */
-  unsigned: z.boolean().default(false),
   /** The files that others may write on this node. */
   files: z.array(ruleSchema).default([]),
   /** The directory that paths begin in: where a container sees the files of its host, for example. */
@@ -26,7 +24,8 @@ export const options = z.strictObject({
   quiet_period: duration('2s'),
 });
 
-export type Options = z.output<typeof options>;
+/** Every rollout plugin also has the option `unsigned`. */
+export type Options = z.output<typeof options> & { readonly unsigned: boolean };
 
 /** The first rule for a path. */
 export function ruleFor(path: string, { files }: Pick<Options, 'files'>): Rule | undefined {

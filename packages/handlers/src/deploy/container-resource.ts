@@ -1,6 +1,13 @@
 import { checkSchema, runCommand, z } from '@tserf/agent/plugin';
 import type { Spec, Version } from '@tserf/rollout';
-import { type HealthCheck, healthOf, type Resource, type StepContext, StepError } from '@tserf/rollout';
+import {
+  type Content,
+  healthOf,
+  type Resource,
+  type ResourceHealth,
+  type StepContext,
+  StepError,
+} from '@tserf/rollout';
 import { type ContainerOptions, versionProblem } from './options.js';
 import { ReleaseList } from './release-list.js';
 
@@ -55,7 +62,7 @@ export class ContainerResource implements Resource {
   }
 
   /** Finds out what the tag of a version leads to now, for the content of a spec. Downloads the image. */
-  async resolve(version: string, signal: AbortSignal): Promise<Version['content']> {
+  async resolve(version: string, signal: AbortSignal): Promise<Content> {
     const output = await this.#download({ version }, signal);
     return contentSchema.parse({ digest: /^Digest: (\S+)$/m.exec(output)?.[1] });
   }
@@ -112,7 +119,7 @@ export class ContainerResource implements Resource {
   }
 
   /** The container must run, and pass the check of its image, if there is one, and that of the options. */
-  get health(): HealthCheck | undefined {
+  get health(): ResourceHealth | undefined {
     const { health = noCheck, log = `docker logs --tail 20 ${this.#app} 2>&1` } = this.#options;
     const service = healthOf({ ...this.#options, health, log });
     if (this.#isGone || service === undefined) return undefined;

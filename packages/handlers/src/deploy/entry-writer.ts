@@ -71,7 +71,10 @@ export class EntryWriter {
   /** Creates the symbolic links. Throws if one leads out of the directory, except to the `allowed` paths. */
   finish(allowed: readonly string[]): void {
     for (const [path, target] of this.#links) symlinkSync(target, path);
-    const places = [this.#folder, ...allowed].flatMap((activate) => [activate, realPath(activate) ?? activate]);
+    const places = [this.#folder, ...allowed].flatMap((activate) => [
+      activate,
+      realPath(activate) ?? activate,
+    ]);
     for (const [path, target] of this.#links) checkLink(this.#folder, path, target, places);
   }
 

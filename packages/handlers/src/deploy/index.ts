@@ -1,118 +1,96 @@
 import { join } from 'node:path';
-import { defineHandler, freeBytes, type HandlerDefinition, type z } from '@tserf/agent/plugin';
-import type { Resource, Version } from '@tserf/rollout';
-import { onCommand, RolloutPlugin, versionSha256 } from '@tserf/rollout';
-import { Artifacts } from './artifacts.js';
+import { runJob, type z } from '@tserf/agent/plugin';
+import {
+  type Content,
+  defineRolloutPlugin,
+  type ProposedUpdate,
+  type Resource,
+  type RolloutContext,
+  type Rollouts,
+  versionSha256,
+} from '@tserf/rollout';
 import { ContainerResource } from './container-resource.js';
-import { optionsSchema } from './options.js';
-import { commandSchema } from './protocol.js';
-import { ReleaseResource } from './release-resource.js';
+import { checkArchiveStart, download } from './download.js';
+import { nameSchema, optionsSchema } from './options.js';
+import { kind, paramsSchema } from './protocol.js';
+import { ReleaseResource, type Unpack } from './release-resource.js';
+import type { unpack } from './unpack.js';
 
-export type { DeployCommand } from './protocol.js';
-
-const queryName = '_serf_tserf_deploy';
-
-type SpecCommand = Extract<z.output<typeof commandSchema>, { type: 'spec' }>;
-
-/**
- * Installs releases of apps on this node when another node specs it, and coordinates the deploys that `tserf deploy` starts on this agent.
- */
-const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
-  name: 'deploy',
-  privileged: true,
-  takesSignedCommands: { unless: 'unsigned' },
-  reads: ['status', 'history'],
+/** Installs releases of apps on this node, and coordinates the deploys that `tserf deploy` starts on this agent. */
+export default defineRolloutPlugin({
+  kind,
   options: optionsSchema,
-  on: ['member-join', `query:${queryName}`, `query:${queryName}-file`],
-  async setup(context) {
-    const { dir, signal } = context;
-    const plugin = await RolloutPlugin.open(context, {
-      name: 'deploy',
-      queryName,
-      files: { dir: 'archives', limitBytes: 4 * 1_024 ** 3 },
-      resources: () => [...apps.keys()],
-      resource: (name) => apps.get(name) ?? `this node has no app ${name} in its option 'apps'`,
-    });
-    const artifacts = new Artifacts({
-      files: plugin.files,
-      limits: () => context.options.unpack,
-      async needed() {
-        const withArchives = [...apps.values()].filter((app) => app instanceof ReleaseResource);
-        const kept = (await Promise.all(withArchives.map((app) => app.releases()))).flat();
-        return [...plugin.neededFiles, ...kept.flatMap((release) => versionSha256(release) ?? [])];
-      },
-    });
-    let apps = appResources(context.options, artifacts, dir);
-    plugin.engine.start();
-
-    async function contentOf({
-      resource,
-      version,
-      artifact,
-      sha256,
-    }: SpecCommand): Promise<Version['content']> {
-      if (artifact !== undefined)
-        return { file: await artifacts.take(artifact, { sha256, signal }) };
-      const own = apps.get(resource);
-      const content =
-        own instanceof ContainerResource
-          ? await own.resolve(version, signal)
-          : await plugin.find(resource, version);
-      if (content !== undefined) return withChecksum({ version, content }, sha256);
-      const known = (await plugin.status()).map((each) => each.resource);
-      if (known.includes(resource))
-        throw new Error(`no node has kept ${resource} ${version}: send it with -artifact`);
-      throw new Error(
-        `no node has an app '${resource}' (there are: ${known.join(', ') || 'none'})`,
-      );
-    }
-
+  files: { limitBytes: 4 * 1_024 ** 3, checkStart: checkArchiveStart },
+  setup(context, rollouts) {
+    let apps = appsOf(context);
     return {
-      async reconfigure({ options }) {
-        apps = appResources(options, artifacts, dir);
-        plugin.engine.configured();
+      resource: (name) => apps.get(name) ?? `this node has no app ${name} in its option 'apps'`,
+      resourceNames: () => [...apps.keys()],
+      admit({ resource, version, params }) {
+        const [issue] =
+          updateSchema.safeParse({ ...params, app: resource, version }).error?.issues ?? [];
+        if (issue !== undefined) throw new Error(`${issue.path.join('.')} ${issue.message}`);
       },
-      onMembers: () => plugin.engine.membersJoined(),
-      onQuery: (query) => plugin.answer(query),
-      onRequest: onCommand(commandSchema, async (command, content) => {
-        if (command.type === 'spec')
-          return plugin.spec(command, () => contentOf(command), command.sha256 === undefined);
-        if (command.type !== 'upload') return plugin.run(command);
-        await artifacts.upload(command.name, command.offset, content);
-        return freeBytes(content);
-      }),
-      stop: () => plugin.stop(),
+      resolveContent: (update) =>
+        resolveContent(update, apps.get(update.resource), rollouts, context.signal),
+      async keptFiles() {
+        const withArchives = [...apps.values()].filter((app) => app instanceof ReleaseResource);
+        const releases = await Promise.all(withArchives.map((app) => app.releases()));
+        return releases.flat().flatMap((release) => versionSha256(release) ?? []);
+      },
+      reconfigure() {
+        apps = appsOf(context);
+      },
     };
   },
 });
-export default handler;
 
-/** @throws {Error} when a kept release has another checksum. That of an image is its digest. */
-function withChecksum(found: Version, sha256: string | undefined): Version['content'] {
-  const kept = versionSha256(found);
-  if (sha256 === undefined || sha256 === kept) return found.content;
-  if (kept === undefined) return { digest: `sha256:${sha256}` };
-  throw new Error(`${found.version} has the checksum sha256:${kept}, not sha256:${sha256}`);
+const updateSchema = paramsSchema.extend({ app: nameSchema, version: nameSchema });
+
+/** Runs in another thread, because archives are large. */
+const unpackModule = new URL('./unpack.js', import.meta.url);
+
+/** The apps that may be deployed to this node, by name. */
+function appsOf(
+  context: RolloutContext<z.output<typeof optionsSchema>>,
+): ReadonlyMap<string, Resource> {
+  const unpackInThread: Unpack = async (archive, folder, { links, signal }) => {
+    const input = { archive, folder, links, limits: context.options.unpack };
+    await runJob<typeof unpack>(unpackModule, 'unpack', input, { signal });
+  };
+  const apps = new Map<string, Resource>();
+  for (const [name, { dir, image, ...app }] of Object.entries(context.options.apps)) {
+    const imageList = join(context.dir, `images-${name}.json`);
+    if (dir !== undefined)
+      apps.set(name, new ReleaseResource(name, { ...app, dir }, unpackInThread));
+    else if (image !== undefined)
+      apps.set(name, new ContainerResource(name, { ...app, image }, imageList));
+  }
+  return apps;
 }
 
-/**
- * The apps that may be deployed to this node, by name.
- *
- * @param dir where the lists of the images of containers are kept
- */
-function appResources(
-  { apps }: z.output<typeof optionsSchema>,
-  artifacts: Artifacts,
-  dir: string,
-): ReadonlyMap<string, Resource> {
-  const resources = new Map<string, Resource>();
-  for (const [name, { dir: own, image, ...app }] of Object.entries(apps))
-    if (own !== undefined)
-      resources.set(name, new ReleaseResource(name, { ...app, dir: own }, artifacts));
-    else if (image !== undefined)
-      resources.set(
-        name,
-        new ContainerResource(name, { ...app, image }, join(dir, `images-${name}.json`)),
-      );
-  return resources;
+/** A release is an uploaded archive, a download, an image, or a version that some node has kept. */
+async function resolveContent(
+  { resource, version, content, params, sha256 }: ProposedUpdate,
+  app: Resource | undefined,
+  rollouts: Rollouts,
+  signal: AbortSignal,
+): Promise<Content> {
+  const { file } = content;
+  if (file !== undefined) return { file };
+  const { url } = paramsSchema.parse(params);
+  if (url !== undefined) return { file: await download(url, rollouts.files, signal) };
+  const found =
+    app instanceof ContainerResource
+      ? await app.resolve(version, signal)
+      : await rollouts.find(resource, version);
+  if (found !== undefined) {
+    // The checksum of an image is its digest.
+    const isImage = versionSha256({ version, content: found }) === undefined;
+    return isImage && sha256 !== undefined ? { digest: `sha256:${sha256}` } : found;
+  }
+  const known = (await rollouts.status()).map((each) => each.resource);
+  if (known.includes(resource))
+    throw new Error(`no node has kept ${resource} ${version}: send it with -artifact`);
+  throw new Error(`no node has an app '${resource}' (there are: ${known.join(', ') || 'none'})`);
 }

@@ -60,8 +60,6 @@ export type ContainerOptions = Readonly<z.output<typeof appSchema> & { image: st
 /** Without any app, the agent can only start deploys. */
 export const optionsSchema = z
   .strictObject({
-    /** Carries out the specs of every member, without a signature. */
-    unsigned: z.boolean().default(false),
     /** Limits for archives, which are checked and unpacked in a thread of their own. */
     unpack: z
       .strictObject({

@@ -5,14 +5,13 @@ import { createDir, errorCode, fromDisk, removeDir, runCommand, z } from '@tserf
 import type { Spec, Version } from '@tserf/rollout';
 import {
   fileRefSchema,
-  type HealthCheck,
   healthOf,
   type Resource,
+  type ResourceHealth,
   type StepContext,
   StepError,
   versionSha256,
 } from '@tserf/rollout';
-import type { Artifacts } from './artifacts.js';
 import { type AppOptions, versionProblem } from './options.js';
 import { ReleaseList } from './release-list.js';
 
@@ -22,7 +21,12 @@ const contentSchema = z.strictObject({ file: fileRefSchema });
 /** Begins the names of directories that are being filled or deleted. Releases cannot have such names. */
 const draftPrefix = '.tserf-';
 
-type Archives = Pick<Artifacts, 'fetch' | 'unpack' | 'prune'>;
+/** Unpacks an archive into a new directory. Its links may point to `links` outside of that directory. */
+export type Unpack = (
+  archive: string,
+  dir: string,
+  options: { readonly links: readonly string[]; readonly signal: AbortSignal },
+) => Promise<void>;
 
 /** The release to which `current` leads. It may be one that other tools have installed. */
 interface Running {
@@ -37,7 +41,7 @@ interface Running {
 export class ReleaseResource implements Resource {
   readonly #app: string;
   readonly #options: AppOptions;
-  readonly #artifacts: Archives;
+  readonly #unpack: Unpack;
   readonly #folder: string;
   readonly #current: string;
   readonly #list: ReleaseList;
@@ -48,10 +52,10 @@ export class ReleaseResource implements Resource {
   /** Whether the first release has failed, so that none runs. */
   #isGone = false;
 
-  constructor(app: string, options: AppOptions, artifacts: Archives) {
+  constructor(app: string, options: AppOptions, unpack: Unpack) {
     this.#app = app;
     this.#options = options;
-    this.#artifacts = artifacts;
+    this.#unpack = unpack;
     this.#folder = join(options.dir, 'releases');
     this.#current = join(options.dir, 'current');
     this.#list = new ReleaseList({
@@ -82,7 +86,7 @@ export class ReleaseResource implements Resource {
   }
 
   async prepare({ version, content }: Spec, context: StepContext): Promise<void> {
-    const { enter, signal, sources } = context;
+    const { enter, signal } = context;
     const { file } = contentSchema.parse(content);
     const folder = this.#pathOf(version);
     const known = await this.#list.find(version);
@@ -95,13 +99,11 @@ export class ReleaseResource implements Resource {
     // Before the directory exists: one that is not in the list would not be ours.
     await this.#list.add({ version, content }, running);
     enter('fetching');
-    const onProgress = (bytes: number) =>
-      enter(`fetching ${Math.floor((100 * bytes) / file.sizeBytes)} %`);
-    const archive = await this.#artifacts.fetch(file, { from: sources, signal, onProgress });
+    const archive = await context.fetchFile();
     enter('unpacking');
     const draft = this.#newDraft();
     const links = this.#options.links.map((link) => resolve(this.#options.dir, link));
-    await this.#artifacts.unpack(archive, draft, { links, signal });
+    await this.#unpack(archive, draft, { links, signal });
     await rename(draft, folder);
     this.#unpacked = version;
   }
@@ -131,7 +133,7 @@ export class ReleaseResource implements Resource {
     if (running !== undefined) await this.#run('after', running, context);
   }
 
-  get health(): HealthCheck | undefined {
+  get health(): ResourceHealth | undefined {
     if (this.#isGone) return undefined;
     const where = async () => {
       const running = await this.#running();
@@ -150,7 +152,6 @@ export class ReleaseResource implements Resource {
 
   async prune(specs: readonly Spec[]): Promise<void> {
     await this.#list.prune((await this.#running())?.version, specs);
-    await this.#artifacts.prune();
   }
 
   async find(wanted: string): Promise<Version['content']> {

@@ -6,13 +6,15 @@ import type { z } from '@tserf/agent/plugin';
 import { testMember } from '@tserf/agent/testing';
 import type { SerfMember } from '@tserf/core';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { sha256Of } from '../../../rollout/src/protocol/file-ref.js';
+import type { EngineStep, ManagedResource } from '../../../rollout/src/host/managed-resource.js';
+import { manageResource } from '../../../rollout/src/plugin/manage-resource.js';
+import { type FileRef, sha256Of } from '../../../rollout/src/protocol/file-ref.js';
 import { type Spec, writeSpec } from '../../../rollout/src/protocol/spec.js';
-import type { Resource, StepContext } from '../../../rollout/src/resource/resource.js';
 import { TestKey } from '../../../signing/test/keys.js';
 import type { FileContent } from '../../src/config-push/file-content.js';
 import { fileResource } from '../../src/config-push/file-resource.js';
 import { options as optionsSchema } from '../../src/config-push/options.js';
+import { kind } from '../../src/config-push/protocol.js';
 import { nodeKeyIn } from '../../src/config-push/secret/node-key.js';
 import { TemplateMembers } from '../../src/config-push/template-members.js';
 
@@ -36,7 +38,10 @@ afterEach(() => fs.rm(root, { recursive: true }));
 type Rule = Partial<NonNullable<z.input<typeof optionsSchema>['files']>[number]>;
 
 function find(rule: Rule, more = {}) {
-  const options = optionsSchema.parse({ root, files: [{ path: '/*.yaml', ...rule }] });
+  const options = {
+    ...optionsSchema.parse({ root, files: [{ path: '/*.yaml', ...rule }] }),
+    unsigned: false,
+  };
   const context = {
     options,
     signal,
@@ -45,14 +50,18 @@ function find(rule: Rule, more = {}) {
     members: () => members,
     ...more,
   };
-  return fileResource(path, {
+  const files = {
+    fetch: async ({ sha256 }: FileRef) => join(root, 'sent', sha256),
+    prune: async () => {},
+  };
+  const resource = fileResource(path, {
     context,
     members: new TemplateMembers(context, () => undefined),
-    files: { fetch: async ({ sha256 }) => join(root, 'sent', sha256) },
+    files,
     key: nodeKeyIn(context.dir),
     specs: () => [],
-    prune: async () => undefined,
   });
+  return typeof resource === 'string' ? resource : manageResource(resource, kind, files);
 }
 
 /** The resource as it is after a start of the agent. */
@@ -79,10 +88,10 @@ async function spec(text: string, content: Partial<FileContent> = {}): Promise<S
   });
 }
 
-const step: StepContext = { signal, sources: [], enter: () => undefined };
-const back: StepContext = { ...step, isRollingBack: true };
+const step: EngineStep = { signal, sources: [], enter: () => undefined };
+const back: EngineStep = { ...step, isRollingBack: true };
 
-async function apply(resource: Resource, desired: Spec): Promise<void> {
+async function apply(resource: ManagedResource, desired: Spec): Promise<void> {
   await resource.prepare(desired, step);
   await resource.activate(desired, step);
   await resource.start(desired, step);
@@ -276,7 +285,9 @@ test('the operators file neither rolls back, nor is a copy of it replaced by an 
   await push('# without Bob', 2_000);
   await becomeNewNode();
   await push(`${await read()}# with Carol\n`, 3_000);
-  await expect((find({}, { operators }) as Resource).activate(undefined, back)).rejects.toThrow('never');
+  await expect((find({}, { operators }) as Resource).activate(undefined, back)).rejects.toThrow(
+    'never',
+  );
 
   expect(await read()).toMatch(/Bob\n# with Carol\n# tserf: signed at \S+:03.000Z\n$/);
 });

@@ -18,9 +18,11 @@ import { replaceFile, type z } from '@tserf/agent/plugin';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { ResourceChanger } from '../../../rollout/src/executor/resource-changer.js';
 import type { RolloutHost } from '../../../rollout/src/host/host.js';
+import type { EngineStep, ManagedResource } from '../../../rollout/src/host/managed-resource.js';
+import { manageResource } from '../../../rollout/src/plugin/manage-resource.js';
 import { type Spec, writeSpec } from '../../../rollout/src/protocol/spec.js';
-import type { StepContext } from '../../../rollout/src/resource/resource.js';
 import { optionsSchema } from '../../src/deploy/options.js';
+import { kind } from '../../src/deploy/protocol.js';
 import { ReleaseResource } from '../../src/deploy/release-resource.js';
 import { unpack } from '../../src/deploy/unpack.js';
 
@@ -30,7 +32,7 @@ vi.mock('@tserf/agent/plugin', async (original) => {
 });
 
 const limits = { max_mib: 1, max_files: 10, timeout: 60_000 };
-const context: StepContext = {
+const context: EngineStep = {
   signal: new AbortController().signal,
   sources: ['ops-1'],
   enter: () => {},
@@ -49,21 +51,17 @@ afterEach(() => rmSync(root, { recursive: true, force: true }));
 
 type AppInput = Partial<z.input<typeof optionsSchema>['apps'] & object>[string];
 
-function open(options: Partial<AppInput> = {}): ReleaseResource {
+function open(options: Partial<AppInput> = {}): ManagedResource {
   const { shop: app } = optionsSchema.parse({ apps: { shop: { dir: folder, ...options } } }).apps;
   if (app === undefined) throw new Error('no options');
-  return new ReleaseResource(
-    'shop',
-    { ...app, dir: folder },
-    {
-      fetch: async ({ sha256 }) => join(root, sha256),
-      unpack: async (archive, to) => {
-        await unpack({ archive, folder: to, limits });
-        if (unpackError !== undefined) throw unpackError;
-      },
-      prune: async () => {},
-    },
-  );
+  const resource = new ReleaseResource('shop', { ...app, dir: folder }, async (archive, to) => {
+    await unpack({ archive, folder: to, limits });
+    if (unpackError !== undefined) throw unpackError;
+  });
+  return manageResource(resource, kind, {
+    fetch: async ({ sha256 }) => join(root, sha256),
+    prune: async () => {},
+  });
 }
 
 /** A spec for a release with the file `version`, which has this text. */
@@ -79,7 +77,7 @@ function specFor(version: string, text = version): Spec {
   return writeSpec({ ...about, version, content: { file } });
 }
 
-async function deploy(resource: ReleaseResource, spec: Spec): Promise<void> {
+async function deploy(resource: ManagedResource, spec: Spec): Promise<void> {
   expect(await resource.refuses(spec)).toBeUndefined();
   await resource.prepare(spec, context);
   await resource.activate(spec, context);

@@ -1,32 +1,19 @@
-import type { JsonValue, Result, RpcClient } from '@tserf/command';
 import {
   agentFlags,
   alignColumns,
-  askPlugin,
+  CommandError,
+  countNodes,
   defineCommand,
   duration,
+  type Result,
+  type RpcClient,
   showValue,
   withAgent,
 } from '@tserf/command';
+import { rolloutProtocol, rolloutTrait } from '../protocol/kind.js';
 import type { HistoryEntry } from '../protocol/messages.js';
 import { verifyFlags } from './audit/verify-flags.js';
-import { deployKind, pushKind, type RolloutKind } from './define-command.js';
-import { countNodes } from './progress-text.js';
-
-const sample = [
-  {
-    id: '',
-    resource: '',
-    action: '',
-    version: '',
-    by: '',
-    coordinator: '',
-    endedMs: 0,
-    result: '',
-    'reason?': '',
-    nodes: [''],
-  },
-];
+import { historyJson } from './json.js';
 
 type Entry = HistoryEntry & { readonly command: string };
 
@@ -36,7 +23,7 @@ export const command = defineCommand({
   usage: 'history [options] [file ...]',
   argument: 'file',
   description: [
-    'Shows the deploys and pushes of the cluster: who changed what, when, and with which result. Asks all members; any agent with one of these plugins can answer.',
+    'Shows the rollouts of the cluster: who changed what, when, and with which result. Asks all members, for each kind of rollout that the agent has a plugin for.',
     'With -verify, checks that operators have signed what the audit logs say. To fetch the logs of members, your SSH key needs the role audit@tserf. Files need no agent, and - is standard input. Exits with 1 when a record is invalid or a log cannot be read.',
   ],
   flags: {
@@ -66,21 +53,18 @@ export const command = defineCommand({
 });
 
 async function show(client: RpcClient, sinceMs: number): Promise<Result> {
-  const both = await Promise.allSettled(
-    [deployKind, pushKind].map((kind) => entriesOf(client, kind, sinceMs)),
+  const requests = (await client.handlers()).flatMap(({ name, plugin, traits }) =>
+    plugin !== undefined && traits.includes(rolloutTrait)
+      ? client.call(rolloutProtocol(plugin).requests.history, { sinceMs }, { handler: name })
+      : [],
   );
-  const known = both.flatMap((each) => (each.status === 'fulfilled' ? [each.value] : []));
-  // An agent may have only one of the plugins.
-  if (known.length === 0) throw (both[0] as PromiseRejectedResult).reason;
-  const entries = known.flat().sort((one, other) => one.endedMs - other.endedMs);
+  if (requests.length === 0)
+    throw new CommandError('this agent has no rollout plugin: use an agent that has one');
+  const entries = (await Promise.all(requests))
+    .flatMap(({ kind, entries }) => entries.map((entry) => ({ ...entry, command: kind.command })))
+    .sort((one, other) => one.endedMs - other.endedMs);
   const text = alignColumns(entries.map(lineOf)) || 'Nothing was changed in this time';
-  return { text, json: entries as unknown as JsonValue };
-}
-
-async function entriesOf(client: RpcClient, kind: RolloutKind, sinceMs: number): Promise<Entry[]> {
-  const request = { type: 'history', sinceMs };
-  const entries = await askPlugin<HistoryEntry[]>(client, kind.plugin, request, sample);
-  return entries.map((entry) => ({ ...entry, command: kind.command }));
+  return { text, json: entries.map((entry) => historyJson(entry, entry.command)) };
 }
 
 function lineOf(entry: Entry): readonly string[] {

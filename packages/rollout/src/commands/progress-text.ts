@@ -1,6 +1,6 @@
 import type { Io } from '@tserf/command';
-import { alignColumns, printLine, showText, showValue } from '@tserf/command';
-import type { Progress } from '../coordinator/rollout.js';
+import { alignColumns, countNodes, printLine, showText, showValue } from '@tserf/command';
+import type { Progress } from '../protocol/progress.js';
 
 type Node = Progress['nodes'][number];
 
@@ -103,9 +103,4 @@ function titleOf({ resource, version, action }: Progress): string {
 function nodeLines(nodes: readonly Node[]): readonly string[] {
   const rows = nodes.map((node) => [`  ${showValue(node.name)}`, showValue(textOf(node))]);
   return rows.length === 0 ? [] : alignColumns(rows).split('\n');
-}
-
-/** Such as `3 nodes`. */
-export function countNodes(count: number): string {
-  return count === 1 ? '1 node' : `${count} nodes`;
 }

@@ -1,34 +1,26 @@
 import { createHash } from 'node:crypto';
 import { type FileHandle, open } from 'node:fs/promises';
-import { freeBytes, type HandlerContext, pause, z } from '@tserf/agent/plugin';
+import { freeBytes, type HandlerContext, pause } from '@tserf/agent/plugin';
 import {
+  type Chunk,
+  type ChunkRequest,
   chunkBytes,
   type FileRef,
-  fileRefSchema,
   isListed,
   isListOf,
+  listIndex,
 } from '../protocol/file-ref.js';
 import type { FileStore } from './file-store.js';
 
 /** What the transfer needs of its agent. */
-export type TransferHost = Pick<HandlerContext, 'count' | 'members' | 'query' | 'self'>;
-
-/** The place of the chunk list, which is fetched before the first chunk. */
-export const listIndex = -1;
-
-/** Asks a member for a chunk of a file, as JSON. The answer is the chunk, `later`, or empty. */
-export const requestSchema = z.strictObject({
-  sha256: fileRefSchema.shape.sha256,
-  /** Node.js would read from the beginning of a file at an offset above 2^53. */
-  index: z.int32().min(listIndex),
-  /** The exact size of the chunk. */
-  bytes: z.int().positive().max(chunkBytes),
-});
-
-export type FileRequest = z.output<typeof requestSchema>;
-
-/** The answer of a member that is fetching the file, and does not have this chunk yet. */
-export const later = Buffer.from('later');
+export interface TransferHost extends Pick<HandlerContext, 'count' | 'members' | 'self'> {
+  /** Resolves to undefined if the member does not reply in time. Never rejects. */
+  askChunk(
+    member: string,
+    request: ChunkRequest,
+    options: { readonly timeoutMs: number; readonly signal: AbortSignal },
+  ): Promise<Chunk | undefined>;
+}
 
 /** Chunks on their way at the same time. With two, the network is not idle while one is written. Each costs the sender memory. */
 const parallelChunks = 2;
@@ -67,7 +59,6 @@ interface FetchParts extends FetchOptions {
   readonly ref: FileRef;
   readonly store: FileStore;
   readonly host: TransferHost;
-  readonly queryName: string;
 }
 
 /** Gets one file, in the order of its chunks, so that others can get the first chunks from here before the last ones have arrived. */
@@ -154,7 +145,7 @@ export class Fetch {
   /** Gets chunks from a member for as long as it has them. With `mayWait`, also waits while the member gets them itself. */
   async #askOne(name: string, file: FileHandle, mayWait: boolean): Promise<void> {
     const { signal, ref, store } = this.#parts;
-    let answers: Promise<Uint8Array | undefined>[] = [];
+    let answers: Promise<Chunk | undefined>[] = [];
     let pauseMs = pollMs.first;
     while (!this.#isComplete) {
       signal.throwIfAborted();
@@ -169,15 +160,16 @@ export class Fetch {
       const answer = await answers.shift();
       if (answer === undefined) return;
       const index = this.#next;
-      if (this.#accept(answer)) {
-        if (index === listIndex) await store.writeList(ref.sha256, answer);
-        else await file.appendFile(answer).finally(() => freeBytes(answer));
+      if (answer.status === 'sent') {
+        const { bytes } = answer;
+        if (!this.#accept(bytes)) return;
+        if (index === listIndex) await store.writeList(ref.sha256, bytes);
+        else await file.appendFile(bytes).finally(() => freeBytes(bytes));
         pauseMs = pollMs.first;
         continue;
       }
-      const hasFile = later.equals(answer);
-      if (!mayWait || (answer.length > 0 && !hasFile)) return;
-      const limitMs = hasFile ? waitMs.withFile : waitMs.withoutFile;
+      if (!mayWait) return;
+      const limitMs = answer.status === 'later' ? waitMs.withFile : waitMs.withoutFile;
       if (performance.now() - this.#progressAtMs > limitMs) return;
       answers = [];
       await pause(pauseMs, signal);
@@ -202,7 +194,7 @@ export class Fetch {
     return true;
   }
 
-  #request(index: number): FileRequest {
+  #request(index: number): ChunkRequest {
     const { sha256, sizeBytes } = this.#parts.ref;
     const bytes =
       index === listIndex
@@ -212,18 +204,10 @@ export class Fetch {
   }
 
   /** Undefined when the member does not answer. */
-  async #ask(name: string, index: number): Promise<Uint8Array | undefined> {
-    const { host, queryName, signal } = this.#parts;
+  #ask(name: string, index: number): Promise<Chunk | undefined> {
+    const { host, signal } = this.#parts;
     const timeoutMs = index === listIndex ? answerMs.list : answerMs.chunk;
-    const options = { filterNodes: [name], isDirect: true, timeoutMs, signal };
-    try {
-      const query = await host.query(queryName, JSON.stringify(this.#request(index)), options);
-      for await (const { from, payload } of query.responses())
-        if (from === name) return payload ?? new Uint8Array();
-    } catch {
-      // The member has just left, for example. Another one will do.
-    }
-    return undefined;
+    return host.askChunk(name, this.#request(index), { timeoutMs, signal });
   }
 }
 

@@ -1,30 +1,20 @@
 import { isDeepStrictEqual } from 'node:util';
+import { abortable, isDiskFull, oneAtATime, writingTo } from '@tserf/agent/plugin';
+import type { SerfMember } from '@tserf/core';
 import {
-  abortable,
-  freeBytes,
-  isDiskFull,
-  oneAtATime,
-  readJson,
-  writingTo,
-} from '@tserf/agent/plugin';
-import type { QueryEvent, SerfMember } from '@tserf/core';
-import { chunkBytes, type FileRef, fileRefSchema } from '../protocol/file-ref.js';
-import {
-  Fetch,
-  type FetchOptions,
-  type FileRequest,
-  later,
+  type Chunk,
+  type ChunkRequest,
+  chunkBytes,
+  type FileRef,
+  fileRefSchema,
   listIndex,
-  requestSchema,
-  type TransferHost,
-} from './fetch.js';
-import { IncomingFile, FileStore, sizeError } from './file-store.js';
+} from '../protocol/file-ref.js';
+import { Fetch, type FetchOptions, type TransferHost } from './fetch.js';
+import { FileStore, IncomingFile, sizeError } from './file-store.js';
 
 export interface TransferOptions {
   /** Where the files are kept: a directory of their own, such as `join(context.dir, 'files')`. */
   readonly dir: string;
-  /** The name of the queries between the members, such as `_serf_tserf_deploy-file`. The plugin must pass them to `answer`. */
-  readonly queryName: string;
   /** Larger files are refused. */
   readonly limitBytes: number;
   /** Whether a member may have a file. Others get the same answer as for a file that is not here. */
@@ -34,15 +24,6 @@ export interface TransferOptions {
 /**
  * Distributes files between the members of a cluster: each member keeps files by their SHA-256, fetches missing ones from others, and
  * passes them on at the same time.
- *
- * ```ts
- * const files = await FileTransfer.open(context, { directory, queryName, limitBytes, mayRead });
- * const ref = await files.add([bytes]);                  // on one member; `ref` travels in a query
- * const path = await files.fetch(ref, { from, signal }); // on the others
- * // onQuery(query) { if (query.name === queryName) return files.answer(query); }
- * ```
- *
- * Don't await a fetch in `onUser` or `onQuery`: while they run, the plugin gets no other queries, and cannot pass the file on.
  *
  * A query names its sender itself. The answer is sent only if its address is that of the member with this name, so other members cannot
  * use the name. There is no protection from a member that announces a false address for another one to the cluster, from programs with
@@ -110,7 +91,7 @@ export class FileTransfer {
    */
   async fetch(ref: FileRef, options: FetchOptions): Promise<string> {
     const checked = fileRefSchema.parse(ref);
-    const { dir, limitBytes, queryName } = this.#options;
+    const { dir, limitBytes } = this.#options;
     if (checked.sizeBytes > limitBytes) throw sizeError(limitBytes);
     const { sha256 } = checked;
     const isFresh = isDeepStrictEqual(checked, this.#fresh);
@@ -120,7 +101,7 @@ export class FileTransfer {
     for (let other = this.#running.get(sha256); other; other = this.#running.get(sha256)) {
       await abortable(options.signal, () => other?.catch(() => undefined));
     }
-    const parts = { ref: checked, store: this.#store, host: this.#host, queryName };
+    const parts = { ref: checked, store: this.#store, host: this.#host };
     const work = new Fetch({ ...parts, ...options }).run().catch(async (error) => {
       // What is here already would keep the disk full, also for smaller files.
       if (isDiskFull(error)) await this.#store.delete(sha256);
@@ -132,28 +113,18 @@ export class FileTransfer {
     return this.#store.path(sha256);
   }
 
-  /** Responds to a query with the name `queryName`. */
-  async answer(query: QueryEvent): Promise<undefined> {
-    const request = readJson(requestSchema, query.text);
-    if (request === undefined) return;
-    const part = await this.#read(request, query.from);
-    // If it is too late, the member asks again.
-    await query.respond(part ?? '').catch(() => undefined);
-    freeBytes(part);
-  }
-
-  async #read(
-    { sha256, index, bytes }: FileRequest,
-    from: string,
-  ): Promise<Uint8Array | undefined> {
+  /** Replies to a member that asks for a chunk. */
+  async read({ sha256, index, bytes }: ChunkRequest, from: string): Promise<Chunk> {
     const member = this.#host.members().find(({ name }) => name === from);
-    if (member === undefined || !(await this.#options.mayRead(sha256, member))) return undefined;
+    if (member === undefined || !(await this.#options.mayRead(sha256, member)))
+      return { status: 'missing' };
     const part =
       index === listIndex
         ? await this.#store.readList(sha256)
         : await this.#store.read(sha256, index * chunkBytes, bytes);
-    if (part !== undefined && index !== listIndex) this.#host.count('sent_chunks');
-    return part ?? (this.#running.has(sha256) ? later : undefined);
+    if (part === undefined) return { status: this.#running.has(sha256) ? 'later' : 'missing' };
+    if (index !== listIndex) this.#host.count('sent_chunks');
+    return { status: 'sent', bytes: part };
   }
 
   /**

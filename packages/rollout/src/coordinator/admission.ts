@@ -3,24 +3,15 @@ import { commandLifetimeMs } from '@tserf/signing';
 import type { SpecStore } from '../desired-state/spec-store.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import type { RolloutHost } from '../host/host.js';
-import type { SigningRule } from '../protocol/requests.js';
+import type { SigningRule, SpecDraft } from '../protocol/requests.js';
 import {
-  type Spec,
   readSpec,
+  type Spec,
   splitReceipt,
-  type Version,
   versionBefore,
   withoutBasis,
 } from '../protocol/spec.js';
 import type { RolloutRequest } from './rollout.js';
-
-/** What the command line must know to sign a spec. It takes from here only what it cannot know itself. */
-export interface SpecDraft extends Version, Pick<Spec, 'to' | 'before'> {
-  /** The lowest number, and so the earliest time, that the spec can have. */
-  readonly number: number;
-  /** Earlier signed specs, which confirm the content and the targets. */
-  readonly basis: readonly string[];
-}
 
 /** Turns what an operator asks of this node into wishes for new specs. Its errors are for the operator. */
 export class Admission {
@@ -59,12 +50,16 @@ export class Admission {
   }
 
   /** `askOthers` resolves to the specs that other members have for this version, and is undefined if the signer has the content. */
-  async draft(request: RolloutRequest, askOthers?: () => Promise<readonly string[]>): Promise<SpecDraft> {
+  async draft(
+    request: RolloutRequest,
+    askOthers?: () => Promise<readonly string[]>,
+  ): Promise<SpecDraft> {
     const { resource, to, version, isRollback } = request;
     const content = await request.fetchContent?.();
     const targets = this.#host.members().filter(await memberSelector(to));
     const desired = targets.flatMap((member) => this.#store.desiredFor(member, resource) ?? []);
-    const before = content && !isRollback ? versionBefore({ version, content }, desired) : undefined;
+    const before =
+      content && !isRollback ? versionBefore({ version, content }, desired) : undefined;
     const originalIn = (texts: readonly string[] = []) =>
       this.#verifier.originalOf(
         resource,

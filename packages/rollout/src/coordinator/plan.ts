@@ -1,25 +1,4 @@
-/** Where a node stands in a rollout. */
-export const nodeStates = [
-  /** It has not been told to fetch and check the version. */
-  'new',
-  'preparing',
-  'waiting',
-  'working',
-  'done',
-  /** A canary that has changed is checked once more before the others follow. */
-  'checking',
-  /** It had the version before. */
-  'unchanged',
-  /** It is back on the version that it had. */
-  'failed',
-  'undoing',
-  'undone',
-  'undo failed',
-  /** It does not take part: it did not answer, or does not accept the resource. */
-  'absent',
-] as const;
-
-export type NodeState = (typeof nodeStates)[number];
+import type { NodeState } from '../protocol/progress.js';
 
 export interface PlannedNode {
   readonly name: string;
@@ -76,7 +55,10 @@ export function decide(limits: Limits, nodes: readonly PlannedNode[]): Decision 
   const fresh = named('new');
   const preparing = named('preparing');
   // A node that is still busy with an earlier change may take minutes. The others begin without it.
-  if (fresh.length > 0 || nodes.some(({ state, isUnavailable }) => state === 'preparing' && !isUnavailable))
+  if (
+    fresh.length > 0 ||
+    nodes.some(({ state, isUnavailable }) => state === 'preparing' && !isUnavailable)
+  )
     return { type: 'prepare', nodes: fresh.slice(0, preparingLimit - preparing.length) };
 
   const waiting = named('waiting');

@@ -1,8 +1,8 @@
 import { z } from '@tserf/agent/plugin';
 import { leaseTtlMs } from '../protocol/lease.js';
 import type { Answer, Report, StepName } from '../protocol/messages.js';
-import { type Spec, readSpec } from '../protocol/spec.js';
-import { type NodeState, nodeStates } from './plan.js';
+import { type NodeState, nodeStates } from '../protocol/progress.js';
+import { readSpec, type Spec } from '../protocol/spec.js';
 
 /** What the coordinator knows of a node, also after a restart. */
 export const savedNodeSchema = z.object({
@@ -148,7 +148,11 @@ export class RolloutNode {
  */
 export function toAsk(nodes: readonly RolloutNode[], hasChanged: boolean): readonly RolloutNode[] {
   const busy = nodes.filter(({ step, isUnavailable }) => isUnavailable || step !== undefined);
-  const canWait = busy.filter(({ step, isUnavailable, holdsLease }) => step === 'prepare' && holdsLease && !isUnavailable);
-  const [, ...skipped] = hasChanged ? [] : canWait.sort((one, other) => one.heardMs - other.heardMs);
+  const canWait = busy.filter(
+    ({ step, isUnavailable, holdsLease }) => step === 'prepare' && holdsLease && !isUnavailable,
+  );
+  const [, ...skipped] = hasChanged
+    ? []
+    : canWait.sort((one, other) => one.heardMs - other.heardMs);
   return busy.filter((node) => !skipped.includes(node));
 }

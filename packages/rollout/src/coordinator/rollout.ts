@@ -4,11 +4,12 @@ import type { SpecStore } from '../desired-state/spec-store.js';
 import { type Member, type RolloutHost, tryToWrite } from '../host/host.js';
 import { leaseTtlMs } from '../protocol/lease.js';
 import type { HistoryEntry, LeaseMessage, Report } from '../protocol/messages.js';
+import type { Progress } from '../protocol/progress.js';
 import {
   compare,
   isSame,
-  type Spec,
   readSpec,
+  type Spec,
   versionBefore,
   writeSpec,
 } from '../protocol/spec.js';
@@ -36,7 +37,10 @@ const leaseTries = 5;
 const endLimitMs = 4_000;
 
 /** What a new spec shall say. */
-export type RolloutRequest = Pick<Spec, 'resource' | 'to' | 'by' | 'plan' | 'version' | 'isRollback'> & {
+export type RolloutRequest = Pick<
+  Spec,
+  'resource' | 'to' | 'by' | 'plan' | 'version' | 'isRollback'
+> & {
   /** May take a while. Rejects with a reason for the operator. */
   readonly fetchContent?: () => Promise<Spec['content']>;
   /** The spec itself, if an operator has signed it. */
@@ -76,9 +80,6 @@ const savedPrefix = 'rollout ';
 
 /** After a restart, the messages continue behind all those that were sent after the last save. */
 const seqReserve = 1_000_000;
-
-/** What the operator sees of a rollout. */
-export type Progress = Rollout['progress'];
 
 /** Changes the targets of a spec in batches. */
 export class Rollout {
@@ -138,7 +139,7 @@ export class Rollout {
     return { id, resource, action: this.#action, version, by, beganMs: this.#beganMs, coordinator };
   }
 
-  get progress() {
+  get progress(): Progress {
     return {
       ...this.#about,
       spec: this.#spec,
@@ -149,7 +150,7 @@ export class Rollout {
         reason,
         output,
       })),
-      away: this.#away,
+      away: [...this.#away],
       ...(this.#nodes.some(({ hasRefused }) => hasRefused) && { isRefused: true }),
       ...(this.#entry && { endedMs: this.#entry.endedMs }),
       /** Undefined while it runs. */
@@ -280,7 +281,11 @@ export class Rollout {
       else if (isReconcile && report.inBackoff)
         node.leaveOut('it has just failed here, and is tried again later');
       // A spec also repairs what somebody has changed on the node, and starts a service that is down.
-      else if (isSame(actual, spec) && !node.isUnavailable && (isReconcile || report.problem === undefined))
+      else if (
+        isSame(actual, spec) &&
+        !node.isUnavailable &&
+        (isReconcile || report.problem === undefined)
+      )
         node.state = 'unchanged';
     }
     // A spec dated in the future would later outrank all specs given in the meantime.
@@ -288,7 +293,9 @@ export class Rollout {
     if (behind.length >= this.#nodes.length / 2)
       throw new RolloutAborted('failed', `${behind[0]?.name} says: ${behind[0]?.reason}`);
     // Nodes that are still busy with an earlier change go last. As canaries, they would be slow, or might already have the version.
-    this.#nodes = this.#nodes.toSorted((one, other) => Number(one.isUnavailable) - Number(other.isUnavailable));
+    this.#nodes = this.#nodes.toSorted(
+      (one, other) => Number(one.isUnavailable) - Number(other.isUnavailable),
+    );
     if (this.#nodes.every(({ state }) => state === 'absent'))
       throw new RolloutAborted('failed', this.#nodes[0]?.reason ?? 'no node accepts it');
   }
@@ -417,7 +424,10 @@ export class Rollout {
     const lease = { resource, rollout, coordinator, version, isReconcile: action === 'reconcile' };
     const ask = async (node: RolloutNode) => {
       this.#seq += 1;
-      const message = messageFor({ ...lease, fencingToken: node.fencingToken, seq: this.#seq }, node);
+      const message = messageFor(
+        { ...lease, fencingToken: node.fencingToken, seq: this.#seq },
+        node,
+      );
       const answer = await this.#host.ask(node.name, message);
       node.hear(answer, resource, this.#host.nowMs());
     };

@@ -46,7 +46,8 @@ export class AntiEntropy {
 
   tell(): void {
     const { digest, resources } = this.#store;
-    if (resources.length > 0) this.#host.tellAll({ type: 'digest', from: this.#host.self.name, digest });
+    if (resources.length > 0)
+      this.#host.tellAll({ type: 'digest', from: this.#host.self.name, digest });
   }
 
   /** Tells the others what this member knows, unless somebody else does it first. */

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { type MemberSelector, memberSelector, readJson, z } from '@tserf/agent/plugin';
 import { type Member, type RolloutHost, tryToWrite } from '../host/host.js';
 import { fitting } from '../protocol/message-size.js';
-import { admit, compare, type Spec, readSpec, remember } from '../protocol/spec.js';
+import { admit, compare, readSpec, remember, type Spec } from '../protocol/spec.js';
 import type { Verifier } from './verifier.js';
 
 /** Far more than a cluster needs. Further resources are ignored. */
@@ -109,8 +109,7 @@ export class SpecStore {
     let isNew = false;
     for (const text of texts) {
       const spec = readSpec(text);
-      if (spec === undefined || !remember(this.of(spec.resource), spec).includes(spec))
-        continue;
+      if (spec === undefined || !remember(this.of(spec.resource), spec).includes(spec)) continue;
       if (!(await acceptsSuccess(spec))) continue;
       const selector = await memberSelector(spec.to).catch(() => undefined);
       if (selector === undefined) continue;

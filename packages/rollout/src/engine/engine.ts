@@ -1,5 +1,4 @@
-import type { ServiceCheck } from '@tserf/agent/plugin';
-import { reasonOf, resultOf } from '@tserf/agent/plugin';
+import { type CheckResult, reasonOf, resultOf } from '@tserf/agent/plugin';
 import { Admission } from '../coordinator/admission.js';
 import { Rollout, type RolloutRequest } from '../coordinator/rollout.js';
 import { AntiEntropy } from '../desired-state/anti-entropy.js';
@@ -17,13 +16,16 @@ import type {
   ResourceState,
 } from '../protocol/messages.js';
 import { hasSameTargets, readSpec, type Spec, writeSpec } from '../protocol/spec.js';
-import type { HealthCheck } from '../resource/resource.js';
+import type { ResourceHealth } from '../resource/resource.js';
 import { HistoryStore } from './history-store.js';
-
-type Service = HealthCheck['watch'] & { readonly check: ServiceCheck };
 
 /** So many resources of which only the name is known can be locked at the same time. */
 const blankLimit = 1_000;
+
+/** A service to check between rollouts. `unknown` means that a rollout is changing it. */
+export type WatchedService = ResourceHealth['watch'] & {
+  check(signal: AbortSignal): Promise<CheckResult | 'unknown'>;
+};
 
 /**
  * The engine on one node. It remembers what each node of the cluster should have, carries out specs on this node, and coordinates the
@@ -88,6 +90,11 @@ export class Engine {
     }));
   }
 
+  /** The rollouts in which this node took part, and that ended since this time. */
+  history(sinceMs: number): readonly HistoryEntry[] {
+    return this.#history.since(sinceMs);
+  }
+
   /** Answers another member, or this one. */
   async answer(message: Message): Promise<Answer> {
     switch (message.type) {
@@ -115,8 +122,6 @@ export class Engine {
         const { id, spec } = this.last(message.resource)?.progress ?? {};
         return { specs: spec !== undefined && id === message.rollout ? [spec.text] : [] };
       }
-      case 'history':
-        return { history: [...this.#history.since(message.sinceMs)] };
       case 'find': {
         const resource = this.#host.resource(message.resource);
         const specs = this.verifier.originals(message.resource, message.version);
@@ -156,19 +161,19 @@ export class Engine {
   }
 
   /** The services of what is on this node, each by the first of its resources. They are not checked while a rollout changes them. */
-  get services(): ReadonlyMap<string, Service> {
-    const byService = new Map<HealthCheck['watch'], [string, Executor][]>();
+  get services(): ReadonlyMap<string, WatchedService> {
+    const byService = new Map<ResourceHealth['watch'], [string, Executor][]>();
     for (const [name, executor] of this.#executors) {
       const watch = executor.health?.watch;
       if (watch !== undefined)
         byService.set(watch, [...(byService.get(watch) ?? []), [name, executor]]);
     }
-    const services = [...byService].map(([watch, resources]): [string, Service] => {
+    const services = [...byService].map(([watch, resources]): [string, WatchedService] => {
       const isBusy = () => resources.some(([, executor]) => executor.isBusy);
       const check = async (signal: AbortSignal) => {
         const health = isBusy() ? undefined : resources[0]?.[1].health;
         const result = health && (await resultOf(health.check(signal)));
-        return isBusy() ? 'unknown' : (result ?? 'unknown');
+        return isBusy() || result === undefined ? 'unknown' : result;
       };
       return [resources[0]?.[0] ?? '', { ...watch, check }];
     });

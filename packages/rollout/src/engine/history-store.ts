@@ -1,7 +1,7 @@
 import { readJson, z } from '@tserf/agent/plugin';
 import { type RolloutHost, tryToWrite } from '../host/host.js';
 import { fitting } from '../protocol/message-size.js';
-import { entrySchema, type HistoryEntry } from '../protocol/messages.js';
+import { type HistoryEntry, historyEntrySchema } from '../protocol/messages.js';
 
 const fileName = 'history';
 
@@ -15,7 +15,7 @@ export class HistoryStore {
 
   constructor(host: RolloutHost) {
     this.#host = host;
-    this.#entries = readJson(z.array(entrySchema), host.saved.get(fileName) ?? '[]') ?? [];
+    this.#entries = readJson(z.array(historyEntrySchema), host.saved.get(fileName) ?? '[]') ?? [];
   }
 
   since(ms: number): readonly HistoryEntry[] {

@@ -3,17 +3,17 @@ import type { Verifier } from '../desired-state/verifier.js';
 import type { RolloutHost } from '../host/host.js';
 import { type Lease, leaseAfter, leaseNow } from '../protocol/lease.js';
 import type {
-  ResourceState,
   LeaseMessage,
   Report,
+  ResourceState,
   StepName,
   StepReport,
   WorkMessage,
 } from '../protocol/messages.js';
-import { compare, isSame, jsonOf, type Spec, readSpec } from '../protocol/spec.js';
-import { type HealthCheck, StepError } from '../resource/resource.js';
+import { compare, isSame, jsonOf, readSpec, type Spec } from '../protocol/spec.js';
+import { type ResourceHealth, StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
-import { type Attempt, ResourceChanger, type ChangeContext } from './resource-changer.js';
+import { type Attempt, type ChangeContext, ResourceChanger } from './resource-changer.js';
 
 /** A version that failed is tried again after a minute, then after two, and so on up to an hour. */
 const retryMs = { first: 60_000, longest: 3_600_000 };
@@ -87,10 +87,12 @@ export class Executor {
   }
 
   /** How to check the service of what is here; undefined if nothing is, or if it is not checked. */
-  get health(): HealthCheck | undefined {
+  get health(): ResourceHealth | undefined {
     const resource = this.#host.resource(this.#name);
     const { actual } = this.changer;
-    return typeof resource === 'string' || actual?.content === undefined ? undefined : resource.health;
+    return typeof resource === 'string' || actual?.content === undefined
+      ? undefined
+      : resource.health;
   }
 
   /** Why the desired version could not be carried out here. */
@@ -198,7 +200,10 @@ export class Executor {
   }
 
   #currentLease(): Lease {
-    this.#lease = leaseNow(this.#lease, { nowMs: this.#host.nowMs(), newToken: this.#host.newId() });
+    this.#lease = leaseNow(this.#lease, {
+      nowMs: this.#host.nowMs(),
+      newToken: this.#host.newId(),
+    });
     return this.#lease;
   }
 

@@ -1,7 +1,8 @@
 import { readJson, z } from '@tserf/agent/plugin';
 import { type RolloutHost, tryToWrite } from '../host/host.js';
-import { isSame, type Spec, readSpec } from '../protocol/spec.js';
-import { type Resource, type StepContext, StepError } from '../resource/resource.js';
+import type { EngineStep, ManagedResource } from '../host/managed-resource.js';
+import { isSame, readSpec, type Spec } from '../protocol/spec.js';
+import { StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
 
 /** Between two health checks. A service that was healthy has failed after two failed checks in a row. */
@@ -49,8 +50,8 @@ const recordSchema = z.object({
 });
 
 /** The resource that changes, and what its functions get. */
-export interface ChangeContext extends StepContext {
-  readonly resource: Resource;
+export interface ChangeContext extends EngineStep {
+  readonly resource: ManagedResource;
   readonly attempt?: Attempt | undefined;
 }
 
@@ -136,7 +137,9 @@ export class ResourceChanger {
     if (pending === undefined) return;
     const isExhausted = pending.times > 1;
     const next =
-      isExhausted && pending.phase !== 'activate' ? { ...pending, phase: 'check' as const } : pending;
+      isExhausted && pending.phase !== 'activate'
+        ? { ...pending, phase: 'check' as const }
+        : pending;
     const { failure } = pending;
     if (failure !== undefined)
       throw await this.#rollBack(next, new StepError(failure.message, failure.output), change);

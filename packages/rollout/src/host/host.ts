@@ -2,8 +2,8 @@ import type { HandlerLog } from '@tserf/agent/plugin';
 import { reasonOf } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import type { Operators } from '@tserf/signing';
-import type { Answer, HistoryEntry, Message } from '../protocol/messages.js';
-import type { Resource } from '../resource/resource.js';
+import type { Answer, DigestMessage, HistoryEntry, Message } from '../protocol/messages.js';
+import type { ManagedResource } from './managed-resource.js';
 
 export type Member = Pick<SerfMember, 'name' | 'tags' | 'status'>;
 
@@ -13,18 +13,18 @@ export interface RolloutHost {
   readonly self: Member;
   /** Undefined if specs need no signature. */
   readonly operators: Operators | undefined;
-  /** What the signed specs for a resource must name as their action, such as `deploy`. */
+  /** What the signed specs for a resource must name as their action. */
   action(resource: string): string;
   /** All members of any status, this node included. */
   members(): readonly Member[];
   /** The resources that the configuration of this node names. There may be others. */
   resources(): readonly string[];
   /** A resource of this node, or the reason why it has none of this name. */
-  resource(name: string): Resource | string;
+  resource(name: string): ManagedResource | string;
   /** Undefined when the member does not answer in time. This node can ask itself. */
   ask(member: string, message: Message): Promise<Answer | undefined>;
   /** Sends a message to all members, and expects no answers. */
-  tellAll(message: Message): void;
+  tellAll(message: DigestMessage): void;
   /** A spec or a rollback that this node coordinated is over. */
   ended(entry: HistoryEntry): void;
   /** Why resources of this node are not what they should be. */

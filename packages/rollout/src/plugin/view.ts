@@ -1,33 +1,42 @@
 import { nodeCount } from '../coordinator/plan.js';
-import type { Progress } from '../coordinator/rollout.js';
 import type { Engine } from '../engine/engine.js';
 import type { ResourceState } from '../protocol/messages.js';
+import type { Progress } from '../protocol/progress.js';
 import type { Spec } from '../protocol/spec.js';
-import type { RolloutReport } from '../protocol/view.js';
+import type { View } from '../protocol/view.js';
 
-type Resource = RolloutReport['items'][number];
+type ResourceView = View['resources'][number];
 
 /** An answer has limited room, and nodes mostly fail for the same reason. */
 const limits = { outputs: 3, reasonCharacters: 500 };
 
 /** What this node contributes to the dashboard of any agent. */
-export async function viewOf(engine: Engine): Promise<RolloutReport> {
+export async function viewOf(engine: Engine, kind: View['kind']): Promise<View> {
   const { resources: states = [] } = await engine.answer({ type: 'status' });
-  const { history } = await engine.answer({ type: 'history', sinceMs: 0 });
   const resources = engine.overview.map(
-    async ({ resource, newest, progress }): Promise<Resource[]> => {
+    async ({ resource, newest, progress }): Promise<ResourceView[]> => {
       const isForgotten = newest !== undefined && newest.content === undefined;
       if (isForgotten && (progress?.beganMs ?? 0) < newest.atMs) return [];
       const state = states.find((each) => each.resource === resource);
       const spec = newest && !isForgotten ? await specOf(newest, engine) : undefined;
       const rollout = progress && rolloutOf(progress);
-      return [{ name: resource, here: state && hereOf(state), spec: spec, rollout }];
+      return [{ name: resource, here: state && hereOf(state), spec, rollout }];
     },
   );
-  return { items: (await Promise.all(resources)).flat(), lastEnded: history?.at(-1)?.id };
+  return {
+    kind,
+    resources: (await Promise.all(resources)).flat(),
+    lastEnded: engine.history(0).at(-1)?.id,
+  };
 }
 
-function hereOf({ version, desired, isCurrent, phase, ...rest }: ResourceState): Resource['here'] {
+function hereOf({
+  version,
+  desired,
+  isCurrent,
+  phase,
+  ...rest
+}: ResourceState): ResourceView['here'] {
   if ((version ?? desired ?? phase) === undefined) return undefined;
   // During a rollout, the new version is not yet the desired one.
   const isFine = isCurrent || rest.coordinator !== undefined;
@@ -38,14 +47,14 @@ function hereOf({ version, desired, isCurrent, phase, ...rest }: ResourceState):
 /** A spec says itself who gave it, but its signature proves it. The dashboard asks often, so each spec is checked once. */
 const signers = new WeakMap<Spec, string>();
 
-async function specOf(spec: Spec, { verifier }: Engine): Promise<Resource['spec']> {
+async function specOf(spec: Spec, { verifier }: Engine): Promise<ResourceView['spec']> {
   const { id, number, version, before, to, atMs } = spec;
   const by = signers.get(spec) ?? (await verifier.verify(spec)).signer ?? spec.by;
   signers.set(spec, by);
   return { id, number, version, previous: before?.version, to, by, at: atMs };
 }
 
-function rolloutOf({ spec, nodes, end, ...progress }: Progress): Resource['rollout'] {
+function rolloutOf({ spec, nodes, end, ...progress }: Progress): ResourceView['rollout'] {
   const { id, action, version, by, beganMs: at, coordinator, away } = progress;
   const withOutput = nodes.filter(({ output }) => output).slice(0, limits.outputs);
   return {

@@ -7,7 +7,9 @@ export const chunkBytes = 1_000_000;
 /** The size of a SHA-256. */
 const hashBytes = 32;
 
-const sha256 = z.string().regex(/^[0-9a-f]{64}$/, 'must be a SHA-256 in hexadecimal digits');
+export const sha256Schema = z
+  .string()
+  .regex(/^[0-9a-f]{64}$/, 'must be a SHA-256 in hexadecimal digits');
 
 /**
  * Identifies a file by its content. It is plain data of about 200 bytes as JSON, so that events, queries and files can contain it. Check
@@ -15,16 +17,37 @@ const sha256 = z.string().regex(/^[0-9a-f]{64}$/, 'must be a SHA-256 in hexadeci
  */
 export const fileRefSchema = z.strictObject({
   /** The SHA-256 of the file, as `sha256sum` prints it. */
-  sha256,
+  sha256: sha256Schema,
   sizeBytes: z.int().nonnegative(),
   /**
    * The SHA-256 of the chunk list. For each chunk, the list has the SHA-256 of the file up to the end of this chunk (32 bytes). So one pass
    * over the bytes checks each chunk and the whole file.
    */
-  listSha256: sha256,
+  listSha256: sha256Schema,
 });
 
 export type FileRef = Readonly<z.output<typeof fileRefSchema>>;
+
+/** The index of the chunk list, which is fetched before the first chunk. */
+export const listIndex = -1;
+
+export const chunkRequestSchema = z.strictObject({
+  sha256: sha256Schema,
+  /** Node.js would read from the beginning of a file at an offset above 2^53. */
+  index: z.int32().min(listIndex),
+  /** The exact size of the chunk. */
+  bytes: z.int().positive().max(chunkBytes),
+});
+
+export type ChunkRequest = z.output<typeof chunkRequestSchema>;
+
+/** `sent`: the chunk is attached. `later`: the member is still fetching the file. `missing`: it lacks the file, or the asker may not read it. */
+export const chunkReplySchema = z.enum(['sent', 'later', 'missing']);
+
+/** A reply with its attachment. */
+export type Chunk =
+  | { readonly status: 'sent'; readonly bytes: Uint8Array }
+  | { readonly status: 'later' | 'missing' };
 
 /** Whether `list` is the chunk list of this file. */
 export function isListOf({ listSha256, sizeBytes }: FileRef, list: Uint8Array): boolean {

@@ -23,17 +23,28 @@ interface Moment {
 /** The lease after a message, and whether its sender has it now. A spec takes the lease of a reconciliation, but never that of a spec. */
 export function leaseAfter(
   old: Lease,
-  { fencingToken, rollout, isReconcile, seq, coordinator, version }: Omit<Owner, 'renewedMs'> & Lease,
+  {
+    fencingToken,
+    rollout,
+    isReconcile,
+    seq,
+    coordinator,
+    version,
+  }: Omit<Owner, 'renewedMs'> & Lease,
   { nowMs, newToken }: Moment,
 ): { readonly holdsLease: boolean; readonly lease: Lease } {
   const lease = leaseNow(old, { nowMs, newToken });
   const { owner } = lease;
   const isSame = owner?.rollout === rollout;
   const isFree = owner === undefined || (owner.isReconcile && !isReconcile);
-  const holdsLease = owner !== undefined && isSame ? seq > owner.seq : isFree && fencingToken === lease.fencingToken;
+  const holdsLease =
+    owner !== undefined && isSame ? seq > owner.seq : isFree && fencingToken === lease.fencingToken;
   if (!holdsLease) return { holdsLease, lease };
   const newOwner = { rollout, isReconcile, seq, coordinator, version, renewedMs: nowMs };
-  return { holdsLease, lease: { fencingToken: isSame ? lease.fencingToken : newToken, owner: newOwner } };
+  return {
+    holdsLease,
+    lease: { fencingToken: isSame ? lease.fencingToken : newToken, owner: newOwner },
+  };
 }
 
 /** The lease without an owner that has been silent for too long. */

@@ -31,7 +31,7 @@ const stepNameSchema = z.enum(['prepare', 'apply', 'check', 'undo']);
 export type StepName = z.output<typeof stepNameSchema>;
 
 /** The end of a rollout, for `tserf history`. */
-export const entrySchema = z.object({
+export const historyEntrySchema = z.object({
   /** The rollout. */
   id: idSchema,
   resource: resourceSchema,
@@ -47,7 +47,14 @@ export const entrySchema = z.object({
   nodes: z.array(nameSchema).max(10_000),
 });
 
-export type HistoryEntry = Readonly<z.output<typeof entrySchema>>;
+export type HistoryEntry = Readonly<z.output<typeof historyEntrySchema>>;
+
+/** Announces which specs the sender knows. */
+export const digestSchema = z.object({
+  type: z.literal('digest'),
+  from: nameSchema,
+  digest: z.string().max(64),
+});
 
 /**
  * What one member asks another. Each says what shall be, so it can be repeated until it is answered. Members with different versions of
@@ -67,22 +74,24 @@ export const messageSchema = z.discriminatedUnion('type', [
     type: z.literal('end'),
     /** Only a spec that has succeeded. The node stores it. */
     spec: specTextSchema.optional(),
-    entry: entrySchema.optional(),
+    entry: historyEntrySchema.optional(),
   }),
   /** Frees the lease of any rollout, which does not get it again. */
   z.object({ type: z.literal('unlock'), resource: resourceSchema }),
   /** "I lack what this spec wants." */
   z.object({ type: z.literal('behind'), resource: resourceSchema, spec: specTextSchema }),
-  /** Tells what the sender knows. It goes to all, and needs no answer. */
-  z.object({ type: z.literal('digest'), from: nameSchema, digest: z.string().max(64) }),
+  digestSchema,
   /** Asks for all specs that have succeeded, from the `offset`-th. */
   z.object({ type: z.literal('specs'), offset: z.int().nonnegative() }),
   /** Asks for the content of a version that the operator has not sent, and for the specs in which it was signed. */
-  z.object({ type: z.literal('find'), resource: resourceSchema, version: versionSchema.shape.version }),
+  z.object({
+    type: z.literal('find'),
+    resource: resourceSchema,
+    version: versionSchema.shape.version,
+  }),
   /** Asks for the spec of a rollout that this member has coordinated. */
   z.object({ type: z.literal('tried'), resource: resourceSchema, rollout: idSchema }),
   z.object({ type: z.literal('status'), resource: resourceSchema.optional() }),
-  z.object({ type: z.literal('history'), sinceMs: z.number() }),
 ]);
 
 export type Message = Readonly<z.output<typeof messageSchema>>;
@@ -155,7 +164,6 @@ export const answerSchema = z.object({
   /** With `resources`: stands for the specs that the member knows, as in `digest`. */
   digest: z.string().max(64).optional(),
   content: versionSchema.shape.content,
-  history: z.array(entrySchema).max(1_000).optional(),
 });
 
 export type Answer = Readonly<z.output<typeof answerSchema>>;

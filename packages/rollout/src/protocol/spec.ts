@@ -15,6 +15,13 @@ export const versionSchema = z.object({
 /** A version of a resource. */
 export type Version = Readonly<z.output<typeof versionSchema>>;
 
+const withFileSchema = z.object({ content: z.object({ file: z.object({ sha256: z.string() }) }) });
+
+/** The SHA-256 of a version's `content.file`; undefined if it has none. */
+export function versionSha256(version: Version | undefined): string | undefined {
+  return withFileSchema.safeParse(version).data?.content.file.sha256;
+}
+
 const planSchema = z.object({
   /** How many nodes go first. The others start when all of these have succeeded. */
   canary: z.int().nonnegative('must be 0 or more'),

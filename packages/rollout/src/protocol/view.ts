@@ -1,16 +1,42 @@
 import { z } from '@tserf/agent/plugin';
+import { historyEntrySchema } from './messages.js';
+import { nodeStates } from './progress.js';
 
+// The descriptions become part of the dashboard's OpenAPI document.
 const time = z.number().describe('Milliseconds since the epoch.');
 const name = z.string().max(4_096);
 const text = z.string().max(20_000);
-const names = z.array(name);
 const patterns = z
   .record(name, name)
   .describe('Selects nodes as `-to` does: a pattern for each tag, or for `name`. Empty: all.');
+const { action, result } = historyEntrySchema.shape;
 
-export const rolloutSchema = z.object({
+/** How a kind presents itself: `tserf COMMAND` manages its resources, and each of them is a NOUN. */
+export const kindNamesSchema = z.object({ command: z.string().max(64), noun: z.string().max(64) });
+
+/** A resource on the node that answers. */
+export const localViewSchema = z.object({
+  version: name.optional(),
+  desired: name.optional(),
+  state: z.enum(['current', 'changing', 'behind']),
+  problem: text.optional(),
+});
+
+/** The desired state of a resource: the newest spec that has succeeded. */
+export const specViewSchema = z.object({
   id: name,
-  action: z.enum(['update', 'rollback', 'reconcile']),
+  number: z.int(),
+  version: name,
+  previous: name.optional().describe('Where a rollback leads. Missing if none is possible.'),
+  to: patterns,
+  by: name,
+  at: time,
+});
+
+/** A rollout in progress, or the most recent one. */
+export const rolloutViewSchema = z.object({
+  id: name,
+  action,
   version: name,
   by: name,
   at: time,
@@ -24,69 +50,37 @@ export const rolloutSchema = z.object({
     .array(
       z.object({
         name,
-        state: z.enum([
-          'new',
-          'preparing',
-          'waiting',
-          'working',
-          'checking',
-          'done',
-          'unchanged',
-          'failed',
-          'undoing',
-          'undone',
-          'undo failed',
-          'absent',
-        ]),
+        state: z.enum(nodeStates),
         phase: text.describe('What it does now, such as `fetching 40 %`.'),
         reason: text.optional(),
         output: text.optional().describe('What the app printed on the first nodes that failed.'),
       }),
     )
     .describe('In the order in which they change: the canaries, then `batch` at a time.'),
-  away: names.describe('Targets that had failed. They get the version when they return.'),
+  away: z.array(name).describe('Targets that had failed. They get the version when they return.'),
   end: z
-    .object({
-      at: time,
-      result: z.enum(['succeeded', 'failed', 'interrupted']),
-      reason: text.optional(),
-    })
+    .object({ at: time, result, reason: text.optional() })
     .optional()
     .describe('Missing while it runs.'),
 });
 
-export const specSchema = z.object({
-  id: name,
-  number: z.int(),
-  version: name,
-  previous: name.optional().describe('Where a rollback leads. Missing if none is possible.'),
-  to: patterns,
-  by: name,
-  at: time,
-});
-
-export const appNodeSchema = z.object({
-  name,
-  version: name.optional(),
-  desired: name.optional(),
-  state: z.enum(['current', 'changing', 'behind', 'unknown']).describe('`unknown`: no answer.'),
-  problem: text.optional(),
-});
-
-const itemSchema = z.object({
-  name: appNodeSchema.shape.name,
-  /** Missing if this node neither has the resource nor should have it. */
-  here: appNodeSchema.omit({ name: true }).optional(),
-  spec: specSchema.optional(),
-  /** The last one that this node has coordinated. */
-  rollout: rolloutSchema.optional(),
-});
-
-export const rolloutReportSchema = z.object({
-  items: z.array(itemSchema).max(1_000),
-  /** The newest entry in the history of this node. */
+/** What one node contributes to a dashboard. The agent that asks need not have the plugin. */
+export const viewSchema = z.object({
+  kind: kindNamesSchema,
+  resources: z
+    .array(
+      z.object({
+        name,
+        /** Missing if this node neither has the resource nor should have it. */
+        here: localViewSchema.optional(),
+        spec: specViewSchema.optional(),
+        /** The last rollout that this node coordinated. */
+        rollout: rolloutViewSchema.optional(),
+      }),
+    )
+    .max(1_000),
+  /** The ID of the newest entry in this node's history. */
   lastEnded: z.string().max(64).optional(),
 });
 
-/** What the plugins `deploy` and `config-push` answer to the message `view`. The agent that asks need not have them. */
-export type RolloutReport = z.output<typeof rolloutReportSchema>;
+export type View = z.output<typeof viewSchema>;

@@ -1,16 +1,65 @@
 import type { Check } from '@tserf/agent/plugin';
+import type { Content } from '../protocol/kind.js';
 import type { Spec } from '../protocol/spec.js';
 
-/** What a step gets from the engine. */
+/** A spec whose content has passed the kind's schema and the resource's `refuses`. */
+export type AcceptedSpec<C extends Content = Content> = Omit<Spec, 'content'> & {
+  readonly content: C;
+};
+
+/**
+ * Something that a node can have in different versions, such as an app, a file or a feature flag. Only `activate` is required.
+ *
+ * The steps (`prepare`, `activate`, `start`, `prune`) run one at a time. They must be idempotent, because they are repeated after a crash.
+ * To fail one, reject with a message for the operator; a `StepError` adds output. The other functions can be called at any time and must
+ * settle within seconds, even on a dead network disk (see `fromDisk`).
+ */
+export interface Resource<C extends Content = Content> {
+  /** Returns why this node does not accept a spec, or undefined. The node is then left out, and the command exits with 1. */
+  refuses?(spec: AcceptedSpec<C>): MaybePromise<string | undefined>;
+  /**
+   * Gets ready without changing anything in use: fetches, validates, unpacks. It runs on all targets before the first one is activated,
+   * and again right before `activate`. Default: fetches `content.file`, if there is one.
+   */
+  prepare?(spec: AcceptedSpec<C>, step: StepContext): MaybePromise<void>;
+  /** Makes a version the current one, atomically if possible. Without a spec, it restores the state from before the first rollout. */
+  activate(spec: AcceptedSpec<C> | undefined, step: StepContext): MaybePromise<void>;
+  /** Starts or reloads the service after `activate`. After a crash in it, it is repeated at most once. */
+  start?(spec: AcceptedSpec<C> | undefined, step: StepContext): MaybePromise<void>;
+  /** Checked after `start`, and continuously between rollouts. See `healthOf`. Default: no check. */
+  readonly health?: ResourceHealth | undefined;
+  /** Sets the tag `drain=true` and waits this long for open requests before `activate`. Default: no draining. */
+  readonly drainMs?: number | undefined;
+  /** Deletes old versions. `specs` must stay: the current, the previous and the desired one. One without content means `forget`. */
+  prune?(specs: readonly Spec[]): MaybePromise<void>;
+  /** Whether no version is installed yet. With `drainMs`, the node then stays drained. */
+  isEmpty?(): MaybePromise<boolean>;
+  /** The content of a version that is kept here, so that the operator need not send it again. See `Rollouts.find`. */
+  find?(version: string): MaybePromise<Content | undefined>;
+  /** Returns how the resource has drifted from the spec, such as `changed by hand`. `status` shows it, and the next rollout repairs it. */
+  difference?(spec: AcceptedSpec<C>): MaybePromise<string | undefined>;
+  /** Whether the same spec would have another result now, so that it must be applied again. See `Rollouts.refresh`. */
+  isStale?(spec: AcceptedSpec<C>): MaybePromise<boolean>;
+}
+
+type MaybePromise<T> = T | Promise<T>;
+
+/** What a step gets. */
 export interface StepContext {
   /** Aborted when the plugin stops. */
   readonly signal: AbortSignal;
-  /** The members that have the content, or are getting it too. The first one has it. */
+  /** The members that have the content or are fetching it. The first one has it. */
   readonly sources: readonly string[];
-  /** The change that came last has failed: `activate` and `start` get the spec that was here before it. */
+  /** The last change has failed, and `activate` and `start` get the previous spec. */
   readonly isRollingBack?: boolean;
-  /** Says what happens now, such as `fetching 40 %`. It is shown to the operator. */
+  /** Tells the operator what is happening, such as `unpacking`. */
   enter(phase: string): void;
+  /**
+   * Resolves to the path of the spec's `content.file`, fetched from other members and verified. Copy it; do not modify it.
+   *
+   * @throws {Error} If the spec has no file, or no member has sent any of it for a minute.
+   */
+  fetchFile(): Promise<string>;
 }
 
 /** Why a step failed, with the last lines that a command or the service printed. */
@@ -24,48 +73,16 @@ export class StepError extends Error {
   }
 }
 
-/** How the engine checks the service after a change. */
-export interface HealthCheck {
-  /** How long the service may take until a check succeeds. */
+/** How the service of a resource is checked. `healthOf` builds one from the usual options. */
+export interface ResourceHealth {
+  /** How long the service may take to pass its first check. */
   readonly timeoutMs: number;
-  /** How long it must stay healthy then. */
+  /** How long it must then stay healthy. */
   readonly healthyForMs: number;
-  /** How the service is watched between two changes. Resources with the same object here have the same service. */
+  /** How the service is watched between rollouts; `every` is in milliseconds. Resources that share this object share one service. */
   readonly watch: Pick<Check, 'every' | 'failures' | 'recoveries'>;
-  /** Checks once. Rejects with the reason when the service is not healthy. */
+  /** Checks once. Rejects with the reason if the service is unhealthy. */
   check(signal: AbortSignal): Promise<void>;
-  /** What the service printed lately, to be shown when it does not become healthy. */
+  /** The recent output of the service, shown if it does not become healthy. */
   output(signal: AbortSignal): Promise<string>;
-}
-
-/**
- * What a node can have in different versions: an app, or a file. The engine calls one function at a time, and all of them with exactly the
- * specs that `refuses` accepted. Each may be called again with the same spec, after a crash at any point in it. They reject with a
- * reason for the operator, best as `StepError`. "Without a spec" means: as it was before the first spec.
- *
- * Questions, such as `refuses`, come at any time. They must end within seconds, also on a dead network disk: see `fromDisk`.
- */
-export interface Resource {
-  /** Why this node does not accept a spec; undefined if it does. The content may have any form: it comes from another member. */
-  refuses(spec: Spec): Promise<string | undefined>;
-  /** Fetches, checks and unpacks the content, if it is not here yet. Nothing that is in use changes. */
-  prepare(spec: Spec, context: StepContext): Promise<void>;
-  /** Puts the prepared version into its place: switches a link, replaces a file. */
-  activate(spec: Spec | undefined, context: StepContext): Promise<void>;
-  /** Runs the command that starts or reloads the service. After a crash in it, it is repeated once at most. */
-  start(spec: Spec | undefined, context: StepContext): Promise<void>;
-  /** Undefined: the service is not checked. */
-  readonly health: HealthCheck | undefined;
-  /** How long the node waits for open requests, with the tag `drain=true`, before it changes. Undefined: it does not drain. */
-  readonly drainMs: number | undefined;
-  /** Deletes what is no longer needed. `specs` are the versions that must stay: the current one, the one before, and the desired one. */
-  prune(specs: readonly Spec[]): Promise<void>;
-  /** Whether nothing of it runs here yet. With `drainMs`, the node then stays out of the load balancers. */
-  isEmpty?(): Promise<boolean>;
-  /** The content of a version that the operator need not send, because it is kept here or comes from elsewhere. */
-  find(version: string): Promise<Spec['content']>;
-  /** Why the resource is not what the spec says, though it was placed: such as `changed by hand`. Undefined if all is well. */
-  difference?(spec: Spec): Promise<string | undefined>;
-  /** Whether the same spec has another result now, because members have changed. Then it is prepared, placed and started again. */
-  isStale?(spec: Spec): Promise<boolean>;
 }

@@ -8,7 +8,7 @@ import {
   ShellCommandError,
   z,
 } from '@tserf/agent/plugin';
-import { type HealthCheck, StepError } from './resource.js';
+import { type ResourceHealth, StepError } from './resource.js';
 
 const shownLines = 20;
 const shownCharacters = 4_000;
@@ -43,7 +43,7 @@ export function healthOf(
   settings: ServiceSettings,
   where?: () => Promise<Pick<CommandOptions, 'file' | 'dir' | 'environment'>>,
   printed = '',
-): HealthCheck | undefined {
+): ResourceHealth | undefined {
   const { health } = settings;
   if (health === undefined) return undefined;
   return {

@@ -1,60 +1,47 @@
-import type { HandlerContext } from '@tserf/agent/plugin';
 import { testMember } from '@tserf/agent/testing';
-import { type Payload, QueryEvent } from '@tserf/core';
+import type { TransferHost } from '../../src/content/fetch.js';
 import type { FileTransfer } from '../../src/content/file-transfer.js';
+import type { Chunk, ChunkRequest } from '../../src/protocol/file-ref.js';
 
-type Answer = (query: QueryEvent) => Promise<Payload>;
+type Responder = (request: ChunkRequest, from: string) => Promise<Chunk | undefined>;
 
-/** Members in one process that only exchange queries. */
+/** Members in one process that only exchange chunks. */
 export class FakeNetwork {
-  /** The queries that a member got, as `web-1: {"sha256":…}`. */
+  /** The requests that members got, as `web-1: {"sha256":…}`. */
   readonly asked: string[] = [];
   readonly #sentBytes = new Map<string, number>();
-  readonly #answers = new Map<string, Answer>();
+  readonly #responders = new Map<string, Responder>();
   readonly #dead = new Set<string>();
 
-  /** The size of all answers of a member. */
+  /** The size of all chunks that a member has sent. */
   sentBytes(node: string): number {
     return this.#sentBytes.get(node) ?? 0;
   }
 
-  /** What a plugin on this member gets. */
-  host(node: string): Pick<HandlerContext, 'count' | 'members' | 'query' | 'self'> {
+  host(node: string): TransferHost {
     const member = (name: string) =>
       testMember({ name, status: this.#dead.has(name) ? 'failed' : 'alive' });
     return {
       count: () => {},
       self: member(node),
-      members: () => [...this.#answers.keys()].map(member),
-      query: async (name, payload, { filterNodes = [...this.#answers.keys()] } = {}) => {
-        const answers = filterNodes.map(async (to) => {
-          this.asked.push(`${to}: ${payload}`);
-          let sent: Buffer | undefined;
-          const respond = async (answer: Payload) => {
-            if (answer !== undefined) sent = Buffer.from(answer);
-          };
-          const query = new QueryEvent({ name, payload, from: node, respond });
-          if (!this.#dead.has(to)) await respond(await this.#answers.get(to)?.(query));
-          this.#sentBytes.set(to, this.sentBytes(to) + (sent?.length ?? 0));
-          return { from: to, payload: sent };
-        });
-        async function* responses() {
-          for (const answer of answers) {
-            const { from, payload } = await answer;
-            if (payload !== undefined) yield { from, payload };
-          }
-        }
-        return { responses, close: () => {} } as never;
+      members: () => [...this.#responders.keys()].map(member),
+      askChunk: async (to, request) => {
+        this.asked.push(`${to}: ${JSON.stringify(request)}`);
+        if (this.#dead.has(to)) return undefined;
+        const chunk = await this.#responders.get(to)?.(request, node);
+        if (chunk?.status === 'sent')
+          this.#sentBytes.set(to, this.sentBytes(to) + chunk.bytes.length);
+        return chunk;
       },
     };
   }
 
   connect(node: string, files: FileTransfer): void {
-    this.answer(node, (query) => files.answer(query));
+    this.answer(node, (request, from) => files.read(request, from));
   }
 
-  answer(node: string, answer: Answer): void {
-    this.#answers.set(node, answer);
+  answer(node: string, responder: Responder): void {
+    this.#responders.set(node, responder);
   }
 
   kill(node: string): void {

@@ -3,7 +3,6 @@ import { setMaxListeners } from 'node:events';
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { QueryEvent } from '@tserf/core';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { FileTransfer } from '../../src/content/file-transfer.js';
 import { FakeNetwork } from './fake-network.js';
@@ -24,7 +23,6 @@ afterEach(() => rm(dir, { recursive: true }));
 async function member(name: string, mayRead = (_: string) => true): Promise<FileTransfer> {
   const files = await FileTransfer.open(network.host(name), {
     dir: join(dir, name),
-    queryName: 'file',
     limitBytes: 16 * megabyte,
     mayRead: (_, member) => mayRead(member.name),
   });
@@ -92,20 +90,9 @@ test('a member that may not read a file learns as little as about a file that do
   const web = await member('web', (name) => name === 'db');
   for (const name of ['db', 'evil']) await member(name);
   const ref = await web.add([randomBytes(1)]);
-  const ask = (from: string, sha256: string) =>
-    new Promise((resolve) => {
-      const payload = { sha256, index: 0, bytes: 1 };
-      void web.answer(
-        new QueryEvent({
-          name: 'file',
-          from,
-          payload: JSON.stringify(payload),
-          respond: async (answer) => resolve(answer),
-        }),
-      );
-    });
+  const ask = (from: string, sha256: string) => web.read({ sha256, index: 0, bytes: 1 }, from);
 
-  expect(await ask('db', ref.sha256)).toHaveLength(1);
+  expect(await ask('db', ref.sha256)).toHaveProperty('bytes.length', 1);
   expect(await ask('evil', ref.sha256)).toEqual(await ask('db', '0'.repeat(64)));
 });
 
@@ -160,20 +147,14 @@ test('a source that sends wrong bytes is left out', async () => {
   const db = await member('db');
   const ref = await web.add([randomBytes(3 * megabyte)]);
   let lies = 0;
-  network.answer('liar', async (query) => {
-    if ((query.json() as { index: number }).index < 0) return web.answer(query);
+  network.answer('liar', async (request, from) => {
+    if (request.index < 0) return web.read(request, from);
     lies += 1;
-    return randomBytes(megabyte);
+    return { status: 'sent', bytes: randomBytes(megabyte) };
   });
-  const nonsense = [
-    '',
-    'no JSON',
-    '{}',
-    '{"isBusy":false,"others":5}',
-    '{"isBusy":false,"list":"AAAA","others":["../x"]}',
-  ];
-  for (const [index, answer] of nonsense.entries())
-    network.answer(`nonsense-${index}`, async () => answer);
+  const nonsense = [0, 5, 3 * 32].map((size) => randomBytes(size));
+  for (const [index, bytes] of nonsense.entries())
+    network.answer(`nonsense-${index}`, async () => ({ status: 'sent', bytes }));
 
   const from = ['liar', ...nonsense.map((_, index) => `nonsense-${index}`), 'web'];
   const path = await db.fetch(ref, { from, signal });

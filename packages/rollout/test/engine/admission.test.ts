@@ -14,7 +14,10 @@ test.for([
     await deploy(signed(2, { before: { version: '1', content: {} } }));
     const request = { resource: 'shop', to: {}, by: 'ada', plan, version };
 
-    const { before } = await engine.admission.draft({ ...request, fetchContent: async () => content });
+    const { before } = await engine.admission.draft({
+      ...request,
+      fetchContent: async () => content,
+    });
 
     expect(before).toEqual({ version: back, content: {} });
   },

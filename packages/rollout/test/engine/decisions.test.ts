@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { decide, type NodeState } from '../../src/coordinator/plan.js';
 import { type Lease, leaseAfter, leaseTtlMs } from '../../src/protocol/lease.js';
-import { admit, type Spec, specsLimit, remember, writeSpec } from '../../src/protocol/spec.js';
+import { admit, remember, type Spec, specsLimit, writeSpec } from '../../src/protocol/spec.js';
 
 const limits = { canary: 1, batch: 2, maxFailures: 0, undoes: true };
 
@@ -88,7 +88,9 @@ test('only the current token takes a lease, so that recorded messages do nothing
   expect(holdsLease).toBe(true);
   expect(take(lease, {}, 1).holdsLease).toBe(false);
   expect(take(lease, { seq: 2 }, 1).holdsLease).toBe(true);
-  expect(take(lease, { rollout: 'two', fencingToken: lease.fencingToken }, 1).holdsLease).toBe(false);
+  expect(take(lease, { rollout: 'two', fencingToken: lease.fencingToken }, 1).holdsLease).toBe(
+    false,
+  );
   expect(take(lease, { rollout: 'two' }, 1 + leaseTtlMs / 1_000).holdsLease).toBe(false);
 });
 

@@ -1,8 +1,9 @@
 import { expect, test, vi } from 'vitest';
 import { Executor } from '../../src/executor/executor.js';
 import type { RolloutHost } from '../../src/host/host.js';
+import type { ManagedResource } from '../../src/host/managed-resource.js';
 import { writeSpec } from '../../src/protocol/spec.js';
-import type { HealthCheck, Resource } from '../../src/resource/resource.js';
+import type { ResourceHealth } from '../../src/resource/resource.js';
 
 const spec = writeSpec({
   id: 'id',
@@ -30,8 +31,12 @@ const message = {
 const log = { debug() {}, info() {}, warn() {}, error() {} };
 
 /** A node after a start of its agent. */
-function start(saved: Map<string, string>, parts: Partial<Resource>, agent: Partial<RolloutHost> = {}) {
-  const resource: Partial<Resource> = {
+function start(
+  saved: Map<string, string>,
+  parts: Partial<ManagedResource>,
+  agent: Partial<RolloutHost> = {},
+) {
+  const resource: Partial<ManagedResource> = {
     refuses: async () => undefined,
     prepare: async () => undefined,
     activate: async () => undefined,
@@ -44,7 +49,7 @@ function start(saved: Map<string, string>, parts: Partial<Resource>, agent: Part
     log,
     nowMs: () => 0,
     newId: () => 'token',
-    resource: () => resource as Resource,
+    resource: () => resource as ManagedResource,
     failure: () => undefined,
     drain: async () => undefined,
     write: async (name, text = '') => void saved.set(name, text),
@@ -75,7 +80,7 @@ test.each([
   async (_, wasHealthy) => {
     const saved = new Map<string, string>();
     const started: (string | undefined)[] = [];
-    const health: Partial<HealthCheck> = {
+    const health: Partial<ResourceHealth> = {
       output: async () => 'no such table',
       async check() {
         if (started.at(-1) === '1' || !wasHealthy) throw new Error('it is sick');
@@ -83,7 +88,7 @@ test.each([
     };
     let nowMs = 0;
     let agent = new AbortController();
-    const command: Resource['start'] = async (spec) => {
+    const command: ManagedResource['start'] = async (spec) => {
       started.push(spec?.version);
       agent.abort();
       agent.signal.throwIfAborted();
@@ -91,7 +96,7 @@ test.each([
     const startAgent = () => {
       agent = new AbortController();
       const host = { signal: agent.signal, nowMs: () => nowMs };
-      return start(saved, { start: command, health: health as HealthCheck }, host);
+      return start(saved, { start: command, health: health as ResourceHealth }, host);
     };
     let executor = startAgent();
 

@@ -71,10 +71,25 @@ function inputsWith(spec: string, seq: number): [Way, object][] {
   const rollout = 'r';
   const version = '1';
   const isReconcile = randomInt(3) === 0;
-  const lease = { resource, rollout, coordinator: 'evil', isReconcile, seq, fencingToken: 'token', spec };
-  const entry = { ...lease, id: rollout, action: 'update', version, by: 'ada', result: 'succeeded' };
-  const question = pick(['unlock', 'digest', 'specs', 'find', 'tried', 'status', 'history']);
-  const about = { resource, rollout, version, from: 'evil', digest: '', offset: 0, sinceMs: 0 };
+  const lease = {
+    resource,
+    rollout,
+    coordinator: 'evil',
+    isReconcile,
+    seq,
+    fencingToken: 'token',
+    spec,
+  };
+  const entry = {
+    ...lease,
+    id: rollout,
+    action: 'update',
+    version,
+    by: 'ada',
+    result: 'succeeded',
+  };
+  const question = pick(['unlock', 'digest', 'specs', 'find', 'tried', 'status']);
+  const about = { resource, rollout, version, from: 'evil', digest: '', offset: 0 };
   const steps = ['prepare', 'apply', 'check', 'undo'];
   return [
     ...steps.map((step): [Way, object] => ['message', { type: 'work', ...lease, step }]),

@@ -95,20 +95,27 @@ test('an answer is read only up to its first mistake', () => {
 });
 
 test('made-up resources are forgotten, and a made-up history fits into an answer', async () => {
-  const { send } = await startVictim();
+  const { send, engine } = await startVictim();
 
   for (let count = 0; count < 1_100; count += 1) await send({ resource: `${count}` });
   for (let id = 0; id < 30; id += 1)
     await send({ type: 'end', entry: { id, endedMs: 1, nodes: ['x'.repeat(50_000)] } });
 
   expect(await send({ type: 'status', resource: undefined })).toMatchObject({ resources: [] });
-  expect((await send({ type: 'status', resource: '0' })).resources?.[0]?.coordinator).toBeUndefined();
-  expect(jsonBytes(await send({ type: 'history', sinceMs: 0 }))).toBeLessThan(1_024 ** 2);
+  expect(
+    (await send({ type: 'status', resource: '0' })).resources?.[0]?.coordinator,
+  ).toBeUndefined();
+  expect(jsonBytes(engine.history(0))).toBeLessThan(1_024 ** 2);
 });
 
 test('the last message of a rollout can be sent, whatever reason a node gives', async () => {
   const sizes: number[] = [];
-  const shop = { fencingToken: 't', isUnavailable: false, inBackoff: false, refuses: '\x1b'.repeat(10_000) };
+  const shop = {
+    fencingToken: 't',
+    isUnavailable: false,
+    inBackoff: false,
+    refuses: '\x1b'.repeat(10_000),
+  };
   const { engine } = await startVictim({
     operators: undefined,
     members: () => [{ name: 'evil', status: 'alive', tags: {} }],

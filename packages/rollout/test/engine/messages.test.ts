@@ -31,7 +31,6 @@ test.each([
   { type: 'specs', offset: 0 },
   { type: 'find', resource: 'shop', version: '1.2' },
   { type: 'status', resource: 'shop' },
-  { type: 'history', sinceMs: 5 },
 ])('members of the first version are understood: $type', (message) => {
   expect(messageSchema.parse({ ...message, later: 'unknown' })).toEqual(message);
 });
@@ -53,7 +52,6 @@ test('answers and specs of the first version are understood', () => {
     specs: [spec],
     resources: [{ resource: 'shop', version: '1.2', desired: '1.2', isCurrent: true }],
     content: {},
-    history: [entry],
   };
 
   expect(answerSchema.parse({ ...answer, later: 'unknown' })).toEqual(answer);

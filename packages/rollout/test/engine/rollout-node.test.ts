@@ -27,9 +27,12 @@ test.each([
   ['other apply', 'done', false],
   ['other prepare', 'running', false],
   ['mine apply', 'running', false],
-] as const)('a node whose step "%s" is %s counts as unavailable: %s', (key, result, isUnavailable) => {
-  expect(nodeWith({ step: { key, result, phase: '' } }).isUnavailable).toBe(isUnavailable);
-});
+] as const)(
+  'a node whose step "%s" is %s counts as unavailable: %s',
+  (key, result, isUnavailable) => {
+    expect(nodeWith({ step: { key, result, phase: '' } }).isUnavailable).toBe(isUnavailable);
+  },
+);
 
 test('nodes that prepare are asked in turn, unless there is news or their last answer is missing', () => {
   const [older, newer, silent, changing, idle] = [1, 2, 3, 4, 5].map((heardMs) =>

@@ -224,9 +224,7 @@ test('a rollback undoes the last spec, also if an earlier one came from a clock 
   await versionsAfter(spec(ahead, '2'));
   expect(await versionsAfter(spec(ops, '3', { zone: 'b' }))).toEqual(['2', '3', '3']);
 
-  const rollback = ops?.engine?.begin(
-    ops.engine.admission.rollback({ resource, by: 'ada', plan }),
-  );
+  const rollback = ops?.engine?.begin(ops.engine.admission.rollback({ resource, by: 'ada', plan }));
 
   expect(await versionsAfter(rollback)).toEqual(['2', '2', '2']);
 });

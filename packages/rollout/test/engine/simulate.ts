@@ -2,7 +2,7 @@ import type { Admission } from '../../src/coordinator/admission.js';
 import type { Rollout, RolloutRequest } from '../../src/coordinator/rollout.js';
 import { leaseTtlMs } from '../../src/protocol/lease.js';
 import type { Report } from '../../src/protocol/messages.js';
-import { type Spec, readSpec, remember, writeSpec } from '../../src/protocol/spec.js';
+import { readSpec, remember, type Spec, writeSpec } from '../../src/protocol/spec.js';
 import { signed } from './victim.js';
 import { minute, resource, type SimulatedNode, second, World } from './world.js';
 

@@ -1,9 +1,9 @@
 import type { AuditEntry, Operators, SigningPolicy } from '@tserf/signing';
 import { Engine } from '../../src/engine/engine.js';
 import type { RolloutHost } from '../../src/host/host.js';
+import type { ManagedResource } from '../../src/host/managed-resource.js';
 import type { Message, StepName } from '../../src/protocol/messages.js';
 import { jsonOf } from '../../src/protocol/spec.js';
-import type { Resource } from '../../src/resource/resource.js';
 
 export const plan = { canary: 0, batch: '1', maxFailures: 0 };
 
@@ -40,7 +40,7 @@ export function fakeOperators(audit: AuditEntry[], used = new Set<string>()): Op
 export async function startVictim(parts: Partial<RolloutHost> = {}) {
   const audit: AuditEntry[] = [];
   const started: number[] = [];
-  const resource: Partial<Resource> = {
+  const resource: Partial<ManagedResource> = {
     refuses: async () => undefined,
     prepare: async () => undefined,
     activate: async () => undefined,
@@ -58,7 +58,7 @@ export async function startVictim(parts: Partial<RolloutHost> = {}) {
     clockMs: () => 0,
     newId: () => 'token',
     action: () => 'deploy',
-    resource: () => resource as Resource,
+    resource: () => resource as ManagedResource,
     resources: () => [],
     failure: () => undefined,
     pause: () => new Promise(() => {}),

@@ -1,9 +1,10 @@
 import { createHash } from 'node:crypto';
 import { Engine } from '../../src/engine/engine.js';
 import type { Member, RolloutHost } from '../../src/host/host.js';
+import type { ManagedResource } from '../../src/host/managed-resource.js';
 import type { Answer, Message } from '../../src/protocol/messages.js';
 import type { Spec } from '../../src/protocol/spec.js';
-import { type Resource, StepError } from '../../src/resource/resource.js';
+import { StepError } from '../../src/resource/resource.js';
 import { fakeOperators } from './victim.js';
 
 export const second = 1_000;
@@ -270,7 +271,7 @@ export class SimulatedNode {
   }
 
   /** An app whose bad versions never become healthy, or only for a moment. */
-  #resource(pause: (ms: number) => Promise<void>): Resource {
+  #resource(pause: (ms: number) => Promise<void>): ManagedResource {
     const world = this.#world;
     const { clock, badVersions } = world;
     let sickMs = 0;

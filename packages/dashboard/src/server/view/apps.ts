@@ -6,13 +6,13 @@ import {
   type MemberSelector,
   memberSelector,
 } from '@tserf/core/internal';
-import type { RolloutReport } from '@tserf/rollout/protocol';
+import type { View as RolloutReport } from '@tserf/rollout/protocol';
 import type { App, AppNode, Entry, Rollout, Spec } from '../../api/schemas.js';
 import { type EndedRollout, rolloutQuestions } from './questions.js';
 import { endEntry, startEntry } from './release-entries.js';
 import { askNode, Survey } from './survey.js';
 
-type Item = RolloutReport['items'][number];
+type Item = RolloutReport['resources'][number];
 
 /** Any member can report anything. `patternCost` is the `compileCost` of all specs together. */
 const limits = {
@@ -76,7 +76,7 @@ export class Apps {
   /** Makes `list` from the answers so far. */
   async update(): Promise<void> {
     const byName = new Map<string, Map<string, Item>>();
-    for (const [node, { items }] of this.#living())
+    for (const [node, { resources: items }] of this.#living())
       for (const resource of items.filter(({ here, spec, rollout }) => here ?? spec ?? rollout))
         byName.set(resource.name, (byName.get(resource.name) ?? new Map()).set(node, resource));
     const selectors = new Map<string, MemberSelector>();

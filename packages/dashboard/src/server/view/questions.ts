@@ -1,7 +1,7 @@
 import { defineProtocol, servicesQuery, z } from '@tserf/agent/plugin';
 import type { TwoWayQuery } from '@tserf/client';
 import { handlersQuery, nodeQuery } from '@tserf/client/protocol';
-import { rolloutReportSchema } from '@tserf/rollout/protocol';
+import { viewSchema } from '@tserf/rollout/protocol';
 import {
   type Check,
   checkSchema,
@@ -74,7 +74,7 @@ export const rolloutPlugins = { app: 'deploy', file: 'config-push' } as const;
 export function rolloutQuestions(kind: keyof typeof rolloutPlugins) {
   const name = `_serf_tserf_${rolloutPlugins[kind]}`;
   return {
-    report: { name, payload: 'view', schema: rolloutReportSchema },
+    report: { name, payload: 'view', schema: viewSchema },
     history: {
       name,
       payload: JSON.stringify({ type: 'history', sinceMs: 0 }),

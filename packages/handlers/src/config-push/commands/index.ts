@@ -2,32 +2,31 @@ import { createHash } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
 import { errorText } from '@tserf/agent/plugin';
 import {
-  askPlugin,
   bool,
   CommandError,
   commandTable,
   defineAgentCommand,
-  defineCommandGroup,
+  printLine,
+  showText,
   showValue,
   text,
+  trustWarnings,
 } from '@tserf/command';
-import type { Request } from '@tserf/rollout';
-import { specFlags, specOf, pushKind, rolloutCommands, startRollout } from '@tserf/rollout';
-import type { PushCommand } from '../index.js';
+import { defineRolloutCommand } from '@tserf/rollout/commands';
+import { fileLimitBytes } from '../file-content.js';
+import { adminAction, kind, protocol } from '../protocol.js';
+import { withMissedNodes } from './missed-nodes.js';
 import { recipientsFlags } from './secrets/choose-recipients.js';
 import { encrypt, refuseKnownSecret } from './secrets/encrypt.js';
 
-const fileLimitBytes = 16 * 1_024 * 1_024;
-
-const send = defineAgentCommand({
-  usage: 'push [options] file',
+export const command = defineRolloutCommand(kind, {
+  arguments: 'file',
   description: [
     'Writes a file to the nodes that accept its path, a batch at a time: each validates it, replaces the old file atomically, reloads its service, and checks it. If a node fails, all nodes return to the file that they had. Nodes that are away, or join later, get the file by themselves. Exits with 0 when all live nodes have it.',
     'The agents need the plugin config-push, whose configuration says which files they accept.',
   ],
   flags: {
     path: text('PATH', 'Where the nodes put the file: an absolute path.'),
-    ...specFlags,
     mode: text('MODE', 'Mode of the file, such as 640. Default: that of the old file, or 644.'),
     owner: text('USER:GROUP', 'Owner of the file. Default: that of the old file.'),
     validate: text(
@@ -58,30 +57,33 @@ const send = defineAgentCommand({
     return path === undefined ? 'Give the -path on the nodes.' : undefined;
   },
   failure: 'Error pushing the file',
-  async run(context, client) {
-    const { flags, args } = context;
+  exampleResource: '/etc/haproxy/haproxy.cfg',
+  otherActions: [adminAction],
+  commands: commandTable({ key: ["Shows this node's key for secrets", async () => showKey] }),
+  resource: ({ flags }) => flags.path ?? '',
+  async update(context, { client, signedAction }) {
+    const { flags, args, io } = context;
     const { path = '', to, mode, owner, validate, reload, secret } = flags;
-    const { template: isTemplate, overwrite: overwrites } = flags;
     if (secret === undefined) await refuseKnownSecret(context, path);
     const plain = await readSmallFile(args[0] ?? '');
-    const request = async (isSigned: boolean): Promise<Request> => {
-      if (secret && !isSigned)
-        throw new CommandError('a secret needs signed commands (see "tserf init")');
-      const encrypted = secret ? await encrypt(context, client, { path, to }, plain) : undefined;
-      const { bytes = plain, hints: secretFor } = encrypted ?? {};
-      const file = { isTemplate, overwrites, mode, owner, validate, reload, secretFor };
-      const sha256 = createHash('sha256').update(bytes).digest('hex');
-      const version = sha256.slice(0, 8);
-      const isPlain = secret === false;
-      const spec = { ...specOf(flags, path), version, file, isPlain } satisfies PushCommand;
-      return {
-        command: spec,
-        bytes,
-        content: (offered) => ({ ...file, file: { ...(offered['file'] as object), sha256 } }),
-      };
+    if (secret && signedAction === undefined)
+      throw new CommandError('a secret needs signed commands (see "tserf init")');
+    const encrypted = secret ? await encrypt(context, client, { path, to }, plain) : undefined;
+    const { bytes = plain, hints: secretFor } = encrypted ?? {};
+    if (signedAction === adminAction)
+      for (const warning of await trustWarnings(client, path, `${Buffer.from(bytes)}`))
+        printLine(io.stderr, showText(`Warning: ${warning}`));
+    const sha256 = createHash('sha256').update(bytes).digest('hex');
+    const { template: isTemplate, overwrite: overwrites } = flags;
+    return {
+      version: sha256.slice(0, 8),
+      content: { isTemplate, overwrites, mode, owner, validate, reload, secretFor },
+      file: bytes,
+      sha256,
+      params: { isPlain: secret === false },
     };
-    return startRollout(context, client, pushKind, { resource: path, request });
   },
+  review: withMissedNodes,
 });
 
 const showKey = defineAgentCommand({
@@ -91,7 +93,7 @@ const showKey = defineAgentCommand({
   examples: [['tserf push key', 'Show the key of this node.']],
   failure: 'Error asking for the key',
   async run(_, client) {
-    const key = await askPlugin<string>(client, pushKind.plugin, { type: 'key' }, '');
+    const key = await client.call(protocol.requests.key, {});
     return { text: showValue(key), json: { key } };
   },
 });
@@ -105,13 +107,3 @@ async function readSmallFile(path: string): Promise<Uint8Array> {
   }
   throw new CommandError(`${path} is larger than 16 MiB`);
 }
-
-export const command = defineCommandGroup({
-  name: 'push',
-  otherwise: send,
-  description: [],
-  commands: commandTable({
-    ...rolloutCommands(pushKind),
-    key: ["Shows this node's key for secrets", async () => showKey],
-  }),
-});

@@ -1,4 +1,4 @@
-import { type HealthCheck, StepError, stepError } from '@tserf/rollout';
+import { type ResourceHealth, StepError, stepError } from '@tserf/rollout';
 
 const hidden = 'The output is hidden, because it may contain a secret.';
 
@@ -8,7 +8,7 @@ export function withoutOutput(error: unknown): StepError {
 }
 
 /** The same check, which shows no output and runs no `log` command while `isHidden`. */
-export function hideOutput(health: HealthCheck, isHidden: () => boolean): HealthCheck {
+export function hideOutput(health: ResourceHealth, isHidden: () => boolean): ResourceHealth {
   return {
     ...health,
     check: (signal) =>

@@ -1,20 +1,12 @@
-import { createHash, type Hash, randomUUID } from 'node:crypto';
-import { open } from 'node:fs/promises';
+import { stat } from 'node:fs/promises';
 import { errorText, shellWord } from '@tserf/agent/plugin';
-import type { RpcClient } from '@tserf/command';
-import {
-  askPlugin,
-  CommandError,
-  commandTable,
-  defineAgentCommand,
-  defineCommandGroup,
-  text,
-} from '@tserf/command';
-import { deployKind, specFlags, specOf, rolloutCommands, startRollout } from '@tserf/rollout';
-import type { DeployCommand } from '../index.js';
+import { CommandError, text } from '@tserf/command';
+import { defineRolloutCommand } from '@tserf/rollout/commands';
+import type { Content } from '@tserf/rollout/protocol';
+import { kind } from '../protocol.js';
 
-const start = defineAgentCommand({
-  usage: 'deploy [options] app version',
+/** Any first word that is not a subcommand is the name of an app. */
+export const command = defineRolloutCommand(kind, {
   description: [
     'Installs a release of an app on the nodes whose deploy plugin offers it, a batch at a time. If a node fails, all nodes return to the release that they had. Nodes that are away, or join later, get the release by themselves. The agent coordinates the deploy, which continues when this command exits. Exits with 0 when all nodes run the release.',
     'A release that the nodes have kept, and one in a container, needs no -artifact.',
@@ -25,7 +17,6 @@ const start = defineAgentCommand({
       'sha256:HEX',
       'The SHA-256 that the artifact must have, or the digest of the image.',
     ),
-    ...specFlags,
   },
   examples: [
     [
@@ -39,81 +30,33 @@ const start = defineAgentCommand({
     checksum !== undefined && hashIn(checksum) === undefined
       ? '-checksum must be sha256: and 64 hexadecimal digits'
       : undefined,
-  async run(context, client) {
-    const { artifact, checksum = '' } = context.flags;
-    const [resource = '', version = ''] = context.args;
-    return startRollout(context, client, deployKind, {
-      resource,
-      async request(isSigned) {
-        const from = await source(client, artifact, { sha256: hashIn(checksum), isSigned });
-        if (isSigned && artifact !== undefined && from.sha256 === undefined)
-          throw new CommandError('to sign an artifact at an address, give its -checksum');
-        const spec = {
-          ...specOf(context.flags, resource),
-          version,
-          ...from,
-        } satisfies DeployCommand;
-        return { command: spec, content: ({ file }) => knownContent(file, from.sha256) };
-      },
-    });
+  exampleResource: 'shop',
+  async update({ flags: { artifact, checksum = '' } }, { signedAction }) {
+    const update = { sha256: hashIn(checksum), signedContent };
+    if (artifact === undefined) return update;
+    if (!/^https?:/.test(artifact)) return { ...update, file: await archiveAt(artifact) };
+    if (signedAction !== undefined && update.sha256 === undefined)
+      throw new CommandError('to sign an artifact at a URL, give its -checksum');
+    return { ...update, params: { url: artifact } };
   },
 });
 
 /** A release without a `file` is an image. Its digest is signed only if the user has given it. */
-function knownContent(file: unknown, sha256: string | undefined) {
+function signedContent({ file }: Content, sha256: string | undefined): Content | undefined {
   if (file === undefined) return sha256 === undefined ? {} : { digest: `sha256:${sha256}` };
   return sha256 === undefined ? undefined : { file: { ...file, sha256 } };
 }
 
-const hashIn = (checksum: string) =>
-  /^(?:sha256:)?([0-9a-f]{64})$/i.exec(checksum)?.[1]?.toLowerCase();
-
-async function source(
-  client: RpcClient,
-  artifact: string | undefined,
-  { sha256, isSigned }: { readonly sha256: string | undefined; readonly isSigned: boolean },
-) {
-  if (artifact === undefined) return { sha256 };
-  if (/^https?:/.test(artifact)) return { artifact: { url: artifact }, sha256 };
-  // The agent hashes the file, too, but a signer must not rely on that.
-  const hash = isSigned && sha256 === undefined ? createHash('sha256') : undefined;
-  const name = await upload(client, artifact, hash);
-  return { artifact: { upload: name }, sha256: sha256 ?? hash?.digest('hex') };
+function hashIn(checksum: string): string | undefined {
+  return /^(?:sha256:)?([0-9a-f]{64})$/i.exec(checksum)?.[1]?.toLowerCase();
 }
 
-const partBytes = 1_000_000;
-
-/** Sends a file to the agent, which may run on another machine. Resolves to the name under which the agent has it. */
-async function upload(client: RpcClient, path: string, hash: Hash | undefined): Promise<string> {
-  const file = await open(path).catch((error) => {
+async function archiveAt(path: string): Promise<{ readonly path: string }> {
+  const stats = await stat(path).catch((error) => {
     throw new CommandError(`cannot read the artifact: ${errorText(error)}`);
   });
-  try {
-    if (!(await file.stat()).isFile())
-      throw new CommandError(
-        `${path} is not a file (pack it: tar -czf release.tar.gz -C ${shellWord(path)} .)`,
-      );
-    const name = randomUUID();
-    const part = new Uint8Array(partBytes);
-    // The last part is shorter, and may be empty.
-    for (let offset = 0, bytesRead = partBytes; bytesRead === partBytes; offset += partBytes) {
-      ({ bytesRead } = await file.read(part, 0, partBytes, offset));
-      const bytes = part.subarray(0, bytesRead);
-      const request: DeployCommand = { type: 'upload', name, offset };
-      const stored = askPlugin(client, deployKind.plugin, request, null, bytes);
-      hash?.update(bytes);
-      await stored;
-    }
-    return name;
-  } finally {
-    await file.close();
-  }
+  if (stats.isFile()) return { path };
+  throw new CommandError(
+    `${path} is not a file (pack it: tar -czf release.tar.gz -C ${shellWord(path)} .)`,
+  );
 }
-
-/** Any word that is not one of these commands is the name of an app. */
-export const command = defineCommandGroup({
-  name: 'deploy',
-  otherwise: start,
-  description: [],
-  commands: commandTable(rolloutCommands(deployKind)),
-});

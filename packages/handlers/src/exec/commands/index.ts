@@ -2,6 +2,7 @@ import { memberSelector, shellWord } from '@tserf/agent/plugin';
 import { execQuery } from '@tserf/client/protocol';
 import {
   CommandError,
+  countNodes,
   defineAgentCommand,
   duration,
   type FormatContext,
@@ -16,7 +17,6 @@ import {
   toFlag,
   toJson,
 } from '@tserf/command';
-import { countNodes } from '@tserf/rollout';
 import { newTickets } from '@tserf/signing';
 import type { ExecEnd, ExecTerms } from '../index.js';
 import { follow } from './follow.js';

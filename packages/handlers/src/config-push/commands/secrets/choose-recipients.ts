@@ -5,6 +5,7 @@ import type { Io } from '@tserf/command';
 import {
   CommandError,
   choice,
+  countNodes,
   type FlagTable,
   type FlagValues,
   isConfirmed,
@@ -12,8 +13,7 @@ import {
   showValue,
   text,
 } from '@tserf/command';
-import { countNodes } from '@tserf/rollout';
-import type { ClaimedKeys } from '../../index.js';
+import type { ClaimedKeys } from '../../protocol.js';
 import { checkHost } from './known-hosts.js';
 import { type Recipient, readRecipients, recipientsFile } from './recipients-file.js';
 

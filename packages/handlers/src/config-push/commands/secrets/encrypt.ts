@@ -1,11 +1,14 @@
 import { errorText } from '@tserf/agent/plugin';
 import type { RpcClient } from '@tserf/command';
-import { askPlugin, CommandError } from '@tserf/command';
-import type { ClaimedKeys, PushCommand } from '../../index.js';
+import { CommandError } from '@tserf/command';
+import { protocol } from '../../protocol.js';
 import { chooseRecipients, type RecipientsContext } from './choose-recipients.js';
-import { addRecipients, type Recipient, readRecipients, recipientsFile } from './recipients-file.js';
-
-const claimedSample = { cluster: '', claims: [{ node: '', key: '', proof: [''] }] };
+import {
+  addRecipients,
+  type Recipient,
+  readRecipients,
+  recipientsFile,
+} from './recipients-file.js';
 
 /** Encrypts a file for its confirmed recipients, and saves the new ones. */
 export async function encrypt(
@@ -14,8 +17,7 @@ export async function encrypt(
   { path, to }: Pick<Recipient, 'path' | 'to'>,
   content: Uint8Array,
 ) {
-  const request: PushCommand = { type: 'keys', resource: path, to };
-  const claimed = await askPlugin<ClaimedKeys>(client, 'config-push', request, claimedSample);
+  const claimed = await client.call(protocol.requests.keys, { path, to });
   const { known, added } = await chooseRecipients(context, { path, to }, claimed);
   const keys = [...known, ...added].map(({ key }) => key);
   const { encryptSecret } = await import('../../secret/index.js');

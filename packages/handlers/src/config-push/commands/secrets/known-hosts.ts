@@ -4,7 +4,7 @@ import { isAbsolute } from 'node:path';
 import type { Io } from '@tserf/command';
 import { CommandError } from '@tserf/command';
 import { isSignedBy, readKey, readSignature, type SshKey } from '@tserf/signing';
-import type { ClaimedKeys } from '../../index.js';
+import type { ClaimedKeys } from '../../protocol.js';
 
 /**
  * Checks whether the machine that `ssh NODE` would trust has signed the key of a node. Returns the name of this known host, and no

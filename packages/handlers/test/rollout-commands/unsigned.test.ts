@@ -1,12 +1,12 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { RpcError } from '@tserf/client';
+import { type HandlerRecord, RpcError } from '@tserf/client';
 import { fakeAgent, recordIo } from '@tserf/command/testing';
-import type { HistoryEntry, Progress, StatusReport } from '@tserf/handlers/deploy';
+import type { HistoryEntry, Progress, Status } from '@tserf/rollout/protocol';
 import { afterAll, expect, test } from 'vitest';
-import { main } from '../../src/main/main.js';
-import { run } from '../support/terminal.js';
+import { command as deploy } from '../../src/deploy/commands/index.js';
+import { run } from './run.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'tserf-rollouts-'));
 const file = join(folder, 'shop.tar.gz');
@@ -27,7 +27,18 @@ const node = (name: string, state: Node['state'], more: Partial<Node> = {}): Nod
   ...more,
 });
 
-const spec = { to: {} } as Progress['spec'];
+const plan = { canary: 1, batch: '1', maxFailures: 0 };
+const spec = {
+  id: 's',
+  number: 1,
+  atMs: 0,
+  resource: 'shop',
+  version: '1.2',
+  to: {},
+  by: 'ada',
+  plan,
+  text: '',
+};
 
 const running: Progress = {
   id: 'id',
@@ -49,14 +60,21 @@ const succeeded = { result: 'succeeded', reason: undefined } as const;
 function agentWith(...answers: unknown[]) {
   const requests: { type: string; [field: string]: unknown }[] = [];
   const agent = fakeAgent({
-    request(payload) {
-      const request = JSON.parse(payload.split('\n')[0] ?? '');
-      if (request.type === 'signing') return 'null';
-      requests.push(request);
-      if (request.type === 'upload') return 'null';
+    handlers: ['deploy', 'config-push', 'dns'].map(
+      (plugin) =>
+        ({
+          name: plugin,
+          plugin,
+          traits: plugin === 'dns' ? [] : ['rollout'],
+        }) as unknown as HandlerRecord,
+    ),
+    call({ name }, input: object) {
+      if (name === 'signing') return null;
+      requests.push({ type: name, ...JSON.parse(JSON.stringify(input)) });
+      if (name === 'upload') return null;
       const answer = answers.length > 1 ? answers.shift() : answers[0];
       if (answer instanceof Error) throw answer;
-      return JSON.stringify(answer);
+      return answer;
     },
   });
   return { connect: agent.connect, requests };
@@ -73,14 +91,14 @@ test('a deploy sends the archive, the targets and the plan', async () => {
   const { code, stdout } = await run(line.split(' '), { connect });
 
   expect(requests.at(-1)).toMatchObject({
-    type: 'spec',
+    type: 'update',
     resource: 'shop',
     version: '1.2',
     to: { role: 'web' },
     sha256,
     plan: { canary: 0, batch: '2', maxFailures: 3 },
     by: expect.stringContaining('@'),
-    artifact: { upload: requests[0]?.['name'] },
+    file: { type: 'upload', id: requests[0]?.['id'] },
   });
   expect(stdout).toBe('shop 1.2: 1 node\n  web-1: done\nshop 1.2 succeeded on 1 node\n');
   expect(code).toBe(0);
@@ -91,7 +109,7 @@ test('an unsigned deploy without a checksum leaves the hash to the agent', async
 
   await run(['deploy', 'shop', '1.2', `-artifact=${file}`], { connect });
 
-  expect(requests.at(-1)).toMatchObject({ artifact: { upload: requests[0]?.['name'] } });
+  expect(requests.at(-1)).toMatchObject({ file: { type: 'upload', id: requests[0]?.['id'] } });
   expect(requests.at(-1)).not.toHaveProperty('sha256');
 });
 
@@ -102,10 +120,11 @@ test('a push sends the file with its settings', async () => {
 
   expect(requests).toEqual([
     expect.objectContaining({
-      type: 'spec',
+      type: 'update',
       resource: '/a',
       to: {},
-      file: { mode: '640', isTemplate: false, overwrites: false },
+      file: { type: 'inline' },
+      content: { mode: '640', isTemplate: false, overwrites: false },
     }),
   ]);
 });
@@ -177,7 +196,7 @@ test('a terminal shows what each node does, also when the agent is restarted mea
 test('Ctrl-C leaves the rollout running, and says how to stop it', async () => {
   const { io, signal, stderr } = recordIo();
 
-  const end = main(['deploy', 'shop', '1.2'], io, agentWith(running));
+  const end = deploy.run(['shop', '1.2'], { io, connect: agentWith(running).connect });
   await expect.poll(() => signal('SIGINT')).toBe(true);
 
   expect(await end).toBe(1);
@@ -185,7 +204,7 @@ test('Ctrl-C leaves the rollout running, and says how to stop it', async () => {
 });
 
 test('status exits with 1 when a node lacks what is desired', async () => {
-  const report: StatusReport = [
+  const report: Status = [
     {
       resource: 'shop',
       nodes: [
@@ -226,11 +245,19 @@ test('the history is sorted by time, in columns', async () => {
     ...more,
   });
   const agent = agentWith(
-    [
-      entry(24, { action: 'rollback', version: '1.6' }),
-      entry(25, { action: 'reconcile', version: '1.6', nodes: ['web-3'] }),
-    ],
-    [entry(23, { resource: '/a', result: 'failed', reason: 'invalid', nodes: ['web-1'] })],
+    {
+      kind: { command: 'deploy', noun: 'app' },
+      entries: [
+        entry(24, { action: 'rollback', version: '1.6' }),
+        entry(25, { action: 'reconcile', version: '1.6', nodes: ['web-3'] }),
+      ],
+    },
+    {
+      kind: { command: 'push', noun: 'file' },
+      entries: [
+        entry(23, { resource: '/a', result: 'failed', reason: 'invalid', nodes: ['web-1'] }),
+      ],
+    },
   );
 
   const { stdout } = await run(['history'], agent);
@@ -240,6 +267,56 @@ test('the history is sorted by time, in columns', async () => {
     'Dec 24 02:10  ada@laptop  rollback shop → 1.6  succeeded on 2 nodes',
     'Dec 25 02:10  reconcile   shop 1.6             succeeded on web-3',
     '',
+  ]);
+});
+
+test('JSON output has the documented fields and no internal ones', async () => {
+  const json = async (args: string[], ...answers: unknown[]) =>
+    JSON.parse((await run([...args, '-format=json'], agentWith(...answers))).stdout);
+  const nodes = [node('web-1', 'undo failed', { reason: 'no disk' })];
+  const failed = {
+    ...running,
+    nodes,
+    endedMs: 1_000,
+    end: { result: 'failed', reason: 'no disk' },
+  };
+  const common = {
+    id: 'id',
+    resource: 'shop',
+    action: 'update',
+    version: '1.2',
+    by: 'ada@laptop',
+    coordinator: 'ops',
+    began_at: '1970-01-01T00:00:00.000Z',
+    ended_at: '1970-01-01T00:00:01.000Z',
+    result: 'failed',
+    reason: 'no disk',
+  };
+  const kind = { command: 'deploy', noun: 'app' };
+  const entries = [{ ...failed, ...failed.end, nodes: ['web-1'] }];
+  const state = { name: 'web-1', version: '1.2' };
+
+  expect(await json(['deploy', 'shop', '1.2'], failed)).toEqual({
+    ok: false,
+    ...common,
+    nodes: [{ name: 'web-1', state: 'undo_failed', reason: 'no disk', output: null }],
+    away: [],
+  });
+  expect(await json(['history'], { kind, entries }, { kind, entries: [] })).toEqual([
+    { ...common, command: 'deploy', nodes: ['web-1'] },
+  ]);
+  expect(
+    await json(
+      ['deploy', 'status'],
+      [{ resource: 'shop', nodes: [{ ...state, isCurrent: true }] }],
+    ),
+  ).toEqual([
+    {
+      resource: 'shop',
+      nodes: [
+        { ...state, desired: null, current: true, phase: null, coordinator: null, problem: null },
+      ],
+    },
   ]);
 });
 

@@ -3,9 +3,10 @@ import { createHash } from 'node:crypto';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { CommandError } from '@tserf/command';
 import { fakeAgent } from '@tserf/command/testing';
 import { afterAll, expect, test } from 'vitest';
-import { run } from '../support/terminal.js';
+import { run } from './run.js';
 
 const home = mkdtempSync(join(tmpdir(), 'tserf-signing-'));
 afterAll(() => rmSync(home, { recursive: true }));
@@ -28,13 +29,12 @@ async function give(line: string, { draft = {}, signatures = 'require', HOME = h
   const content = { file: { sha256: 'evil', sizeBytes: 7 }, reload: 'evil' };
   let given: unknown;
   const { connect } = fakeAgent({
-    request(payload) {
-      const request = JSON.parse(payload.split('\n')[0] ?? '');
-      if (request.type === 'signing') return JSON.stringify({ action: 'exec', signatures });
-      if (request.isDraft) return JSON.stringify([{ ...lie, content, ...draft }]);
-      if (request.type === 'upload') return 'null';
-      given = request.type === 'signed' ? JSON.parse(request.specs[0].split('\n')[0]) : 'unsigned';
-      return '{}';
+    call({ name }, input: { spec?: string }) {
+      if (name === 'signing') return { action: 'exec', signatures };
+      if (name === 'draft') return [{ ...lie, content, ...draft }];
+      if (name === 'upload') return null;
+      given = input.spec === undefined ? 'unsigned' : JSON.parse(input.spec.split('\n')[0] ?? '');
+      throw new CommandError('the test ends here');
     },
   });
   const env = { HOME, PATH: process.env['PATH'] ?? '', TSERF_TRUST_DOMAIN: 'test' };

@@ -1,10 +1,11 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { invokeCommand } from '@tserf/command/testing';
 import { fingerprintOf, readKeyLine } from '@tserf/signing';
 import { afterAll, expect, test } from 'vitest';
 import { TestKey } from '../../../signing/test/keys.js';
-import { run } from '../support/terminal.js';
+import { command } from '../../src/commands/history.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'tserf-verify-'));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -31,7 +32,7 @@ const good = {
 
 function verify(changes: object, ...args: string[]) {
   const input = Buffer.from(`${JSON.stringify(good)}\n${JSON.stringify({ ...good, ...changes })}`);
-  return run(['history', '-verify', `-operators=${operators}`, ...args, '-'], { input });
+  return invokeCommand(command, ['-verify', `-operators=${operators}`, ...args, '-'], { input });
 }
 
 test('old orders are valid, and a refusal needs no signature', async () => {

@@ -1,17 +1,18 @@
 import { memberSelector } from '@tserf/agent/plugin';
 import type { RpcClient } from '@tserf/command';
 import { askAllOperators } from '@tserf/command';
+import type { Progress } from '@tserf/rollout/protocol';
 import { parseCommand, splitSignedText } from '@tserf/signing';
-import type { Progress } from '../coordinator/rollout.js';
+import { adminAction } from '../protocol.js';
 
 /**
  * Adds the nodes that keep their old file to a push of operators or revoked keys. The rollout does not know of nodes without the plugin or
  * with another path, and a lost key would go on working there.
  */
-export async function withMissedNodes(client: RpcClient, progress: Progress): Promise<Progress> {
+export async function withMissedNodes(progress: Progress, client: RpcClient): Promise<Progress> {
   const { spec, end, resource } = progress;
   const signed = parseCommand(splitSignedText(spec?.text ?? '').json);
-  if (signed?.action !== 'admin' || end?.result !== 'succeeded') return progress;
+  if (signed?.action !== adminAction || end?.result !== 'succeeded') return progress;
   const isSelected = await memberSelector(signed.to);
   const members = (await client.members()).filter(isSelected);
   const nodes = new Map(progress.nodes.map((node) => [node.name, node]));

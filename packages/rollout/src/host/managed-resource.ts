@@ -1,0 +1,21 @@
+import type { Spec } from '../protocol/spec.js';
+import type { ResourceHealth, StepContext } from '../resource/resource.js';
+
+/** What the engine passes to a step. */
+export type EngineStep = Omit<StepContext, 'fetchFile'>;
+
+/** A `Resource` as the engine sees it, with the defaults filled in. The steps get only specs that `refuses` has accepted. */
+export interface ManagedResource {
+  /** The content may have any form: it comes from another member. */
+  refuses(spec: Spec): Promise<string | undefined>;
+  prepare(spec: Spec, step: EngineStep): Promise<void>;
+  activate(spec: Spec | undefined, step: EngineStep): Promise<void>;
+  start(spec: Spec | undefined, step: EngineStep): Promise<void>;
+  readonly health: ResourceHealth | undefined;
+  readonly drainMs: number | undefined;
+  prune(specs: readonly Spec[]): Promise<void>;
+  find(version: string): Promise<Spec['content']>;
+  isEmpty?(): Promise<boolean>;
+  difference?(spec: Spec): Promise<string | undefined>;
+  isStale?(spec: Spec): Promise<boolean>;
+}

@@ -1,0 +1,199 @@
+import { join } from 'node:path';
+import {
+  type CallFunctions,
+  defineHandler,
+  type HandlerDefinition,
+  memberSelector,
+  type Protocol,
+  z,
+} from '@tserf/agent/plugin';
+import type { MemberEvent, SerfMember } from '@tserf/core';
+import { ContentStore } from '../content/content-store.js';
+import { FileTransfer } from '../content/file-transfer.js';
+import { Engine } from '../engine/engine.js';
+import type { Content, RolloutKind } from '../protocol/kind.js';
+import { type Spec, versionSha256 } from '../protocol/spec.js';
+import { openHost } from './agent-host.js';
+import type {
+  FileSettings,
+  RolloutContext,
+  RolloutFunctions,
+  RolloutPluginSettings,
+  Rollouts,
+} from './definition.js';
+import { manageResource } from './manage-resource.js';
+import { Peers } from './peers.js';
+import { queryFunctions, transferHost } from './queries.js';
+import { findContent, requestFunctions } from './requests.js';
+import { ServiceHealth } from './service-health.js';
+import { clusterStatus } from './status.js';
+import { withUnsigned } from './validate.js';
+
+/** A plugin without state has its functions beside `kind`; the others return them from `setup`. */
+export type RolloutPluginDefinition<
+  Options,
+  C extends Content,
+  Own extends Protocol,
+> = RolloutPluginSettings<Options, C> &
+  (
+    | (RolloutFunctions<NoInfer<Options>, NoInfer<C>> & {
+        readonly setup?: undefined;
+        readonly protocol?: undefined;
+      })
+    | {
+        /** Requests and queries of the plugin's own. It must name the same plugin as `kind`; `setup` returns their functions. */
+        readonly protocol?: Own;
+        /** Runs once, before interrupted rollouts resume. The functions that it returns share its variables. */
+        setup(
+          context: RolloutContext<Options>,
+          rollouts: Rollouts,
+        ): SetupResult<Options, C, Own> | Promise<SetupResult<Options, C, Own>>;
+      }
+  );
+
+type SetupResult<Options, C extends Content, Own extends Protocol> = RolloutFunctions<
+  NoInfer<Options>,
+  NoInfer<C>
+> &
+  NoInfer<FunctionsOf<Own, 'requests'> & FunctionsOf<Own, 'queries'>>;
+
+type FunctionsOf<Own extends Protocol, Part extends 'requests' | 'queries'> = [
+  keyof Own[Part],
+] extends [never]
+  ? unknown
+  : { readonly [_ in Part]: CallFunctions<Own[Part]> };
+
+type NoProtocol = Protocol<Record<never, never>, Record<never, never>>;
+
+/**
+ * Defines the plugin of a rollout kind. From one `Resource`, it gets signed commands, canaries, batches, health checks, rollback,
+ * reconciliation, file transfer, status, history and the dashboard's view. The module of a plugin exports it as its default.
+ *
+ * The agent needs the setting `operators`, unless the plugin's entry has the option `unsigned: true`.
+ *
+ * @throws {TypeError} If `protocol` names another plugin, or reuses the name of a built-in request or query.
+ * @example
+ * export default defineRolloutPlugin({
+ *   kind,
+ *   options: z.strictObject({ dir: z.string() }),
+ *   resource: (name, { options }) =>
+ *     /^\w+$/.test(name)
+ *       ? { activate: (spec) => replaceFile(join(options.dir, name), spec?.version ?? '', 0o644) }
+ *       : 'invalid name',
+ * });
+ */
+export function defineRolloutPlugin<
+  C extends Content,
+  Options extends object = Record<never, never>,
+  Own extends Protocol = NoProtocol,
+>(definition: RolloutPluginDefinition<Options, C, Own>): HandlerDefinition {
+  // The types guide the author. The engine validates content at run time, and treats all kinds alike.
+  const untyped = definition as unknown as RolloutPluginDefinition<object, Content, Protocol>;
+  const { kind, options = z.strictObject({}) } = untyped;
+  return defineHandler({
+    name: kind.plugin,
+    privileged: true,
+    takesSignedCommands: { unless: 'unsigned' },
+    options: withUnsigned(options),
+    protocol: mergedProtocol(kind, untyped.protocol),
+    setup: (context) => start(untyped, context),
+  });
+}
+
+const noFiles: FileSettings = {
+  limitBytes: 0,
+  checkStart() {
+    throw new Error('this plugin accepts no files');
+  },
+};
+
+async function start(
+  definition: RolloutPluginDefinition<object, Content, Protocol>,
+  context: RolloutContext,
+) {
+  const { kind, files: { limitBytes, checkStart = () => {} } = noFiles } = definition;
+  const peers: Peers = new Peers(context, kind.protocol, (message) => engine.answer(message));
+  const health = new ServiceHealth(context.services);
+  const host = await openHost(context, kind, peers, health, {
+    resource(name) {
+      const resource = functions.resource(name, context);
+      return typeof resource === 'string' ? resource : manageResource(resource, kind, files);
+    },
+    resources: () => functions.resourceNames?.(context) ?? [],
+    action: (name) => functions.action?.(name) ?? kind.action,
+  });
+  const engine = await Engine.open(host);
+  const transfer = await FileTransfer.open(transferHost(context, kind), {
+    dir: join(context.dir, 'files'),
+    limitBytes,
+    mayRead: (sha256, member) => isTargetOfFile(engine.specs, sha256, member),
+  });
+  const files: ContentStore = new ContentStore({
+    transfer,
+    checkStart,
+    needed: async () => [...((await functions.keptFiles?.()) ?? []), ...filesOf(engine.specs)],
+  });
+  const rollouts: Rollouts = {
+    files,
+    specs: () => engine.specs,
+    find: (resource, version) => findContent(peers, resource, version),
+    status: () => clusterStatus({ engine, peers, members: context.members }, undefined),
+    refresh: () => engine.refresh(),
+  };
+  const functions: RolloutFunctions & { readonly requests?: object; readonly queries?: object } =
+    definition.setup === undefined ? definition : await definition.setup(context, rollouts);
+  engine.start();
+  health.start(() => engine.services);
+
+  return {
+    requests: {
+      ...functions.requests,
+      ...requestFunctions({ context, kind, engine, peers, files, functions }),
+    },
+    queries: { ...functions.queries, ...queryFunctions(kind, engine, transfer) },
+    onMembers(event: MemberEvent) {
+      if (event.type === 'member-join') engine.membersJoined();
+      functions.onMembers?.(event);
+    },
+    async reconfigure() {
+      await functions.reconfigure?.(context);
+      engine.configured();
+    },
+    async stop() {
+      health.stop();
+      await Promise.all([functions.stop?.(), engine.idle()]);
+    },
+  };
+}
+
+function mergedProtocol({ protocol }: RolloutKind, own: Protocol | undefined): Protocol {
+  if (own === undefined) return protocol;
+  if (own.plugin !== protocol.plugin)
+    throw new TypeError(
+      `the protocol is for '${own.plugin}', and the kind for '${protocol.plugin}'`,
+    );
+  for (const part of ['requests', 'queries'] as const) {
+    const taken = Object.keys(own[part]).find((name) => name in protocol[part]);
+    if (taken !== undefined)
+      throw new TypeError(`'${taken}' is one of the ${part} of every rollout plugin`);
+  }
+  return {
+    plugin: protocol.plugin,
+    traits: [...protocol.traits, ...own.traits],
+    requests: { ...protocol.requests, ...own.requests },
+    queries: { ...protocol.queries, ...own.queries },
+  };
+}
+
+/** The SHA-256 of the files that these specs, or their rollbacks, need. */
+function filesOf(specs: readonly Spec[]): string[] {
+  const versions = specs.flatMap((spec) => [spec, spec.before]);
+  return versions.flatMap((version) => versionSha256(version) ?? []);
+}
+
+/** A member may read a file only if it is a target of a spec that references the file. */
+async function isTargetOfFile(specs: readonly Spec[], sha256: string, member: SerfMember) {
+  for (const spec of specs)
+    if (versionSha256(spec) === sha256 && (await memberSelector(spec.to))(member)) return true;
+  return false;
+}

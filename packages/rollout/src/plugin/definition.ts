@@ -1,0 +1,102 @@
+import type { HandlerContext, Schema } from '@tserf/agent/plugin';
+import type { MemberEvent } from '@tserf/core';
+import type { FetchOptions } from '../content/fetch.js';
+import type { FileRef } from '../protocol/file-ref.js';
+import type { Content, RolloutKind } from '../protocol/kind.js';
+import type { Status } from '../protocol/requests.js';
+import type { Spec } from '../protocol/spec.js';
+import type { Resource } from '../resource/resource.js';
+
+type MaybePromise<T> = T | Promise<T>;
+
+/** The context of a rollout plugin. Its options include `unsigned`, which every rollout plugin has. */
+export type RolloutContext<Options = unknown> = HandlerContext<
+  Options & { readonly unsigned: boolean }
+>;
+
+/** What an operator has asked the coordinator for. It has not been verified: anyone with the permission `plugin:NAME` can send it. */
+export interface ProposedUpdate {
+  readonly resource: string;
+  readonly version: string;
+  /** As the command sent it. In `resolveContent`, it includes `file` if the command sent a file. */
+  readonly content: Content;
+  /** The file, if the command sent it as bytes. */
+  readonly bytes: Uint8Array | undefined;
+  /** The SHA-256 that the operator expects, in hexadecimal. If the resolved content has a file, it must match. */
+  readonly sha256: string | undefined;
+  readonly params: Readonly<Record<string, unknown>>;
+}
+
+/** The files that specs reference in `content.file`. They are deleted when no spec needs them. */
+export interface RolloutFiles {
+  /**
+   * Stores a file on the coordinator.
+   *
+   * @throws {Error} If it exceeds `limitBytes`, or `checkStart` rejects it.
+   */
+  add(content: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<FileRef>;
+  /**
+   * Resolves to the path of the complete, verified file, after fetching it from other members if necessary. Do not modify it.
+   *
+   * @throws {Error} If its content does not match, or no member has sent any of it for a minute.
+   */
+  fetch(file: FileRef, options: FetchOptions): Promise<string>;
+}
+
+/** The rollouts of this plugin on this node. Except for `files.fetch`, use it only after `setup` has returned. */
+export interface Rollouts {
+  readonly files: RolloutFiles;
+  /** All specs that this node knows: those that have succeeded, and those that it is applying or coordinating. */
+  specs(): readonly Spec[];
+  /** Asks all members for the content of a version that they have kept. See `Resource.find`. */
+  find(resource: string, version: string): Promise<Content | undefined>;
+  /** Asks all members for the state of their resources. */
+  status(): Promise<Status>;
+  /** Applies the current spec again to each resource whose `isStale` says so. */
+  refresh(): void;
+}
+
+/** What a rollout plugin does. Only `resource` is required. */
+export interface RolloutFunctions<Options = unknown, C extends Content = Content> {
+  /**
+   * Returns the resource with this name, or the reason why this node has none. It is called often, so keep it cheap. Any member can
+   * choose the name: validate it before it becomes part of a path or a command.
+   */
+  resource(name: string, context: RolloutContext<Options>): Resource<C> | string;
+  /** The resources that this node's configuration names, so that `status` lists them, and they drain, before their first rollout. */
+  resourceNames?(context: RolloutContext<Options>): readonly string[];
+  /** The action that the specs of a resource must be signed for, if it is not that of the kind. See the command's `otherActions`. */
+  action?(name: string): string | undefined;
+  /** Runs on the coordinator before anything is stored or started. Throw to reject the update with a message for the operator. */
+  admit?(update: ProposedUpdate): MaybePromise<void>;
+  /**
+   * Runs on the coordinator, and returns the content of the spec if the command cannot know it, for example after a download. The command
+   * needs a matching `signedContent`.
+   */
+  resolveContent?(update: ProposedUpdate): MaybePromise<Content>;
+  /** The SHA-256 of files to keep besides those that specs need. If it rejects, no file is deleted. */
+  keptFiles?(): Promise<readonly string[]>;
+  /** Members joined, left, failed or changed their tags. */
+  onMembers?(event: MemberEvent): void;
+  /** A reload has changed `context.options`. The plugin is not restarted, so that running rollouts continue. */
+  reconfigure?(context: RolloutContext<Options>): MaybePromise<void>;
+  /** Runs when the plugin stops. */
+  stop?(): MaybePromise<void>;
+}
+
+/** How the plugin accepts the files that commands send. */
+export interface FileSettings {
+  /** Larger files are rejected. */
+  readonly limitBytes: number;
+  /** Gets the first part of a new file. Throw to reject the file before the rest is sent. */
+  checkStart?(part: Uint8Array): void;
+}
+
+/** What all definitions have. */
+export interface RolloutPluginSettings<Options, C extends Content> {
+  readonly kind: RolloutKind<C>;
+  /** Validates `with:`, apart from `unsigned`. It must accept an object. Default: no other options. */
+  readonly options?: Schema<unknown, Options>;
+  /** Without it, the plugin accepts no files. */
+  readonly files?: FileSettings;
+}

@@ -1,0 +1,73 @@
+import { defineProtocol, type Schema } from '@tserf/agent/plugin';
+import { rolloutQueries } from './queries.js';
+import { rolloutRequests } from './requests.js';
+
+/** Agents list this trait in the handler record of every rollout plugin. */
+export const rolloutTrait = 'rollout';
+
+/** The requests and queries that every rollout plugin has, addressed to the plugin with this name. */
+export function rolloutProtocol(plugin: string) {
+  return defineProtocol({
+    plugin,
+    traits: [rolloutTrait],
+    requests: rolloutRequests,
+    queries: rolloutQueries,
+  });
+}
+
+export type RolloutProtocol = ReturnType<typeof rolloutProtocol>;
+
+/** What a version consists of, as JSON. It is part of the signed spec, so keep it to a few kilobytes and put the rest into a file. */
+export type Content = Readonly<Record<string, unknown>>;
+
+/** A kind of rollout, shared by its plugin and its command. */
+export interface RolloutKind<C extends Content = Content> {
+  readonly plugin: string;
+  readonly command: string;
+  readonly noun: string;
+  readonly action: string;
+  readonly content: Schema<C, unknown> | undefined;
+  readonly protocol: RolloutProtocol;
+}
+
+export interface RolloutKindDefinition<C extends Content> {
+  /** The name of the plugin. Clients need the permission `plugin:NAME` to start a rollout. */
+  readonly plugin: string;
+  /** The command is `tserf COMMAND`, and the cluster gets the events `COMMAND-succeeded` and `COMMAND-failed`. Default: `plugin`. */
+  readonly command?: string;
+  /** What one resource is called in the help and in the dashboard, such as `app` or `flag`. */
+  readonly noun: string;
+  /** Operators need the role `ACTION.RESOURCE@tserf`. Lowercase letters and dashes. Default: `command`. */
+  readonly action?: string;
+  /**
+   * Validates the content of a spec, on the coordinator and again on each target. Resources get the content as it was signed: defaults and
+   * transforms are not applied. Without a schema, any object is accepted.
+   */
+  readonly content?: Schema<C, unknown>;
+}
+
+/** These actions grant something else, so a kind must not sign with them by default. */
+const reservedActions = ['admin', 'audit', 'event', 'query'];
+
+/**
+ * Declares a kind of rollout. Pass the result to `defineRolloutPlugin` and to `defineRolloutCommand`.
+ *
+ * @throws {TypeError} For an invalid plugin name or action.
+ * @example
+ * export const kind = defineRolloutKind({
+ *   plugin: 'flags',
+ *   command: 'flag',
+ *   noun: 'flag',
+ *   content: z.object({ percent: z.int().min(0).max(100) }),
+ * });
+ */
+export function defineRolloutKind<C extends Content = Content>(
+  definition: RolloutKindDefinition<C>,
+): RolloutKind<C> {
+  const { plugin, noun, content, command = plugin, action = command } = definition;
+  if (!/^[a-z-]+$/.test(action) || reservedActions.includes(action))
+    throw new TypeError(
+      `invalid action '${action}': set 'action' to lowercase letters and dashes, other than ${reservedActions.join(', ')}`,
+    );
+  return { plugin, command, noun, action, content, protocol: rolloutProtocol(plugin) };
+}
