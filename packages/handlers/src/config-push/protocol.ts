@@ -17,7 +17,8 @@ const claimSchema = z.object({
     .array(z.string())
     .max(6)
     // Enough for three signatures and three certificates, with large RSA keys.
-    .refine((proof) => proof.join('').length <= 12_000, 'is too long'),
+    .refine((proof) => proof.join('').length <= 12_000, 'is too long')
+    .readonly(),
 });
 
 const claimedKeysSchema = z.object({

@@ -15,7 +15,7 @@ const longestQuietPeriods = 10;
 /** After a start, members appear one after another. The files are still as they were when all were there, so templates wait longer. */
 const startQuietPeriods = 5;
 
-type Context = Pick<HandlerContext<Options>, 'members' | 'options'>;
+type Context = Pick<HandlerContext<Pick<Options, 'quiet_period'>>, 'members' | 'options'>;
 
 /**
  * The members that templates contain: the live ones. If most of those with the same tag fail at once, they stay, because this node has

@@ -275,7 +275,7 @@ test('the operators file neither rolls back, nor is a copy of it replaced by an 
   const push = async (text: string, atMs: number) => {
     const fields = { ...(await spec(`ada ${ada.line}\n${text}`)), atMs, text: undefined };
     const signed = ada.order({ ...fields, action: 'admin' }, 'admin@tserf');
-    await apply(find({}, { operators }) as Resource, { ...fields, text: signed });
+    await apply(find({}, { operators }) as ManagedResource, { ...fields, text: signed });
   };
   const becomeNewNode = () => fs.rm(join(root, 'data'), { recursive: true });
   await push('# without Bob', 2_000);
@@ -285,7 +285,7 @@ test('the operators file neither rolls back, nor is a copy of it replaced by an 
   await push('# without Bob', 2_000);
   await becomeNewNode();
   await push(`${await read()}# with Carol\n`, 3_000);
-  await expect((find({}, { operators }) as Resource).activate(undefined, back)).rejects.toThrow(
+  await expect((find({}, { operators }) as ManagedResource).activate(undefined, back)).rejects.toThrow(
     'never',
   );
 

@@ -51,7 +51,7 @@ afterEach(() => rmSync(root, { recursive: true, force: true }));
 
 type AppInput = Partial<z.input<typeof optionsSchema>['apps'] & object>[string];
 
-function open(options: Partial<AppInput> = {}): ManagedResource {
+function open(options: Partial<AppInput> = {}): Required<ManagedResource> {
   const { shop: app } = optionsSchema.parse({ apps: { shop: { dir: folder, ...options } } }).apps;
   if (app === undefined) throw new Error('no options');
   const resource = new ReleaseResource('shop', { ...app, dir: folder }, async (archive, to) => {

@@ -11,7 +11,7 @@ export function manageResource(
   resource: Resource,
   kind: RolloutKind,
   files: Pick<ContentStore, 'fetch' | 'prune'>,
-): ManagedResource {
+): Required<ManagedResource> {
   // Specs without content only stop the management, and reach no step.
   const accepted = (spec: Spec) => spec as AcceptedSpec;
 
