@@ -1,3 +1,4 @@
+// `@tserf/command`: write commands for the tserf CLI. See docs/commands.md.
 export {
   type Connect,
   connectToAgent,
@@ -51,7 +52,6 @@ export { countNodes, groupNodes } from './output/node-groups.js';
 export { sortedByName, sortedEntries } from './output/order.js';
 export {
   CommandError,
-  isCommandError,
   printFailure,
   printLine,
   showText,
@@ -70,15 +70,14 @@ export {
   withAgent,
 } from './rpc/rpc.js';
 export { findTargets, toFlag } from './rpc/targets.js';
-export { configFolder, serviceFolder } from './signing/config-dir.js';
+export { configDir, systemConfigDir } from './signing/config-dir.js';
 export { findIdentities } from './signing/identities.js';
 export { askAllOperators, type NodeReport } from './signing/operator-reports.js';
-export { isSigned, type SignerContext, signerFlags, signFlags } from './signing/sign-flags.js';
+export { type SignerContext, signerFlags } from './signing/sign-flags.js';
 export {
   findSigner,
   NoKeyError,
   signCommand,
-  signPayload,
   trustWarnings,
   type Unsigned,
 } from './signing/signer.js';

@@ -7,19 +7,18 @@ import {
   defineCommand,
   type FlagTable,
   findTargets,
-  isSigned,
   printFailure,
   printResult,
   printText,
   showText,
   showValue,
-  signFlags,
   toFlag,
   withAgent,
 } from '@tserf/command';
 import { onlyTserf, pause, targetedEvent } from '@tserf/core/internal';
 import { payloadFlag, readPayload } from './payload.js';
 import { eachUpdate } from './query-updates.js';
+import { isSigned, signFlags, signPayload } from './sign-payload.js';
 
 const flags = {
   ...toFlag,
@@ -63,7 +62,6 @@ export const command = defineCommand({
     let payload = await readPayload(argument, flags['payload-file'], io);
     return withAgent(context, 'Error sending event', async (client) => {
       if (isSigned(flags)) {
-        const { signPayload } = await import('@tserf/command');
         const order = { action: 'event', resource: name, to: flags.to };
         payload = await signPayload(context, client, order, payload);
       }

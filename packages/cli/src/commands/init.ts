@@ -7,7 +7,7 @@ import type { CommandContext, Result } from '@tserf/command';
 import {
   bool,
   CommandError,
-  configFolder,
+  configDir,
   defineCommand,
   type FlagTable,
   formatFlag,
@@ -72,7 +72,7 @@ export const command = defineCommand({
 
 async function init(context: Context): Promise<Result> {
   const { flags, io } = context;
-  const folder = resolve(flags['config-dir'] || configFolder(io.env));
+  const folder = resolve(flags['config-dir'] || configDir(io.env));
   const { readSettings, resolveConfig } = await import('@tserf/agent');
   const files = { configPaths: [folder] };
   const invited = flags.join

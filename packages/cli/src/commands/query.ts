@@ -8,14 +8,12 @@ import {
   type FlagTable,
   findTargets,
   integer,
-  isSigned,
   list,
   pairs,
   printLine,
   printText,
   showText,
   showValue,
-  signFlags,
   toFlag,
   withAgent,
 } from '@tserf/command';
@@ -23,6 +21,7 @@ import { onlyTserf } from '@tserf/core/internal';
 import { goText } from '../format/go-text.js';
 import { payloadFlag, readPayload } from './payload.js';
 import { eachUpdate } from './query-updates.js';
+import { isSigned, signFlags, signPayload } from './sign-payload.js';
 
 const LARGEST_RELAY_FACTOR = 255;
 const NEWLINE = 0x0a;
@@ -94,7 +93,6 @@ export const command = defineCommand({
     return withAgent(context, 'Error sending query', async (client) => {
       const filters = isForSome ? (await findTargets(client, flags.to)).filters : serfFilters;
       if (isSigned(flags)) {
-        const { signPayload } = await import('@tserf/command');
         const order = { action: 'query', resource: name, to: flags.to };
         payload = await signPayload(context, client, order, payload);
         filters.filterTags = { ...filters.filterTags, ...onlyTserf };

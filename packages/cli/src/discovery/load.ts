@@ -1,9 +1,10 @@
 import { realpathSync } from 'node:fs';
-import { sep } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { join, sep } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { Command } from '@tserf/command';
 import { errorText } from '@tserf/core/internal';
 import type { Declaration } from './manifest.js';
+import { optionalCommands } from './optional-commands.js';
 
 /** A command is known by name but cannot be run. */
 export class LoadError extends Error {
@@ -22,7 +23,13 @@ export class LoadError extends Error {
  * @throws {LoadError}
  */
 export function loadBuiltIn(declaration: Declaration): Promise<Command> {
-  return load(declaration, () => import(declaration.specifier));
+  const { specifier, owner } = declaration;
+  return load(declaration, async () => {
+    // An optional package is installed separately. In a global installation, it cannot see the dependencies of `tserf`.
+    if (optionalCommands.some(({ packageName }) => packageName === owner.name))
+      await shareWith(pathToFileURL(join(owner.dir, 'package.json')).href);
+    return import(specifier);
+  });
 }
 
 /**
@@ -36,10 +43,15 @@ export function loadThirdParty(declaration: Declaration): Promise<Command> {
     const url = import.meta.resolve(specifier);
     const file = realpathSync(fileURLToPath(url));
     if (!file.startsWith(owner.dir + sep)) throw new Error(`${file} is outside of ${owner.dir}`);
-    const { shareInstallation } = await import('@tserf/agent/installation');
-    await shareInstallation(url);
+    await shareWith(url);
     return import(url);
   });
+}
+
+/** Makes imports of `@tserf/…` in the package of `url` resolve to the running installation. */
+async function shareWith(url: string): Promise<void> {
+  const { shareInstallation } = await import('@tserf/agent/installation');
+  await shareInstallation(url);
 }
 
 async function load(

@@ -1,11 +1,11 @@
 import { execFileSync } from 'node:child_process';
-import { serviceFolder } from '@tserf/command';
+import { systemConfigDir } from '@tserf/command';
 
 export type User = Readonly<Record<'uid' | 'gid', number>>;
 
 /** The user as which the service runs; undefined if the folder is not that of an installed service. */
 export function serviceUser(folder: string): User | undefined {
-  if (folder !== serviceFolder) return undefined;
+  if (folder !== systemConfigDir) return undefined;
   try {
     const id = (flag: string) => Number(execFileSync('id', [flag, 'tserf'], { stdio: 'pipe' }));
     return { uid: id('-u'), gid: id('-g') };

@@ -14,10 +14,7 @@ export interface CommandEntry {
 /** What a command gets from the program that runs it. */
 export interface CommandEnvironment {
   readonly io: Io;
-  /**
-   * Replaces the connection to the agent, in tests. The CLI leaves it out, so that a command gets its client and the client's
-   * error classes from its own copy of this package.
-   */
+  /** Replaces the connection to the agent, in tests. */
   readonly connect?: Connect | undefined;
   /** The directory of the `tserf` package that runs the command, if one does. */
   readonly cliDir?: string | undefined;
@@ -43,7 +40,7 @@ export type ArgumentKind = 'node' | 'file' | readonly string[];
 /** The texts of a command's help. */
 export interface CommandText {
   /**
-   * What follows `tserf `: `join [options] address ...`. The words behind `[options]` also say how many arguments the command
+   * What follows `tserf `: `join [options] address ...`. The words after `[options]` also say how many arguments the command
    * takes: `name`, `[name]` if it may be missing, and `...` if there may be more.
    */
   readonly usage: string;
@@ -63,12 +60,13 @@ export interface CommandDefinition<T extends FlagTable> extends CommandText, Syn
   run(context: CommandContext<T>): Promise<Outcome>;
 }
 
-/** How a command ends: with a result to print, or only with its exit code. */
+/** How a command finishes: with a result to print, or only with its exit code. */
 export type Outcome = Result | number;
 
 export interface Result {
   /** Printed on stdout, unless the command has `-format=json`. */
   readonly text?: string | undefined;
+  /** Printed with `-format=json`. Use snake_case keys. */
   readonly json: JsonValue;
   /** Printed on stderr after the result, unless it is empty. */
   readonly note?: string | undefined;
@@ -94,7 +92,7 @@ export interface CommandContext<T extends FlagTable> extends CommandEnvironment 
   readonly flags: FlagValues<T>;
   /** The flags in the order of the command line. */
   readonly given: readonly GivenFlag[];
-  /** Everything that is no flag. */
+  /** The arguments that are not flags. */
   readonly args: readonly string[];
   /** As in the definition. */
   readonly usage: string;

@@ -16,7 +16,21 @@ import { FlagError, type FlagTable, ProgramFlagError, parseFlags } from './flags
 import { printResult } from './format.js';
 import { didYouMean, formatGroupHelp, formatHelp, isHelpFlag } from './help.js';
 
-/** Makes a command from its declaration. Flags and arguments are checked before it runs. */
+/**
+ * Creates a command. It prints its own help, and checks flags and arguments before `run` is called.
+ *
+ * A `CommandError` from `run` is printed, with exit code 1. Any other error is treated as a bug and propagates.
+ *
+ * @example
+ * export const command = defineCommand({
+ *   usage: 'greet [options] name',
+ *   description: 'Greets somebody.',
+ *   flags: { with: text('WORD', 'The greeting.', 'Hello'), ...formatFlag },
+ *   async run({ flags, args: [name = ''] }) {
+ *     return { text: `${flags.with}, ${name}!`, json: { greeted: name } };
+ *   },
+ * });
+ */
 export function defineCommand<const T extends FlagTable>(
   definition: CommandDefinition<T>,
 ): Command {
@@ -78,7 +92,10 @@ function printHelp({ io }: CommandEnvironment, help: string): number {
   return 0;
 }
 
-/** Makes a command that has the flags `common` besides its own. `run` prepares what the definition works with, and runs it. */
+/**
+ * The basis for helpers like `defineAgentCommand`: creates a command with the flags `common` besides its own. `run` opens the
+ * session that the definition works with, and calls the definition's `run`.
+ */
 export function defineCommandWithSharedFlags<T extends FlagTable, Common extends FlagTable>(
   definition: Omit<SharedFlagsDefinition<T, Common, unknown>, 'run'>,
   common: Common,
@@ -129,7 +146,7 @@ type UsageContext = Pick<CommandContext<FlagTable>, 'io' | 'usage' | 'usageCode'
 /** What a row of a command table loads: a command, or its module, which exports it as `command`. */
 type Loaded = Command | { readonly command: Command };
 
-/** Makes a command table from rows: the name of a command, its line for the list of commands, and how to load it. */
+/** Creates the commands of a group from rows: for each name, a summary and a function that loads the command. */
 export function commandTable(
   rows: Readonly<Record<string, readonly [summary: string, load: () => Promise<Loaded>]>>,
 ): readonly CommandEntry[] {
@@ -144,7 +161,14 @@ export function commandTable(
 }
 
 /**
- * Makes one command of several, such as `tserf config check`. The rows are like those of the main command table.
+ * Creates a command with subcommands, such as `tserf config check`. Only the one that is called is loaded.
+ *
+ * @example
+ * export const command = defineCommandGroup({
+ *   name: 'backup',
+ *   description: 'Backs up volumes.',
+ *   commands: commandTable({ list: ['Lists backups', () => import('./list.js')] }),
+ * });
  */
 export function defineCommandGroup(group: CommandGroupDefinition): Command {
   const { name, commands, otherwise } = group;

@@ -62,9 +62,11 @@ const declare =
     choices: readonly string[] = [],
   ): Flag<K, D> => ({ kind, fallback, value, about, choices });
 
+/** A string: `text('FILE', 'Where to write.', 'out.tar')`. The arguments are the placeholder, the help and the default. */
 export const text = declare('text');
+/** A whole number, which may be negative. Takes the same arguments as `text`. */
 export const integer = declare('integer');
-/** `fallback` and value are in milliseconds. */
+/** A duration such as `1m30s`. Takes the same arguments as `text`; default and value are in milliseconds. */
 export const duration = declare('duration');
 
 /** One of several words; by default the first. */
@@ -75,6 +77,7 @@ export const choice = <const W extends string>(
   fallback: W = choices[0],
 ): Flag<'choice', W> => ({ kind: 'choice', fallback, value, about, choices });
 
+/** A switch: `-force`, or `-force=false`. */
 export const bool = <D extends boolean | undefined = undefined>(
   about: string,
   fallback = undefined as D,

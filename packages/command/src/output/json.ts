@@ -15,7 +15,7 @@ export type JsonValue =
   | { readonly [field: string]: JsonValue };
 
 /**
- * Any value of a package, as JSON: `launchedAt` becomes `launched_at`, `isPublic` `public`, and what is absent `null`. Keys of a `Map`
+ * Converts a value to tserf's JSON style: `launchedAt` becomes `launched_at`, `isPublic` `public`, and what is absent `null`. Keys of a `Map`
  * are data, and stay as they are.
  */
 export function toJson(value: unknown): JsonValue {

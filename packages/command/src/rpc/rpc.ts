@@ -124,6 +124,7 @@ export async function withAgent<T extends Outcome>(
   }
 }
 
+/** `-format` and the `-rpc-…` flags, for a command that calls `withAgent` itself. */
 export const agentFlags = { ...formatFlag, ...rpcFlags } satisfies FlagTable;
 
 /** What a command of `defineAgentCommand` works with. */
@@ -134,11 +135,25 @@ export type AgentContext<T extends FlagTable = FlagTable> = SharedFlagsContext<
 
 interface AgentDefinition<T extends FlagTable>
   extends SharedFlagsDefinition<T, typeof agentFlags, RpcClient> {
-  /** Stands before the reason when `run` fails. */
+  /** Printed before the reason when `run` fails, such as `Error backing up`. */
   readonly failure: string;
 }
 
-/** Makes a command that talks to an agent. */
+/**
+ * Creates a command that talks to an agent. It has `-format` and the `-rpc-…` flags besides its own. `run` gets a connected
+ * client, which is closed afterwards. A `CommandError` or an error of the client is printed after `failure`, with exit code 1.
+ *
+ * @example
+ * export const command = defineAgentCommand({
+ *   usage: 'count [options]',
+ *   description: 'Counts the members.',
+ *   failure: 'Error counting members',
+ *   async run(_context, client) {
+ *     const { length } = await client.members();
+ *     return { text: `${length} members`, json: { member_count: length } };
+ *   },
+ * });
+ */
 export function defineAgentCommand<const T extends FlagTable>(
   definition: AgentDefinition<T>,
 ): Command {

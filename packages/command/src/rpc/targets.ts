@@ -3,7 +3,7 @@ import type { RpcClient } from '../connection/rpc-client.js';
 import { type FlagTable, type Patterns, patterns } from '../definition/flags.js';
 import { CommandError } from '../output/output.js';
 
-/** Selects members, in all commands. Its value is the table that `memberSelector` takes. */
+/** `-to=KEY=PATTERN`, which selects members by tags and name. Pass its value to `findTargets`. */
 export const toFlag = {
   to: patterns(
     'KEY=PATTERN',
@@ -11,7 +11,11 @@ export const toFlag = {
   ),
 } satisfies FlagTable;
 
-/** The names of the living members that `-to` selects, and the filters of a query to them. */
+/**
+ * The `names` of the live members that `-to` selects, and the `filters` of a Serf query to them.
+ *
+ * @throws {CommandError} If a pattern is invalid, or no live member matches.
+ */
 export async function findTargets(client: RpcClient, to: Patterns) {
   return selectReceivers(await client.members(), to).catch((error) => {
     throw new CommandError(errorText(error));

@@ -18,18 +18,18 @@ export interface Identity {
 export async function findIdentities({ env }: Pick<Io, 'env'>): Promise<Identity[]> {
   const listed = await runOpenSsh('ssh-add', ['-L'], '', env).catch(() => '');
   const identities: Identity[] = listed.split('\n').flatMap((line) => (line ? { line } : []));
-  const folder = join(env['HOME'] || homedir(), '.ssh');
-  const names: readonly string[] = await readdir(folder).catch(() => []);
+  const dir = join(env['HOME'] || homedir(), '.ssh');
+  const names: readonly string[] = await readdir(dir).catch(() => []);
   for (const name of names.filter((each) => each.endsWith('.pub'))) {
     // Without its private half, it is the key of somebody else.
     if (!names.includes(name.replace(/(-cert)?\.pub$/, ''))) continue;
-    const path = join(folder, name);
+    const path = join(dir, name);
     identities.push({ path, line: (await readFile(path, 'utf8').catch(() => '')).trim() });
   }
   // Jobs in CI often have only the private half, which is enough for ssh.
   for (const name of names.filter((each) => /^id_\w+$/.test(each))) {
     if (names.includes(`${name}.pub`)) continue;
-    const path = join(folder, name);
+    const path = join(dir, name);
     const args = ['-y', '-P', '', '-f', path];
     const line = (await runOpenSsh('ssh-keygen', args, '', env).catch(() => '')).trim();
     if (line) identities.push({ path, line });
@@ -43,9 +43,9 @@ export async function signWith(
   { message, role }: { readonly message: string; readonly role: string },
   io: Pick<Io, 'env' | 'stderr'>,
 ): Promise<Buffer> {
-  const folder = await mkdtemp(join(tmpdir(), 'tserf-sign-'));
+  const dir = await mkdtemp(join(tmpdir(), 'tserf-sign-'));
   try {
-    const file = path ?? join(folder, 'key.pub');
+    const file = path ?? join(dir, 'key.pub');
     if (path === undefined) await writeFile(file, line);
     const publicKey = line || (await readFile(`${file}.pub`, 'utf8').catch(() => ''));
     if (publicKey.startsWith('sk-')) io.stderr.write('Touch your security key\n');
@@ -53,7 +53,7 @@ export async function signWith(
     const armored = await runOpenSsh('ssh-keygen', args, message, io.env);
     return Buffer.from(armored.replace(/^-----.*$/gm, ''), 'base64');
   } finally {
-    await rm(folder, { recursive: true, force: true });
+    await rm(dir, { recursive: true, force: true });
   }
 }
 

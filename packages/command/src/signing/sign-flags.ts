@@ -1,7 +1,7 @@
-import { bool, type FlagTable, type FlagValues, text } from '../definition/flags.js';
+import { type FlagTable, type FlagValues, text } from '../definition/flags.js';
 import type { Io } from '../output/io.js';
 
-/** The flags of commands that sign an order. */
+/** `-identity` and `-trust-domain`, for commands that sign. */
 export const signerFlags = {
   identity: text(
     'FILE',
@@ -13,21 +13,8 @@ export const signerFlags = {
   ),
 } satisfies FlagTable;
 
-/** The flags of commands that sign only on request. */
-export const signFlags = {
-  sign: bool(
-    'Sign it with your SSH key, for handlers with "signed: true". Members that run Serf only pass it on.',
-    false,
-  ),
-  ...signerFlags,
-} satisfies FlagTable;
-
+/** The part of a command's context that signing needs. */
 export interface SignerContext {
   readonly flags: FlagValues<typeof signerFlags>;
   readonly io: Io;
-}
-
-/** Whether an event or a query is to be signed. */
-export function isSigned(flags: FlagValues<typeof signFlags>): boolean {
-  return flags.sign || (flags.identity ?? flags['trust-domain']) !== undefined;
 }

@@ -9,7 +9,6 @@ import {
   operatorsQuery,
   parseOperatorsReport,
   parseTrust,
-  payloadHash,
   readKeyLine,
   roleFor,
   roleMistakes,
@@ -17,7 +16,6 @@ import {
   type Subject,
   type Trust,
   type Verdict,
-  wrapPayload,
 } from '@tserf/signing';
 import type { RpcClient } from '../connection/rpc-client.js';
 import { CommandError, printLine, showValue } from '../output/output.js';
@@ -76,17 +74,6 @@ export async function signCommand(
   fields: Unsigned,
 ): Promise<string> {
   return (await findSigner(context, client, fields))(fields);
-}
-
-/** The payload of an event or a query, with the signed command for it. */
-export async function signPayload(
-  context: SignerContext,
-  client: RpcClient,
-  fields: Unsigned,
-  payload: Uint8Array | undefined,
-): Promise<Uint8Array> {
-  const command = await signCommand(context, client, { ...fields, sha256: payloadHash(payload) });
-  return wrapPayload(command, payload);
 }
 
 /** What an admin should know about new operators or revoked keys at a path. None for a file that the nodes will refuse anyway. */

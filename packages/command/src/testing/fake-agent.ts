@@ -95,7 +95,7 @@ export interface FakeAgentOptions {
   readonly connectError?: Error;
 }
 
-/** A fake agent that returns the given answers and records the requests. */
+/** A fake agent that returns the given answers and records the requests. Pass its `connect` to `invokeCommand`. */
 export function fakeAgent(options: FakeAgentOptions = {}): FakeAgent {
   const targets: RpcTarget[] = [];
   const calls: unknown[][] = [];
@@ -190,7 +190,7 @@ export function fakeAgent(options: FakeAgentOptions = {}): FakeAgent {
   };
 }
 
-/** What a member sent, in all its forms. */
+/** A payload as the client delivers it: as bytes, text and JSON. */
 export function fakePayload(sent: Uint8Array | string | undefined): Received {
   const bytes = typeof sent === 'string' ? new TextEncoder().encode(sent) : sent;
   const text = new TextDecoder().decode(bytes);

@@ -7,7 +7,7 @@ import {
   type AskNode,
   askAllOperators,
   CommandError,
-  configFolder,
+  configDir,
   formatTable,
   type NodeReport,
   nodeAsker,
@@ -33,7 +33,7 @@ type Context = AgentContext<typeof verifyFlags>;
 /** `tserf history -verify`. Returns the exit code. */
 export async function verifyHistory(context: Context, sinceMs: number): Promise<Outcome> {
   const { args, flags, io } = context;
-  const operators = flags.operators ?? join(configFolder(io.env), 'operators');
+  const operators = flags.operators ?? join(configDir(io.env), 'operators');
   const files = { operators, revokedKeys: flags['revoked-keys'] };
   const trust = await readTrustFiles(files)
     .then((texts) => parseTrust(texts, files))
