@@ -2,7 +2,9 @@ import { generateKeyPairSync, sign } from 'node:crypto';
 import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Client } from '@tserf/client';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { protocol } from '../../packages/handlers/src/exec/protocol.ts';
 import { TestKey } from '../../packages/signing/test/keys.ts';
 import { Agent, call, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
@@ -175,17 +177,26 @@ test('what one receiver knows neither starts nor reads the command on another', 
   );
   const askA = async (owner: string, fields: object) => {
     const ticket = sign(null, Buffer.from(owner), privateKey).toString('base64url');
-    const request = JSON.stringify({ ticket, offset: 0, action: 'read', ...fields });
-    return (
-      await command('query', '-node=a', '-early', '-timeout=30s', '_serf_tserf_exec', request)
-    ).stdout;
+    await using client = await Client.connect({ address: laptop.rpc });
+    const poll = { ticket, offset: 0, action: 'read', ...fields } as const;
+    const options = { nodes: ['a'], timeoutMs: 30_000 };
+    for await (const reply of client.ask(protocol.queries.poll, poll, options))
+      if (reply.status === 'ok') return `${Buffer.from(reply.bytes)} ${reply.output.end?.reason}`;
+    return 'no reply';
   };
 
-  expect(await askA('b', { order })).toContain('has not sent the command to this node');
-  await eventually(async () => expect(await askA('a', { order })).toContain(btoa('secret')), {
-    withinMs: 30_000,
-  });
-  expect(await askA('b', { order })).toContain('has not sent the command to this node');
+  expect(await askA('b', { signedCommand: order })).toContain(
+    'has not sent the command to this node',
+  );
+  await eventually(
+    async () => expect(await askA('a', { signedCommand: order })).toContain('secret'),
+    {
+      withinMs: 30_000,
+    },
+  );
+  expect(await askA('b', { signedCommand: order })).toContain(
+    'has not sent the command to this node',
+  );
   expect(await askA('b', {})).toContain('does not know the command');
 });
 

@@ -59,7 +59,7 @@ export {
 } from './output/output.js';
 export { formatTags } from './output/tags.js';
 export { isoTime, showDuration } from './output/time.js';
-export { type AskNode, nodeAsker } from './rpc/ask-node.js';
+export { type AskMember, type AskNode, memberAsker, nodeAsker } from './rpc/ask-node.js';
 export { askPlugin, readAnswer, readLike } from './rpc/plugin-answer.js';
 export {
   type AgentContext,
@@ -74,6 +74,13 @@ export { configDir, systemConfigDir } from './signing/config-dir.js';
 export { findIdentities } from './signing/identities.js';
 export { askAllOperators, type NodeReport } from './signing/operator-reports.js';
 export { type SignerContext, signerFlags } from './signing/sign-flags.js';
+export {
+  type AskTargetsOptions,
+  askTargets,
+  callSigned,
+  summarizeTargets,
+  type TargetResult,
+} from './signing/signed-calls.js';
 export {
   findSigner,
   NoKeyError,

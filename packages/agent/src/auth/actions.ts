@@ -1,7 +1,6 @@
 import type { Permission } from '@tserf/client';
 import {
   eventResultsQuery,
-  execQuery,
   handlersQuery,
   parseWireName,
   readInputLimitBytes,
@@ -28,7 +27,6 @@ export function queryAction(
   // Without this filter, members that run Serf would start their scripts for queries.
   if (event !== undefined) return isForTserf ? `event:${event}` : 'all';
   if (name === eventResultsQuery) return `event:${new TextDecoder().decode(payload)}`;
-  if (name === execQuery) return 'plugin:exec';
   if (!name.startsWith('_serf_')) return `query:${name}`;
   // Every member would compile the patterns of other filters, and write invalid ones into its log.
   const isPlain = Object.keys(filterTags).length === (isForTserf ? 1 : 0);

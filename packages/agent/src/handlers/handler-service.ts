@@ -2,7 +2,6 @@ import {
   declaredQueryPrefix,
   encodeFailure,
   eventResultsQuery,
-  execQuery,
   handlersQuery,
   nodeQuery,
 } from '@tserf/client/protocol';
@@ -63,9 +62,6 @@ export async function startHandlers(
     );
     return undefined;
   });
-  agent.onQuery(execQuery, async (query) =>
-    (await handlers.answerPlugin(query)) ? undefined : '',
-  );
   agent.subscribe((event) => handlers.take(event));
   // The agent's own queries are not for plugins.
   const answered = new Set([
@@ -73,7 +69,6 @@ export async function startHandlers(
     eventResultsQuery,
     operatorsQuery,
     auditQuery,
-    execQuery,
     nodeQuery,
   ]);
   const configure = async (config: HandlersConfig) => {

@@ -9,12 +9,7 @@ import type {
   RequestOptions,
   Stats,
 } from '@tserf/client';
-import {
-  callBody,
-  declaredQueryPrefix,
-  execQuery,
-  requestOutput,
-} from '@tserf/client/protocol';
+import { callBody, declaredQueryPrefix, requestOutput } from '@tserf/client/protocol';
 import {
   type Cluster,
   ClusterError,
@@ -224,8 +219,8 @@ export class Agent<Config = unknown> {
     // Declared queries are frequent and may carry secrets, so they stay out of the log.
     if (name.startsWith(declaredQueryPrefix))
       return this.#cluster.query(name, payload, declaredQueryOptions(options));
-    // These are for one member, and repeat quickly. Neither the other members nor the log should see them.
-    if (name === execQuery || name === auditQuery)
+    // This one is for one member, and repeats quickly. Neither the other members nor the log should see it.
+    if (name === auditQuery)
       return this.#cluster.query(name, payload, { ...options, isDirect: true });
     const text = `${printable(name)}. Payload: ${shown(payload)}`;
     this.log('DEBUG', `agent: Requesting query send: ${text}`);

@@ -4,7 +4,6 @@ import {
   bytes,
   count,
   eventResultsQuery,
-  execQuery,
   type Fields,
   list,
   map,
@@ -327,7 +326,7 @@ function queryTimeoutMs(askedMs: number, { isReadOnly }: Rights): number {
   return isReadOnly && askedMs !== 0 ? Math.min(Math.max(askedMs, 1_000), 60_000) : askedMs;
 }
 
-const queriesWithPayload = [eventResultsQuery, execQuery, auditQuery];
+const queriesWithPayload = [eventResultsQuery, auditQuery];
 
 /**
  * Clients may not send internal queries. Allowed without a payload are the ping that tests reachability (protocol/rpc §8.11), and what

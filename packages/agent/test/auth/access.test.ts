@@ -69,8 +69,14 @@ describe('a client without a token', () => {
     ['query:load', (client) => client.query('load')],
     ['all', (client) => client.query('_serf_tserf_deploy')],
     ['all', (client) => client.query('_serf_tserf_audit', '{"offset":0}')],
-    ['plugin:exec', (client) => client.query('_serf_tserf_exec', '{}')],
-    ['all', (client) => client.query('_serf_tserf_uptime', '{}')],
+    ['plugin:exec', (client) => client.query('_serf_tserf_plugin/plugin/exec/poll', '{}')],
+    ['all', (client) => client.query('_serf_tserf_plugin/member/uptime/check', '{}')],
+    ['all', (client) => client.query('_serf_tserf_plugin/read/a/b', 'x'.repeat(5_000))],
+    ['all', (client) => client.query('_serf_tserf_plugin/read/a/b', '{}', { relayFactor: 1 })],
+    [
+      'all',
+      (client) => client.query('_serf_tserf_plugin/read/a/b', '{}', { filterTags: { a: '(' } }),
+    ],
     ['all', (client) => client.query('_serf_ping', undefined, { relayFactor: 255 })],
     ['all', (client) => client.query('_serf_ping', undefined, { filterTags: { a: '(' } })],
     [

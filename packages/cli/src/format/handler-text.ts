@@ -11,6 +11,10 @@ export function handlerText(handler: HandlerRecord, nowMs: number): string {
   const counters = Object.entries(handler.counters).map(
     ([name, value]) => `${showValue(name)} ${value}`,
   );
+  const gauges = handler.gauges.map(({ name, value, labels }) => {
+    const pairs = Object.entries(labels).map((pair) => pair.join('='));
+    return showValue(`${name}${pairs.length > 0 ? `{${pairs.join(',')}}` : ''} ${value}`);
+  });
   const lines = [
     `${showValue(handler.name)} (${showValue(kind)}): ${stateText(handler, nowMs)}`,
     problem && `problem: ${showValue(problem)}`,
@@ -18,6 +22,7 @@ export function handlerText(handler: HandlerRecord, nowMs: number): string {
     resultText(handler, nowMs),
     errorText(handler, nowMs),
     counters.length > 0 && `counters: ${counters.join(', ')}`,
+    gauges.length > 0 && `gauges: ${gauges.join(', ')}`,
   ];
   return lines.filter(Boolean).join('\n\t');
 }
@@ -62,6 +67,15 @@ export function handlerJson(handler: HandlerRecord): JsonValue {
     last_error: lastError,
     last_error_at: isoTime(lastErrorAt),
     counters: new Map(Object.entries(counters)),
+    plugin: handler.plugin,
+    traits: handler.plugin === undefined ? undefined : handler.traits,
+    gauges:
+      handler.plugin === undefined
+        ? undefined
+        : handler.gauges.map((gauge) => ({
+            ...gauge,
+            labels: new Map(Object.entries(gauge.labels)),
+          })),
   };
   const present = Object.entries(fields).filter(([, value]) => value !== undefined);
   return Object.fromEntries(present) as JsonValue;

@@ -38,6 +38,7 @@ test('it shows state, problem, queue, last result and last error of each handler
       problem: 'the port is taken',
       waiting: 4,
       counters: { reloads: 3 },
+      gauges: [{ name: 'servers', value: 2, labels: { pool: 'web' } }],
       failed: 2,
       lastResult: 'failed',
       lastResultAt: ago(10),
@@ -64,6 +65,7 @@ test('it shows state, problem, queue, last result and last error of each handler
 \tlast event: failed 10 s ago
 \tlast error 10 s ago: the port\\x1b is taken
 \tcounters: reloads 3
+\tgauges: servers{pool=web} 2
 ./a | b (script): running 2 events for 10 min
 \twaiting 0, succeeded 0, failed 0, timed out 0, retried 0, dropped 0
 dump (plugin): inactive: role=web does not match db

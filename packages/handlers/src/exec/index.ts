@@ -1,9 +1,7 @@
-import { defineHandler, type HandlerDefinition, readJson } from '@tserf/agent/plugin';
+import { defineHandler, type HandlerDefinition } from '@tserf/agent/plugin';
 import { Jobs } from './jobs.js';
-import { requestSchema } from './messages.js';
 import { optionsSchema } from './options.js';
-
-export type { ExecAnswer, ExecEnd, ExecRequest, ExecTerms } from './messages.js';
+import { protocol } from './protocol.js';
 
 /** Runs the commands of `tserf exec` on this node, if an operator with the role `exec@tserf` has signed them. */
 const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
@@ -11,13 +9,16 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
   privileged: true,
   takesSignedCommands: true,
   options: optionsSchema,
-  on: ['query:_serf_tserf_exec'],
+  protocol,
   setup(context) {
     const jobs = new Jobs(context);
     return {
-      async onQuery({ text }) {
-        const request = readJson(requestSchema, text);
-        return request && JSON.stringify(await jobs.answer(request));
+      queries: {
+        async poll(poll, call) {
+          const { output, end } = await jobs.answer(poll);
+          if (output !== undefined) call.attach(output);
+          return { end };
+        },
       },
       stop: () => jobs.stop(),
     };

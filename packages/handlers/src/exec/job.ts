@@ -1,5 +1,11 @@
 import { type CommandOptions, reasonOf, runCommand, ShellCommandError } from '@tserf/agent/plugin';
-import type { ExecAnswer, ExecEnd, ExecRequest } from './messages.js';
+import type { ExecEnd, Poll } from './protocol.js';
+
+/** The next part of a command's output. `end` comes with the last one. */
+export interface Page {
+  readonly output?: Uint8Array;
+  readonly end?: ExecEnd | undefined;
+}
 
 /** The most output in one answer. With more unread output, the command waits. */
 const pageBytes = 128 * 1_024;
@@ -38,16 +44,15 @@ export class Job {
     this.#stopping.abort(reason);
   }
 
-  answer({ offset, action }: ExecRequest): ExecAnswer {
+  answer({ offset, action }: Poll): Page {
     if (action === 'stop') this.stop('interrupted');
     const arrivedBytes = offset - this.#offset;
-    if (action === 'wait' || arrivedBytes < 0 || arrivedBytes > this.#unread.length)
-      return { output: '' };
+    if (action === 'wait' || arrivedBytes < 0 || arrivedBytes > this.#unread.length) return {};
     this.#unread = this.#unread.subarray(arrivedBytes);
     this.#offset = offset;
     const isAll = this.#unread.length <= pageBytes;
     if (isAll) for (const resume of this.#resume.splice(0)) resume();
-    const output = this.#unread.toString('base64', 0, pageBytes);
+    const output = this.#unread.subarray(0, pageBytes);
     return { output, end: isAll ? this.#end : undefined };
   }
 

@@ -1,12 +1,12 @@
-import { after, type HandlerContext, type Timer, type z } from '@tserf/agent/plugin';
+import { after, type HandlerContext, oneAtATime, type Timer, type z } from '@tserf/agent/plugin';
 import { type SignedCommand, ticketRefusal } from '@tserf/signing';
-import { Job } from './job.js';
-import { type ExecAnswer, type ExecRequest, termsSchema } from './messages.js';
+import { Job, type Page } from './job.js';
 import { isAllowed, type optionsSchema } from './options.js';
+import { type Poll, subject, termsSchema } from './protocol.js';
 
 type Context = HandlerContext<z.output<typeof optionsSchema>>;
 
-/** Without a request for this time, a command is ended and forgotten. */
+/** Without a poll for this time, a command is killed and forgotten. */
 const leaseMs = 15_000;
 const goneReason = 'the command line is gone';
 
@@ -16,27 +16,31 @@ const runningLimit = 32;
 export class Jobs {
   readonly #context: Context;
   readonly #byTicket = new Map<string, { readonly job: Job; lease?: Timer }>();
-  /** The orders that are being checked, by ticket. A repeated request must not count as a replay. */
+  /** The signed commands that are being verified, by ticket. A repeated poll must not count as a replay. */
   readonly #starting = new Map<string, Promise<string | undefined>>();
+  /** Concurrent starts could exceed `runningLimit` together. */
+  readonly #inTurn = oneAtATime();
 
   constructor(context: Context) {
     this.#context = context;
   }
 
-  async answer(request: ExecRequest): Promise<ExecAnswer> {
-    const { ticket, order } = request;
-    if (order !== undefined && !this.#byTicket.has(ticket) && !this.#starting.has(ticket))
+  async answer(poll: Poll): Promise<Page> {
+    const { ticket, signedCommand } = poll;
+    if (signedCommand !== undefined && !this.#byTicket.has(ticket) && !this.#starting.has(ticket))
       this.#starting.set(
         ticket,
-        this.#start(ticket, order).finally(() => this.#starting.delete(ticket)),
+        this.#inTurn(() => this.#start(ticket, signedCommand)).finally(() =>
+          this.#starting.delete(ticket),
+        ),
       );
     const refusal = await this.#starting.get(ticket);
-    if (refusal !== undefined) return { output: '', end: { result: 'refused', reason: refusal } };
+    if (refusal !== undefined) return { end: { result: 'refused', reason: refusal } };
     const known = this.#byTicket.get(ticket);
     known?.lease?.cancel();
     if (known) known.lease = after(leaseMs, () => void this.#forget(ticket, goneReason));
     const reason = 'the node does not know the command (its agent has restarted, or lost contact)';
-    return known?.job.answer(request) ?? { output: '', end: { result: 'failed', reason } };
+    return known?.job.answer(poll) ?? { end: { result: 'failed', reason } };
   }
 
   async stop(): Promise<void> {
@@ -45,11 +49,10 @@ export class Jobs {
     await Promise.all(tickets.map((ticket) => this.#forget(ticket, 'the plugin was stopped')));
   }
 
-  /** Resolves to the reason if the order is refused. */
+  /** Resolves to the reason if the command is refused. */
   async #start(ticket: string, text: string): Promise<string | undefined> {
     const { operators, options, count } = this.#context;
     if (operators === undefined) return "the agent has no setting 'operators'";
-    const subject = { action: 'exec', resource: '' };
     const {
       refusal,
       command,
@@ -75,11 +78,11 @@ export class Jobs {
     return undefined;
   }
 
-  #refusal(order: SignedCommand, ticket: string): string | undefined {
+  #refusal(command: SignedCommand, ticket: string): string | undefined {
     const { options, self } = this.#context;
-    const terms = termsSchema.safeParse(order).data;
+    const terms = termsSchema.safeParse(command).data;
     if (terms === undefined) return 'the command cannot be read';
-    const refusal = ticketRefusal(order, self.name, ticket);
+    const refusal = ticketRefusal(command, self.name, ticket);
     if (refusal !== undefined) return refusal;
     if (!isAllowed(terms.commandLine, options.allow))
       return `the command is not in the option 'allow': ${JSON.stringify(options.allow)}`;

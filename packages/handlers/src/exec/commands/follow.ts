@@ -1,13 +1,12 @@
-import { errorText, pause } from '@tserf/agent/plugin';
-import type { AskNode } from '@tserf/command';
-import { CommandError, readAnswer } from '@tserf/command';
-import type { ExecAnswer, ExecEnd, ExecRequest } from '../index.js';
+import { type CallErrorCode, pause } from '@tserf/agent/plugin';
+import type { AskMember } from '@tserf/command';
+import type { ExecEnd, protocol } from '../protocol.js';
 import type { MergedOutput } from './merged-output.js';
 
 /** What the nodes of one command have in common. */
 interface Run {
-  readonly ask: AskNode;
-  readonly order: string;
+  readonly ask: AskMember<typeof protocol.queries.poll>;
+  readonly signedCommand: string;
   readonly output: MergedOutput;
   /** Ends the command. */
   readonly signal: AbortSignal;
@@ -18,8 +17,6 @@ const silenceLimitMs = 15_000;
 
 /** The delay between requests doubles while a command prints nothing. */
 const delays = { firstMs: 20, longestMs: 500 };
-
-const sample = { output: '', 'end?': { result: '', 'reason?': '' } };
 
 /** Starts the command on a node, and passes on its output until it ends. Rejects when the own agent refuses or is lost. */
 export async function follow(node: string, ticket: string, run: Run): Promise<ExecEnd> {
@@ -32,16 +29,14 @@ export async function follow(node: string, ticket: string, run: Run): Promise<Ex
   try {
     while (performance.now() - heardMs < silenceLimitMs) {
       const action = signal.aborted ? 'stop' : output.isBlocked ? 'wait' : 'read';
-      const order = hasBegun || signal.aborted ? undefined : run.order;
-      const received = await ask(node, { ticket, order, offset, action } satisfies ExecRequest);
-      if (received?.text === '')
-        return { result: 'refused', reason: 'the plugin @tserf/handlers/exec does not run there' };
-      if (received !== undefined) {
-        const answer = readAnswer<ExecAnswer>(received, sample);
-        const bytes = Buffer.from(answer.output, 'base64');
-        output.add(node, decoder.decode(bytes, { stream: answer.end === undefined }));
-        if (answer.end !== undefined)
-          return { result: answer.end.result, reason: answer.end.reason };
+      const signedCommand = hasBegun || signal.aborted ? undefined : run.signedCommand;
+      const reply = await ask(node, { ticket, signedCommand, offset, action });
+      if (reply?.status === 'error' && reply.code !== 'BUSY') return endOf(reply);
+      if (reply?.status === 'ok') {
+        const { bytes } = reply;
+        const { end } = reply.output;
+        output.add(node, decoder.decode(bytes, { stream: end === undefined }));
+        if (end !== undefined) return { result: end.result, reason: end.reason };
         offset += bytes.length;
         heardMs = performance.now();
         hasBegun = true;
@@ -52,10 +47,13 @@ export async function follow(node: string, ticket: string, run: Run): Promise<Ex
     }
     const reason = hasBegun ? 'no answer any more' : 'no answer (does it run Serf?)';
     return { result: 'failed', reason };
-  } catch (error) {
-    if (!(error instanceof CommandError)) throw error;
-    return { result: 'failed', reason: errorText(error) };
   } finally {
     output.end(node);
   }
+}
+
+function endOf({ code, message }: { code: CallErrorCode; message: string }): ExecEnd {
+  if (code === 'NO_PLUGIN')
+    return { result: 'refused', reason: 'the plugin @tserf/handlers/exec does not run there' };
+  return { result: code === 'REFUSED' ? 'refused' : 'failed', reason: message };
 }

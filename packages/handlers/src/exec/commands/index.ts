@@ -1,5 +1,4 @@
 import { memberSelector, shellWord } from '@tserf/agent/plugin';
-import { execQuery } from '@tserf/client/protocol';
 import {
   CommandError,
   countNodes,
@@ -9,7 +8,7 @@ import {
   findTargets,
   formatJsonLine,
   groupNodes,
-  nodeAsker,
+  memberAsker,
   printLine,
   showValue,
   signCommand,
@@ -18,7 +17,7 @@ import {
   toJson,
 } from '@tserf/command';
 import { newTickets } from '@tserf/signing';
-import type { ExecEnd, ExecTerms } from '../index.js';
+import { type ExecEnd, type ExecTerms, protocol, subject } from '../protocol.js';
 import { follow } from './follow.js';
 import { MergedOutput } from './merged-output.js';
 
@@ -60,9 +59,8 @@ export const command = defineAgentCommand({
       );
     const { ticketKey, ticketFor } = newTickets();
     const terms: ExecTerms = { commandLine, timeoutMs: flags.timeout, ticketKey };
-    const order = await signCommand(context, client, {
-      action: 'exec',
-      resource: '',
+    const signedCommand = await signCommand(context, client, {
+      ...subject,
       to: flags.to,
       ...terms,
     });
@@ -76,7 +74,12 @@ export const command = defineAgentCommand({
       });
     }
     const output = new MergedOutput(context, names);
-    const run = { ask: nodeAsker(client, execQuery), order, output, signal: ending.signal };
+    const run = {
+      ask: memberAsker(client, protocol.queries.poll),
+      signedCommand,
+      output,
+      signal: ending.signal,
+    };
     await Promise.all(
       names.map(async (node) => {
         ends.set(node, await follow(node, ticketFor(node), run));
@@ -87,7 +90,7 @@ export const command = defineAgentCommand({
   },
 });
 
-/** With its escapes and its signature, the order must fit into one query. */
+/** With its escapes and its signature, the command must fit into one query. */
 const commandLimitBytes = 8_000;
 
 /** Returns the exit code. */
@@ -98,6 +101,9 @@ function printEnds({ flags, io }: FormatContext, ends: ReadonlyMap<string, ExecE
     else if (value.result !== 'succeeded')
       printLine(io.stderr, showValue(`${nodes.join(', ')}: ${value.result}: ${value.reason}`));
   }
-  printLine(io.stderr, `Succeeded on ${succeeded} of ${countNodes(ends.size)}`);
+  printLine(
+    io.stderr,
+    `Succeeded on ${succeeded} of ${ends.size} ${ends.size === 1 ? 'node' : 'nodes'}`,
+  );
   return succeeded === ends.size ? 0 : 1;
 }

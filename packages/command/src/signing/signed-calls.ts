@@ -1,0 +1,165 @@
+import type {
+  CallSpec,
+  DeclaredRequest,
+  InputOf,
+  OutputOf,
+  Reply,
+  RequestOptions,
+  TwoWayQuery,
+} from '@tserf/client';
+import { bodyDigest, type CallAddress, callBody, parseInput } from '@tserf/client/protocol';
+import { byCodePoint, memberSelector } from '@tserf/core/internal';
+import type { RpcClient } from '../connection/rpc-client.js';
+import type { Result } from '../definition/command-types.js';
+import type { FlagValues, Patterns } from '../definition/flags.js';
+import { toJson } from '../output/json.js';
+import { showValue } from '../output/output.js';
+import { findTargets, type toFlag } from '../rpc/targets.js';
+import type { SignerContext } from '../signing/sign-flags.js';
+import { signCommand } from '../signing/signer.js';
+
+/** A target's reply, or why there is none. */
+export type TargetResult<Output> =
+  | Reply<Output>
+  | {
+      readonly from: string;
+      readonly status: 'error';
+      /** With `NO_REPLY`, the node may or may not have carried out the query. With `NODE_DOWN`, it was not asked. */
+      readonly code: 'NO_REPLY' | 'NODE_DOWN';
+      readonly message: string;
+    };
+
+export interface AskTargetsOptions {
+  /** How long to wait for replies. Default: 30,000. */
+  readonly timeoutMs?: number | undefined;
+  /** Binary data for `call.bytes`, which the signature covers. Together with the input, it may have about 40 kB. */
+  readonly bytes?: Uint8Array | undefined;
+}
+
+/** The names of its targets count toward the size limit of a query. */
+const targetsPerQuery = 100;
+
+/**
+ * Sends a declared query to the members that `-to` selects, after signing it if it is declared as `signed`. The command needs the flags
+ * `toFlag` and `signerFlags`.
+ *
+ * @returns One result for each selected member, sorted by name, including members that have failed or did not reply.
+ * @throws {CommandError} If no live member is selected, or no key has the role.
+ * @throws {CallError} If the input is invalid.
+ * @example
+ * const results = await askTargets(context, client, protocol.queries.run, { volume });
+ * return summarizeTargets(results, ({ sizeBytes }) => `${sizeBytes} bytes`);
+ */
+export async function askTargets<Query extends TwoWayQuery>(
+  context: SignerContext & { readonly flags: FlagValues<typeof toFlag> },
+  client: RpcClient,
+  query: Query,
+  input: InputOf<Query>,
+  { timeoutMs = 30_000, bytes }: AskTargetsOptions = {},
+): Promise<TargetResult<OutputOf<Query>>[]> {
+  const { to } = context.flags;
+  const { names } = await findTargets(client, to);
+  const results = new Map<string, TargetResult<OutputOf<Query>>>();
+  const isSelected = await memberSelector(to);
+  for (const member of await client.members())
+    if (member.status === 'failed' && isSelected(member))
+      results.set(member.name, {
+        from: member.name,
+        status: 'error',
+        code: 'NODE_DOWN',
+        message: 'the node is down',
+      });
+  for (const from of names)
+    results.set(from, {
+      from,
+      status: 'error',
+      code: 'NO_REPLY',
+      message: 'no reply in time (it may still be working)',
+    });
+
+  const signedCommand = await signCall(context, client, query, { input, bytes, to });
+  const batches = Array.from({ length: Math.ceil(names.length / targetsPerQuery) }, (_, index) =>
+    names.slice(index * targetsPerQuery, (index + 1) * targetsPerQuery),
+  );
+  await Promise.all(
+    batches.map(async (nodes) => {
+      for await (const reply of client.ask(query, input, {
+        nodes,
+        timeoutMs,
+        bytes,
+        signedCommand,
+      }))
+        results.set(reply.from, reply);
+    }),
+  );
+  return [...results.values()].sort((one, other) => byCodePoint(one.from, other.from));
+}
+
+/**
+ * Turns the results of `askTargets` into the result of a command: one line for each node, and exit code 1 unless all succeeded. The JSON is
+ * a list of `{ node, status: "ok", output }` and `{ node, status: "error", code, message }`, with all keys in snake_case.
+ */
+export function summarizeTargets<Output>(
+  results: readonly TargetResult<Output>[],
+  describe: (output: Output) => string = () => 'ok',
+): Result {
+  const lines = results.map((result) =>
+    showValue(
+      `${result.from}: ${result.status === 'ok' ? describe(result.output) : `error: ${result.message}`}`,
+    ),
+  );
+  const records = results.map((result) =>
+    result.status === 'ok'
+      ? { node: result.from, status: result.status, output: result.output }
+      : { node: result.from, status: result.status, code: result.code, message: result.message },
+  );
+  const succeeded = results.filter(({ status }) => status === 'ok').length;
+  return {
+    text: lines.join('\n'),
+    json: toJson(records),
+    note: `Succeeded on ${succeeded} of ${results.length} ${results.length === 1 ? 'node' : 'nodes'}`,
+    exitCode: succeeded === results.length ? 0 : 1,
+  };
+}
+
+/**
+ * Like `client.call`, but first signs a request that is declared as `signed`. The signature is valid only on the agent that the client is
+ * connected to. The command needs the flags `signerFlags`.
+ *
+ * @throws {CommandError} If no key has the role.
+ * @throws {CallError} If the input is invalid, or the plugin is missing, refuses or fails.
+ */
+export async function callSigned<Request extends DeclaredRequest>(
+  context: SignerContext,
+  client: RpcClient,
+  request: Request,
+  input: InputOf<Request>,
+  options: Omit<RequestOptions, 'signedCommand'> = {},
+): Promise<OutputOf<Request>> {
+  const node = (await client.stats())['agent']?.['name'] ?? '';
+  const to = { name: node.replace(/[\\.+*?()|[\]{}^$]/g, '\\$&') };
+  const signedCommand = await signCall(context, client, request, {
+    input,
+    bytes: options.bytes,
+    to,
+  });
+  return client.call(request, input, { ...options, signedCommand });
+}
+
+/** Validates the input first, so that nobody is asked to sign what every node would reject. */
+async function signCall(
+  context: SignerContext,
+  client: RpcClient,
+  call: CallSpec & CallAddress,
+  { input, bytes, to }: { input: unknown; bytes: Uint8Array | undefined; to: Patterns },
+): Promise<string | undefined> {
+  const body = callBody(input, { bytes });
+  const parsed = await parseInput(call.input, body.json);
+  if (call.signed === undefined) return undefined;
+  return signCommand(context, client, {
+    action: call.signed.action,
+    resource: call.signed.resource(parsed),
+    to,
+    inputSha256: bodyDigest(call, body),
+  });
+}
