@@ -7,7 +7,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi 
 import { EventGate } from '../../src/handlers/event-gate.js';
 import { EventJournal } from '../../src/handlers/event-journal.js';
 import { HandlerQueue, type RunHandler } from '../../src/handlers/handler-queue.js';
-import { testMember } from '../../src/testing.js';
+import { testMember } from '../../src/testing/index.js';
 import { incomingQuery, userEvent } from '../events.js';
 import { HandlerCluster } from './handler-cluster.js';
 

@@ -5,7 +5,7 @@ import type { SerfMember } from '@tserf/core';
 import { RunningQuery } from '@tserf/core/internal';
 import { handlerConfig } from '../../src/handlers/handler-config.js';
 import { Handlers } from '../../src/handlers/handlers.js';
-import { testMember } from '../../src/testing.js';
+import { testMember } from '../../src/testing/index.js';
 import { eventually } from '../running.js';
 
 /** The handlers of node `web-1`, in a cluster that exists only in the test. */

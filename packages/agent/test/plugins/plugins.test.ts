@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { handlerConfig } from '../../src/handlers/handler-config.js';
 import type { Handlers } from '../../src/handlers/handlers.js';
 import { PluginRunner } from '../../src/plugins/plugin-runner.js';
-import { testMember } from '../../src/testing.js';
+import { testMember } from '../../src/testing/index.js';
 import { eventually } from '../running.js';
 import { FakeCluster } from './fake-cluster.js';
 

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { type Payload, QueryEvent, UserEvent } from '@tserf/core';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { handlerConfig } from '../../src/handlers/handler-config.js';
-import { testMember } from '../../src/testing.js';
+import { testMember } from '../../src/testing/index.js';
 import { eventually } from '../running.js';
 import { FakeCluster } from './fake-cluster.js';
 

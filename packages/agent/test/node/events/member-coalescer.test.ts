@@ -2,7 +2,7 @@ import type { MemberEventType, Tags } from '@tserf/core';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { MemberCoalescer } from '../../../src/node/events/member-coalescer.js';
-import { testMember } from '../../../src/testing.js';
+import { testMember } from '../../../src/testing/index.js';
 
 const periods = { quietMs: 1_000, periodMs: 3_000 };
 

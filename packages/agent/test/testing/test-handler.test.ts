@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { z } from 'zod';
 import { defineHandler } from '../../src/plugins/define-handler.js';
-import { TestHandler, testMember } from '../../src/testing.js';
+import { TestHandler, testMember } from '../../src/testing/index.js';
 
 const greeter = defineHandler({
   name: 'greeter',

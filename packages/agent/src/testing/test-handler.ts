@@ -15,11 +15,11 @@ import {
   UserEvent,
 } from '@tserf/core';
 import { RunningQuery } from '@tserf/core/internal';
-import type { HandlerDefinition } from './plugins/define-handler.js';
-import { checkOptions } from './plugins/load-plugin.js';
-import { PluginRunner } from './plugins/plugin-runner.js';
-import { definitionProblem, eventsFor, isOfPattern, shapeOf } from './plugins/plugin-shape.js';
-import { forbidExit } from './plugins/process-guard.js';
+import type { HandlerDefinition } from '../plugins/define-handler.js';
+import { checkOptions } from '../plugins/load-plugin.js';
+import { PluginRunner } from '../plugins/plugin-runner.js';
+import { definitionProblem, eventsFor, isOfPattern, shapeOf } from '../plugins/plugin-shape.js';
+import { forbidExit } from '../plugins/process-guard.js';
 
 /** A member for tests: whatever is not given has a plausible value. */
 export function testMember(fields: Pick<SerfMember, 'name'> & Partial<SerfMember>): SerfMember {
