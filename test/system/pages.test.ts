@@ -72,7 +72,10 @@ test('every YAML block is a valid agent configuration', async () => {
   // One at a time: each file is a configuration of its own.
   for (const file of files) {
     const [report] = await checkConfigFiles([file], { isElsewhere: true });
-    expect(report).toEqual({ file, problems: [], warnings: [] });
+    // A page may show an entry without the rest of the configuration, or one for a plugin that the reader writes.
+    const warnings = report?.warnings.filter((text) => !text.endsWith('must set it'));
+    const unchecked = report?.unchecked.filter((text) => !text.includes('there is no file'));
+    expect([report?.problems, warnings, unchecked], file).toEqual([[], [], []]);
   }
 });
 

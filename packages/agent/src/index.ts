@@ -5,7 +5,11 @@ export { ConfigError, type ConfigErrorCode } from './config/config-error.js';
 export { type FindOptions, findAddresses } from './discovery/providers/find-addresses.js';
 export { handlerConfig } from './handlers/handler-config.js';
 export { type AgentConfig, defaultConfig } from './main/config/agent-config.js';
-export { checkConfigFiles, type FileReport } from './main/config/check-files.js';
+export {
+  type CheckFilesOptions,
+  checkConfigFiles,
+  type FileReport,
+} from './main/config/check-files.js';
 export type { AgentFlags } from './main/config/flags.js';
 export { configJsonSchema } from './main/config/json-schema.js';
 export { readSettings, resolveConfig } from './main/config/resolve-config.js';

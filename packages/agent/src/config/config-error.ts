@@ -9,6 +9,8 @@ export class ConfigError extends Error {
   readonly code: ConfigErrorCode;
   /** The wrong setting, if the error is about one. */
   readonly path: SettingPath | undefined;
+  /** The earlier setting that it conflicts with. */
+  readonly otherPath: SettingPath | undefined;
   /** All problems of a file, one line each, with their places. */
   readonly problems: readonly string[];
 
@@ -16,6 +18,7 @@ export class ConfigError extends Error {
     super(message, options.cause === undefined ? {} : { cause: options.cause });
     this.code = code;
     this.path = options.path;
+    this.otherPath = options.otherPath;
     this.problems = options.problems ?? [message];
   }
 }
@@ -23,6 +26,7 @@ export class ConfigError extends Error {
 interface ConfigErrorOptions {
   readonly cause?: unknown;
   readonly path?: SettingPath | undefined;
+  readonly otherPath?: SettingPath | undefined;
   readonly problems?: readonly string[];
 }
 
@@ -31,6 +35,10 @@ export type ConfigErrorCode =
   | 'BAD_FILE'
   | 'BAD_VALUE'
   | 'BAD_ADDRESS'
+  /** The value needs another setting, which another file may provide. */
+  | 'MISSING_SETTING'
+  /** The value names a plugin or a provider that this machine does not have. */
+  | 'NOT_INSTALLED'
   /** A value with which the start fails. The agent reports it there, in Serf's words. */
   | 'BAD_START';
 
@@ -48,6 +56,14 @@ export type Problems = Generator<ConfigError>;
 
 export function badValue(path: SettingPath, message: string, cause?: unknown): ConfigError {
   return new ConfigError('BAD_VALUE', message, { path, cause });
+}
+
+export function conflict(path: SettingPath, otherPath: SettingPath, message: string): ConfigError {
+  return new ConfigError('BAD_VALUE', message, { path, otherPath });
+}
+
+export function missingSetting(path: SettingPath, message: string): ConfigError {
+  return new ConfigError('MISSING_SETTING', message, { path });
 }
 
 export function badStart(path: SettingPath, message: string): ConfigError {

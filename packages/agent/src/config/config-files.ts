@@ -11,8 +11,11 @@ import { type Position, type Problem, SourceSyntaxError } from './source-tree.js
 /** Larger than any configuration, and small enough to be read at a start. */
 const sizeLimitBytes = 4 * 1024 * 1024;
 
-/** Begins the name of a file that `tserf push` has written beside its target, and has not validated yet. */
-export const draftPrefix = /^\.tserf-[0-9a-f]{8}\./;
+/**
+ * `.tmp-ID.NAME` is a temporary copy of `NAME`, which a tool validates and then renames. It keeps the extension, so
+ * only this prefix keeps an agent from reading a file that is incomplete or about to be rejected.
+ */
+export const temporaryPrefix = /^\.tmp-[^.]+\./;
 
 /** What the files of a program contain. */
 export interface ConfigFormat<Settings> {
@@ -43,7 +46,7 @@ export interface ReadFile<Settings extends object> {
  * Reads the files and directories that `-config-file` and `-config-dir` name, in order (protocol/agent §2.1), and goes
  * on after a bad one. A file may have any name; of a directory only `.json`, `.yaml` and `.yml` are read, in byte order
  * of their names. A directory may contain other files of the agent too: files that a setting names, such as the
- * keyring, the JSON Schema for editors and drafts are not configuration. `ofFlags` are the settings of the command line.
+ * keyring, the JSON Schema for editors and temporary copies are not configuration. `ofFlags` are the settings of the command line.
  */
 export async function readConfigFiles<Settings extends object>(
   paths: readonly string[],
@@ -93,7 +96,7 @@ async function configFilesAt(path: string): Promise<string[]> {
   return entries
     .filter((entry) => !entry.isDirectory() && /(?<!\.schema)\.(json|yaml|yml)$/.test(entry.name))
     .map((entry) => entry.name)
-    .filter((name) => !draftPrefix.test(name))
+    .filter((name) => !temporaryPrefix.test(name))
     .sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)))
     .map((name) => join(path, name));
 }
@@ -113,7 +116,10 @@ async function readConfigFile<Settings extends object>(
   try {
     const { settings, placeOf, problems } = decode(text, { isYaml });
     return {
-      layer: { settings, origin: (at) => ({ type: 'file', file: path, at: placeOf(at) }) },
+      layer: {
+        settings,
+        origin: (at) => ({ type: 'file', file: path, at: placeOf(at), path: at }),
+      },
       error: problems.length === 0 ? undefined : badFile(path, problems),
     };
   } catch (error) {

@@ -4,10 +4,37 @@ import type { SettingPath } from './setting.js';
 
 /** Adds the place of the setting, if it comes from a file. */
 export function located(error: ConfigError, layers: readonly Layer[]): ConfigError {
-  const { code, message, cause, path } = error;
-  const origin = path && originOf(layers, path);
+  const { code, cause, path } = error;
+  const { origin, message, other } = placed(error, layers);
   if (origin?.type !== 'file') return error;
-  return new ConfigError(code, `${message} in ${originText(origin)}`, { cause, path });
+  return new ConfigError(code, `${message} in ${originText(origin)}${other}`, { cause, path });
+}
+
+/** The error with its place in front, as compilers print it. */
+export function diagnosticOf(error: ConfigError, layers: readonly Layer[]): string {
+  const { origin, message, other } = placed(error, layers);
+  return origin === undefined ? message : `${originText(origin)}: ${message}${other}`;
+}
+
+function placed({ message, path, otherPath }: ConfigError, layers: readonly Layer[]) {
+  const origin = path && originOf(layers, path);
+  const otherOrigin = otherPath && originOf(layers, otherPath);
+  return {
+    origin,
+    message: path && origin?.type === 'file' ? renumbered(message, path, origin.path) : message,
+    other: otherOrigin === undefined ? '' : `; conflicts with ${originText(otherOrigin)}`,
+  };
+}
+
+/** Checks see the merged lists, but a reader counts the items in one file: `handlers[3]` may be its `handlers[0]`. */
+function renumbered(message: string, merged: SettingPath, own: SettingPath): string {
+  const textOf = ([key, index, ...rest]: readonly string[]) =>
+    [`${key}[${index}]`, ...rest].join('.');
+  for (let length = merged.length; length >= 2; length--) {
+    const text = textOf(merged.slice(0, length));
+    if (message.includes(text)) return message.replace(text, () => textOf(own.slice(0, length)));
+  }
+  return message;
 }
 
 /** Merges all layers, later over earlier ones. */

@@ -3,7 +3,15 @@ import type { Position } from './source-tree.js';
 
 /** The source of a value. */
 export type Origin =
-  | { readonly type: 'file'; readonly file: string; readonly at: Position }
+  | {
+      readonly type: 'file';
+      readonly file: string;
+      readonly at: Position;
+      /** The path of the value within this file, whose list indexes differ from those of the merged settings. */
+      readonly path: SettingPath;
+      /** Further places that contribute to the value. */
+      readonly mergedWith?: readonly Origin[];
+    }
   /** The name on the command line, without its dash. */
   | { readonly type: 'flag'; readonly flag: string }
   /** A path of the metadata that Amazon EC2 offers to its instances. */

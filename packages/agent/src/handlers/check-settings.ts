@@ -1,7 +1,13 @@
 import { GoRegexError, memberSelector } from '@tserf/core/internal';
 import { needsOperators } from '../auth/operators/check-settings.js';
 import type { OperatorSettings } from '../auth/operators/settings.js';
-import { badValue, type ConfigError, type Problems } from '../config/config-error.js';
+import {
+  badValue,
+  ConfigError,
+  type ConfigErrorCode,
+  conflict,
+  type Problems,
+} from '../config/config-error.js';
 import { aboutKey } from '../config/issue-text.js';
 import type { SettingPath } from '../config/setting.js';
 import { eventForms, keysWithoutEffect, parseEventPattern } from '../node/events/event-pattern.js';
@@ -26,7 +32,7 @@ export async function* handlerProblems(
   yield* eventHandlerProblems(settings);
   yield* sharedNames(settings);
   yield* patternProblems(settings);
-  const answered = new Set<string>();
+  const answered = new Map<string, number>();
   // All at once, because threads start slowly.
   const shapes = configs.map(({ runs }) =>
     isPlugin(runs) ? loadShape(isolatesPlugins ? { ...runs, threads: 1 } : runs) : undefined,
@@ -66,15 +72,20 @@ function* eventHandlerProblems({ event_handlers: handlers = [] }: Settings): Pro
 
 /** With `once` and `single`, agents know a handler by its name. */
 function* sharedNames({ handlers = [] }: Settings): Problems {
-  const names = new Set<string>();
+  const firstByName = new Map<string, number>();
   for (const [index, { name, use = '', once, single }] of handlers.entries()) {
     const own = name || use;
     if (!once && !single) continue;
-    if (names.has(own)) {
+    const first = firstByName.get(own);
+    if (first !== undefined) {
       const reason = `another handler with once or single is called '${own}', too (give each a name)`;
-      yield badValue(['handlers', String(index)], `'handlers[${index}]': ${reason}`);
+      yield conflict(
+        ['handlers', String(index)],
+        ['handlers', String(first)],
+        `'handlers[${index}]': ${reason}`,
+      );
     }
-    names.add(own);
+    firstByName.set(own, first ?? index);
   }
 }
 
@@ -94,36 +105,41 @@ async function* patternProblems({ handlers = [] }: Settings): AsyncGenerator<Con
   }
 }
 
-/** Checks a plugin that is being loaded, and its entry. `answered` has the queries that other entries answer. */
+/** Checks a plugin that is being loaded, and its entry. `answered` maps each query to the entry that answers it. */
 async function* pluginProblems(
   index: number,
   handler: HandlerConfig,
   loading: Promise<PluginShape>,
-  answered: Set<string>,
+  answered: Map<string, number>,
   { operators }: Settings,
 ): AsyncGenerator<ConfigError> {
   const { on } = handler;
-  const wrong = (steps: readonly string[], reason: string) =>
-    badValue(
-      ['handlers', String(index), ...steps],
-      aboutKey(`handlers[${index}].${steps.join('.')}`, reason),
-    );
+  const wrong = (steps: readonly string[], reason: string, code: ConfigErrorCode = 'BAD_VALUE') =>
+    new ConfigError(code, aboutKey(`handlers[${index}].${steps.join('.')}`, reason), {
+      path: ['handlers', String(index), ...steps],
+    });
   // Loaded here, because few agents need them.
   const { PluginError } = await import('../plugins/load-plugin.js');
   const { defaultEvents, missingFunction, ownQueries } = await import('../plugins/plugin-shape.js');
   try {
     const shape = await loading;
     const plugin = `plugin '${shape.name}'`;
-    for (const { key, reason } of signatureProblems(shape, handler, Boolean(operators)))
-      yield wrong(key, reason);
+    for (const { key, reason, code } of signatureProblems(shape, handler, Boolean(operators)))
+      yield wrong(key, reason, code);
     const hasDeclared = shape.protocol.calls.some(({ kind }) => kind === 'query');
     const queries = hasDeclared ? [shape.name] : ownQueries(shape);
     // A node answers a query once, so two entries would compete for it.
-    if (queries.some((name) => answered.has(name))) {
-      const remedy = 'put all options into one';
-      yield wrong(['use'], `only one entry can use ${plugin}, whatever its name: ${remedy}`);
+    const [rival] = queries.flatMap((name) => answered.get(name) ?? []);
+    if (rival !== undefined) {
+      const remedy = "entries with the same 'use' and 'name' are merged";
+      const reason = `'handlers[${index}].use': only one handler can use ${plugin} (${remedy})`;
+      yield conflict(
+        ['handlers', String(index), 'use'],
+        ['handlers', String(rival), 'use'],
+        reason,
+      );
     }
-    for (const name of queries) answered.add(name);
+    for (const name of queries) answered.set(name, rival ?? index);
     // Plugins with queries of their own do their work whatever `on` says. The log mentions the events that they ignore.
     for (const event of queries.length === 0 ? (on ?? []) : []) {
       const missing = missingFunction(shape, event);
@@ -138,8 +154,9 @@ async function* pluginProblems(
     }
   } catch (error) {
     if (!(error instanceof PluginError)) throw error;
-    for (const { message, path } of error.problems) {
-      yield wrong(path === undefined ? ['use'] : ['with', ...path], message);
+    for (const { message, path, isNotInstalled } of error.problems) {
+      const code = isNotInstalled ? 'NOT_INSTALLED' : 'BAD_VALUE';
+      yield wrong(path === undefined ? ['use'] : ['with', ...path], message, code);
     }
   }
 }
@@ -149,7 +166,11 @@ function* signatureProblems(
   { name, takesSignedCommands, protocol }: PluginShape,
   handler: HandlerConfig,
   hasOperators: boolean,
-): Generator<{ readonly key: readonly string[]; readonly reason: string }> {
+): Generator<{
+  readonly key: readonly string[];
+  readonly reason: string;
+  readonly code?: ConfigErrorCode;
+}> {
   const plugin = `plugin '${name}'`;
   const { with: options, threads } = handler.runs as PluginConfig;
   const optOut = typeof takesSignedCommands === 'object' ? takesSignedCommands.unless : undefined;
@@ -168,7 +189,11 @@ function* signatureProblems(
       optOut === undefined || hasSignedCalls
         ? ''
         : `, or the option '${optOut}: true', which accepts commands from every member`;
-    yield { key: ['use'], reason: `${plugin} ${needsOperators}${alternative}` };
+    yield {
+      key: ['use'],
+      reason: `${plugin} ${needsOperators}${alternative}`,
+      code: 'MISSING_SETTING',
+    };
   }
   if (verifiesItself && threads > 0)
     yield { key: ['thread'], reason: `${plugin} cannot verify signed commands in a thread` };

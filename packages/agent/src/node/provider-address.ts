@@ -22,12 +22,19 @@ export interface ProviderAddress {
 
 /** A join address whose provider is unknown, refuses the keys, or cannot find members. */
 export class ProviderError extends OperationError {
-  constructor(
-    message: string,
-    { code = 'INVALID', cause }: { code?: OperationErrorCode; cause?: unknown } = {},
-  ) {
-    super(code, message, { cause });
+  /** This machine does not have the provider. Another one may. */
+  readonly isNotInstalled: boolean;
+
+  constructor(message: string, options: ProviderErrorOptions = {}) {
+    super(options.code ?? 'INVALID', message, { cause: options.cause });
+    this.isNotInstalled = options.isNotInstalled ?? false;
   }
+}
+
+interface ProviderErrorOptions {
+  readonly code?: OperationErrorCode;
+  readonly cause?: unknown;
+  readonly isNotInstalled?: boolean;
 }
 
 export function isProviderAddress(text: string): boolean {

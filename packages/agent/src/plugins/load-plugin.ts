@@ -34,6 +34,8 @@ export interface PluginProblem {
   readonly message: string;
   /** The keys that lead to the wrong value inside `with:`; undefined when the module is at fault. */
   readonly path?: readonly string[] | undefined;
+  /** This machine has no such file or package. Another one may. */
+  readonly isNotInstalled?: boolean;
 }
 
 /** A plugin that cannot be loaded, or that refuses its options. */
@@ -104,8 +106,10 @@ export async function checkOptions({ name, options }: Checked, given: unknown): 
     const message = `the plugin '${name}' cannot check its options: ${reasonOf(cause)}`;
     throw new PluginError([{ message, path: [] }], { cause });
   }
-  if (checked.issues === undefined) return checked.value;
-  throw new PluginError(optionProblems(checked.issues, options, given));
+  if (checked.issues) throw new PluginError(optionProblems(checked.issues, options, given));
+  const dropped = droppedKeys(options, given, checked.value);
+  if (dropped.length > 0) throw new PluginError(optionProblems(dropped, options, given));
+  return checked.value;
 }
 
 async function importPlugin(use: string, url: string): Promise<HandlerDefinition> {
@@ -171,7 +175,7 @@ export function moduleUrl(use: string, folder: string): string {
     const [version = ''] = versionSuffix.exec(use) ?? [];
     const file = resolve(folder, use.replace(versionSuffix, ''));
     if (existsSync(file)) return pathToFileURL(file).href + version;
-    throw new PluginError(`there is no file ${file}`);
+    throw notInstalled(`there is no file ${file}`);
   }
   const name = use.split('/', use.startsWith('@') ? 2 : 1).join('/');
   for (const from of [import.meta.url, pathToFileURL(join(folder, 'agent.yaml')).href]) {
@@ -188,7 +192,22 @@ export function moduleUrl(use: string, folder: string): string {
   // npm could install a package of a stranger.
   if (/\.[cm]?[jt]s$/.test(use))
     throw new PluginError(`there is no package '${use}' (for a file, write ./${use})`);
-  throw new PluginError(`'${use}' is not installed (run npm install ${name} in ${folder})`);
+  throw notInstalled(`'${use}' is not installed (run npm install ${name} in ${folder})`);
+}
+
+function notInstalled(message: string): PluginError {
+  return new PluginError([{ message, isNotInstalled: true }]);
+}
+
+/** `z.object` drops the keys that it doesn't know, which would hide a misspelled option. */
+function droppedKeys(schema: object, given: unknown, output: unknown): StandardSchemaV1.Issue[] {
+  const { shape } = schema as { readonly shape?: object };
+  const keys = Object.keys(Object(given)).filter(
+    (key) =>
+      shape !== undefined && !Object.hasOwn(shape, key) && !Object.hasOwn(Object(output), key),
+  );
+  const issue = { code: 'unrecognized_keys', keys, message: 'unknown keys' };
+  return keys.length === 0 ? [] : [issue];
 }
 
 function optionProblems(

@@ -77,6 +77,7 @@ export const command = defineAwsCommand({
     const { user, 'identity-file': identityFile, port } = flags;
     if (flags.ssh && identityFile !== undefined) tools.checkKeyFile(identityFile);
     const userData = await userDataOf(tools, flags);
+    for (const notice of userData?.notices ?? []) printLine(io.stderr, notice);
     if (flags.agent !== undefined && flags['instance-profile'] === undefined) {
       printLine(
         io.stderr,

@@ -13,7 +13,7 @@ const configCheck = defineCommand({
   usage: 'config check [options] file ...',
   description: [
     'Checks configuration files, or directories of them, without starting an agent. It prints one line for each mistake, with file, line and column. Several files are also checked together.',
-    'Exit code 0 means that an agent can use the configuration on this machine.',
+    'Exit code 0 means that an agent can use the configuration, and 1 that it has a mistake. With -elsewhere, 2 means that no mistake was found, but a plugin or provider is not installed here, so its options were not checked.',
   ],
   argument: 'file',
   flags: {
@@ -35,12 +35,14 @@ const configCheck = defineCommand({
       isElsewhere: flags.elsewhere,
       newFile: flags.with,
     });
-    for (const { file, problems, warnings } of reports) {
-      for (const line of [...warnings, ...problems]) printLine(io.stderr, line);
-      if (problems.length === 0) printLine(io.stdout, `${file}: ok`);
+    for (const { file, problems, warnings, unchecked } of reports) {
+      for (const line of [...warnings, ...unchecked, ...problems]) printLine(io.stderr, line);
+      if (problems.length > 0) continue;
+      printLine(io.stdout, `${file}: ${unchecked.length === 0 ? 'ok' : 'only partly checked'}`);
     }
     if (reports.length === 0) printLine(io.stdout, `${args.join(' ')}: no configuration files`);
-    return reports.every(({ problems }) => problems.length === 0) ? 0 : 1;
+    if (reports.some(({ problems }) => problems.length > 0)) return 1;
+    return reports.some(({ unchecked }) => unchecked.length > 0) ? 2 : 0;
   },
 });
 

@@ -16,11 +16,11 @@ export const serviceState = '/var/lib/tserf';
 
 export const pushPlugin = '@tserf/handlers/config-push';
 
-/** A file of its own, because only one entry can use the plugin, and people add to it. */
+/** Other files add their own `files` to this entry. */
 const pushYaml = `# Written by "tserf init". With this plugin, an admin can replace operators and revoked_keys by "tserf push".
 handlers:
   - use: "${pushPlugin}"
-    # Further files that this node accepts:
+    # Further files that this node accepts, here or in another file with the same "use":
     # with:
     #   files:
     #     - { path: /etc/shop/settings.json }

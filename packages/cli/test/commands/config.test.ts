@@ -40,11 +40,11 @@ describe('config check', () => {
     });
   });
 
-  test('leaves out a draft of a push, which -with puts in place of its target', async () => {
+  test('leaves out a temporary copy, which -with puts in place of its target', async () => {
     const first = await write('1.yaml', 'bind: 127.0.0.1');
     const target = await write('2.yaml', 'bind: 5');
     const last = await write('3.yaml', '{}');
-    const draft = await write('.tserf-0123abcd.2.yaml', 'node_name: web');
+    const draft = await write('.tmp-0123abcd.2.yaml', 'node_name: web');
 
     expect((await run(['config', 'check', dir])).stdout).toBe(`${first}: ok\n${last}: ok\n`);
     expect(await run(['config', 'check', '-with', draft, dir])).toEqual({
@@ -70,6 +70,16 @@ test('config check -elsewhere does not check this host', async () => {
   expect((await run(['config', 'check', file])).code).toBe(1);
   expect((await run(['config', 'check', '-elsewhere', file])).code).toBe(0);
 });
+
+test('config check -elsewhere exits with 2 when it could not check the options of a plugin', async () => {
+  const file = await write('1.yaml', 'handlers: [{ use: tserf-pager, with: { drian: 3s } }]');
+
+  expect(await run(['config', 'check', '-elsewhere', file])).toEqual({
+    code: 2,
+    stdout: `${file}: only partly checked\n`,
+    stderr: expect.stringMatching(/:1:14: .* is not installed .*; its options were not checked\n$/),
+  });
+}, 60_000);
 
 describe('config show', () => {
   test('takes the flags of the agent, and files behind them', async () => {

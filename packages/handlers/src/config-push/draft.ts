@@ -57,8 +57,8 @@ export class Draft {
     const file = await realpath(target).catch(() => refuseBrokenLink(target));
     if (content.isSecret)
       for (const path of [target, file]) await refusePublicFolder(dirname(path));
-    // Several agents may share a directory. They skip such files in their configuration: see `draftPrefix` of the agent.
-    const name = `.tserf-${sha256Of(host.dir).slice(0, 8)}.${basename(file)}`;
+    // Several agents may share a directory. An agent never reads `.tmp-ID.NAME` as configuration (docs/agent-options.md).
+    const name = `.tmp-${sha256Of(host.dir).slice(0, 8)}.${basename(file)}`;
     const writeIn = (folder: string) => new Draft(join(folder, name), file, content, host).#write();
     return writeIn(dirname(file)).catch((error) => {
       if (!isDirRefusal(error)) throw error;

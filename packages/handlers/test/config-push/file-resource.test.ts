@@ -108,7 +108,7 @@ test('validates a hidden draft with the ending of the file, and changes nothing'
   await resource.prepare(await spec('good'), step);
   await expect(resource.prepare(await spec('bad'), step)).rejects.toThrow("app.conf.yaml' failed");
 
-  expect(await read('names')).toMatch(/^(\.tserf-[0-9a-f]{8}\.app\.conf\.yaml\n){2}$/);
+  expect(await read('names')).toMatch(/^(\.tmp-[0-9a-f]{8}\.app\.conf\.yaml\n){2}$/);
   expect(await read()).toBe('old');
   expect((await fs.readdir(root)).sort()).toEqual(['app.conf.yaml', 'data', 'names', 'sent']);
 });
@@ -285,9 +285,9 @@ test('the operators file neither rolls back, nor is a copy of it replaced by an 
   await push('# without Bob', 2_000);
   await becomeNewNode();
   await push(`${await read()}# with Carol\n`, 3_000);
-  await expect((find({}, { operators }) as ManagedResource).activate(undefined, back)).rejects.toThrow(
-    'never',
-  );
+  await expect(
+    (find({}, { operators }) as ManagedResource).activate(undefined, back),
+  ).rejects.toThrow('never');
 
   expect(await read()).toMatch(/Bob\n# with Carol\n# tserf: signed at \S+:03.000Z\n$/);
 });

@@ -1,11 +1,9 @@
 import { errorText } from '@tserf/core/internal';
-import { badValue, type ConfigError } from '../../config/config-error.js';
+import { badValue, type ConfigError, missingSetting } from '../../config/config-error.js';
 import type { OperatorSettings } from './settings.js';
 
 export const needsOperators =
   "needs the setting 'operators', a file with the SSH keys of the people who may sign commands ('tserf init' writes one)";
-
-export const needsClusterName = 'needs a name for this cluster';
 
 /** The operators' own settings, and those that depend on them. */
 interface CheckedSettings extends OperatorSettings {
@@ -21,15 +19,16 @@ export async function* operatorProblems(
   const { operators, revoked_keys: revokedKeys, handlers = [] } = settings;
   if (!operators) {
     for (const key of ['revoked_keys', 'trust_domain', 'audit_log'] as const)
-      if (settings[key]) yield badValue([key], `'${key}' ${needsOperators}`);
+      if (settings[key]) yield missingSetting([key], `'${key}' ${needsOperators}`);
     for (const [index, { signed }] of handlers.entries())
-      if (signed) yield badValue(['handlers', `${index}`, 'signed'], `'signed' ${needsOperators}`);
+      if (signed)
+        yield missingSetting(['handlers', `${index}`, 'signed'], `'signed' ${needsOperators}`);
     return;
   }
   if (!settings.trust_domain && !settings.cluster) {
     const reason =
       'so that commands signed for other clusters are refused (example: trust_domain: production)';
-    yield badValue(['operators'], `'operators' ${needsClusterName}, ${reason}`);
+    yield missingSetting(['operators'], `'operators' needs a name for this cluster, ${reason}`);
   }
   if (isElsewhere) return;
   const { parseTrust, readTrustFiles } = await import('@tserf/signing');

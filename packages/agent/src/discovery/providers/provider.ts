@@ -37,7 +37,8 @@ export async function loadProvider(
     const problems = error.problems.map(({ message, path = [] }) =>
       path.length === 0 ? message : aboutKey(path.join('.'), message),
     );
-    throw new ProviderError(problems.join('; '), { cause: error });
+    const isNotInstalled = error.problems.some((problem) => problem.isNotInstalled);
+    throw new ProviderError(problems.join('; '), { cause: error, isNotInstalled });
   }
 }
 
@@ -68,7 +69,10 @@ function urlOf(provider: string, folder: string): string {
     const meant = nearestWord(provider, shortNames);
     const remedy =
       meant === undefined ? `known: ${shortNames.join(', ')}` : `did you mean ${meant}?`;
-    throw new ProviderError(`there is no provider '${provider}' (${remedy})`, { cause });
+    throw new ProviderError(`there is no provider '${provider}' (${remedy})`, {
+      cause,
+      isNotInstalled: meant === undefined,
+    });
   }
 }
 

@@ -21,7 +21,7 @@ export async function importTools(
     const problem = isMissing
       ? `${neededBy} needs the package ${name} (run npm install -g ${name})`
       : `cannot load the package ${name}: ${reasonOf(cause)}`;
-    throw new ProviderError(problem, { code: 'FAILED', cause });
+    throw new ProviderError(problem, { code: 'FAILED', cause, isNotInstalled: isMissing });
   }
 }
 

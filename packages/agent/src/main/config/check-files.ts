@@ -1,10 +1,9 @@
 import { basename } from 'node:path';
 import { byCodePoint } from '@tserf/core/internal';
-import { needsClusterName, needsOperators } from '../../auth/operators/check-settings.js';
-import type { ConfigError } from '../../config/config-error.js';
-import { draftPrefix, type ReadFile, readConfigFiles } from '../../config/config-files.js';
-import { mergeLayers, originOf } from '../../config/layers.js';
-import { type Origin, originText } from '../../config/origin.js';
+import type { ConfigError, ConfigErrorCode } from '../../config/config-error.js';
+import { type ReadFile, readConfigFiles, temporaryPrefix } from '../../config/config-files.js';
+import { diagnosticOf, mergeLayers, originOf } from '../../config/layers.js';
+import { mergeHandlerEntries } from '../../handlers/merge-entries.js';
 import type { Settings, SettingsLayer } from './agent-config.js';
 import { addressProblems, hostProblems } from './check-host.js';
 import { type CheckOptions, settingsProblems, warningsOf } from './check-settings.js';
@@ -12,58 +11,93 @@ import { exposedSecrets } from './exposed-secrets.js';
 import { joinLists } from './make-config.js';
 import { agentFormat } from './read-layers.js';
 
-/** The result for one file. */
+/** The result for one file. Each entry is one line that begins with its place. */
 export interface FileReport {
   readonly file: string;
-  /** Each is one line, with its place. An agent would not start, or could not use the setting. */
+  /** An agent would not start, or could not use the setting. */
   readonly problems: readonly string[];
   /** An agent would start nevertheless. */
   readonly warnings: readonly string[];
+  /** With `isElsewhere`: plugins and providers whose options were not checked, because they are not installed here. */
+  readonly unchecked: readonly string[];
+}
+
+export interface CheckFilesOptions {
+  /** The files are for another machine: interfaces, addresses, host names and other files are not checked. */
+  readonly isElsewhere?: boolean;
+  /**
+   * That machine has further configuration files, so a setting that they may provide, such as `operators`, is only a
+   * warning when it is missing. Default: `isElsewhere`.
+   */
+  readonly hasOtherFiles?: boolean;
+  /** A file to check as if it had been copied among the others. */
+  readonly newFile?: string | undefined;
+}
+
+interface Finding {
+  readonly code: ConfigErrorCode;
+  readonly file: string | undefined;
+  readonly line: number;
+  readonly text: string;
 }
 
 /**
- * Checks configuration files as an agent does, without starting one, and continues after a mistake. Files that have no
- * problem are then checked together, as one configuration; its problems are reported for the last file.
- * `newFile` is checked as if it had been copied among them.
+ * Checks configuration files as an agent does, without starting one, and continues after a mistake. Each file is checked
+ * alone, and all of them together as one configuration. Plugins are loaded, each in a thread, to validate their options.
+ *
+ * @param paths Files, and directories of files.
+ * @returns A report for each file, in the order in which an agent reads them.
  */
 export async function checkConfigFiles(
   paths: readonly string[],
-  {
-    newFile,
-    ...options
-  }: Pick<CheckOptions, 'isElsewhere'> & { newFile?: string | undefined } = {},
+  { isElsewhere = false, hasOtherFiles = isElsewhere, newFile }: CheckFilesOptions = {},
 ): Promise<FileReport[]> {
-  const reports: FileReport[] = [];
-  const layers: SettingsLayer[] = [];
   const present = await readConfigFiles(paths, agentFormat);
   const files = newFile ? await withFile(present, newFile) : present;
-  // Another file may have these settings. The check of all files together decides.
-  const isOwn = (problem: string) =>
-    files.length < 2 || ![needsOperators, needsClusterName].some((text) => problem.includes(text));
+  const layers = files.flatMap(({ layer }) => layer ?? []);
+  const findings: Finding[] = [];
+  // A later file may override a wrong value, which is a mistake all the same.
+  for (const layer of layers.length > 1 ? layers : []) {
+    const own = await findingsOf([layer], { isElsewhere, isPartial: true });
+    findings.push(...own.filter(({ code }) => code !== 'MISSING_SETTING'));
+  }
+  // The missing setting may be in another file that could not be decoded.
+  const mayBeLost = ({ code, file }: Finding) =>
+    code === 'MISSING_SETTING' && files.some((other) => other.error && other.file !== file);
+  const together = await findingsOf(layers, { isElsewhere });
+  findings.push(...together.filter((finding) => !mayBeLost(finding)));
+  findings.sort((a, b) => a.line - b.line);
+
+  const kindOf = ({ code }: Finding) => {
+    if (code === 'NOT_INSTALLED' && isElsewhere) return 'unchecked';
+    return code === 'MISSING_SETTING' && hasOtherFiles ? 'warning' : 'problem';
+  };
+  const reports: FileReport[] = [];
   for (const { file, layer, error } of files) {
-    const problems = layer === undefined ? [] : await problemsOf([layer], options);
-    const warnings = layer === undefined ? [] : await warningsOf([layer], options);
-    if (layer !== undefined && !options.isElsewhere)
-      warnings.push(...(await exposedSecrets(file, layer.settings)));
+    const own = findings.filter((finding) => (finding.file ?? files.at(-1)?.file) === file);
+    // Some are found by two checks.
+    const textsOf = (kind: ReturnType<typeof kindOf>) => [
+      ...new Set(own.filter((finding) => kindOf(finding) === kind).map(({ text }) => text)),
+    ];
     reports.push({
       file,
-      problems: [...(error?.problems ?? []), ...problems.filter(isOwn)],
-      warnings: warnings.map((text) => `${file}: ${text}`),
+      problems: [...(error?.problems ?? []), ...textsOf('problem')],
+      warnings: [
+        ...(layer === undefined ? [] : await fileWarnings(file, layer, isElsewhere)),
+        ...textsOf('warning').map((text) => `${text}; another file on that machine must set it`),
+      ],
+      unchecked: textsOf('unchecked').map((text) => `${text}; its options were not checked`),
     });
-    if (layer !== undefined) layers.push(layer);
   }
-  const last = reports.at(-1);
-  const areAllFine = reports.every(({ problems }) => problems.length === 0);
-  if (last === undefined || !areAllFine || layers.length < 2) return reports;
-  return [...reports.slice(0, -1), { ...last, problems: await problemsOf(layers, options) }];
+  return reports;
 }
 
-/** Puts a file where its name belongs, in place of one with the same name. A draft has the name of its target. */
+/** Puts a file where its name belongs, in place of one with the same name. A temporary copy stands for its target. */
 async function withFile(
   files: readonly ReadFile<Settings>[],
   path: string,
 ): Promise<ReadFile<Settings>[]> {
-  const name = basename(path).replace(draftPrefix, '');
+  const name = basename(path).replace(temporaryPrefix, '');
   return [
     ...files.filter(({ file }) => byCodePoint(basename(file), name) < 0),
     ...(await readConfigFiles([path], agentFormat)),
@@ -71,27 +105,35 @@ async function withFile(
   ];
 }
 
-/** All problems of the merged layers, each with its place in front, as compilers print them. */
-async function problemsOf(
-  layers: readonly SettingsLayer[],
-  { isElsewhere = false }: CheckOptions,
-): Promise<string[]> {
-  const settings = mergeLayers(layers);
-  const problems: ConfigError[] = [];
-  for await (const problem of settingsProblems(layers, { isElsewhere, isolatesPlugins: true })) {
-    problems.push(problem);
-  }
-  await joinLists(layers, (problem) => problems.push(problem), isElsewhere);
-  problems.push(...(await addressProblems(settings)));
-  if (!isElsewhere) problems.push(...(await hostProblems(settings)));
-  const lines = problems
-    .map(({ message, path }) => ({ message, origin: path && originOf(layers, path) }))
-    .sort((a, b) => lineOf(a.origin) - lineOf(b.origin))
-    .map(({ message, origin }) => (origin ? `${originText(origin)}: ${message}` : message));
-  // Some are found by two checks.
-  return [...new Set(lines)];
+async function fileWarnings(file: string, layer: SettingsLayer, isElsewhere: boolean) {
+  const warnings = await warningsOf(mergeHandlerEntries([layer]).layers, { isElsewhere });
+  if (!isElsewhere) warnings.push(...(await exposedSecrets(file, layer.settings)));
+  return warnings.map((text) => `${file}: ${text}`);
 }
 
-function lineOf(origin: Origin | undefined): number {
-  return origin?.type === 'file' ? origin.at.line : 0;
+/** All problems of these layers as one configuration. */
+async function findingsOf(
+  given: readonly SettingsLayer[],
+  options: CheckOptions,
+): Promise<Finding[]> {
+  const { layers, conflicts } = mergeHandlerEntries(given);
+  const settings = mergeLayers(layers);
+  const problems: ConfigError[] = [];
+  for await (const problem of settingsProblems(layers, { ...options, isolatesPlugins: true })) {
+    problems.push(problem);
+  }
+  await joinLists(layers, (problem) => problems.push(problem));
+  problems.push(...(await addressProblems(settings)));
+  if (!options.isElsewhere) problems.push(...(await hostProblems(settings)));
+  return [
+    ...conflicts.map((conflict) => findingOf(conflict, given)),
+    ...problems.map((problem) => findingOf(problem, layers)),
+  ];
+}
+
+function findingOf(error: ConfigError, layers: readonly SettingsLayer[]): Finding {
+  const origin = error.path && originOf(layers, error.path);
+  const place = origin?.type === 'file' ? origin : undefined;
+  const text = diagnosticOf(error, layers);
+  return { code: error.code, file: place?.file, line: place?.at.line ?? 0, text };
 }

@@ -23,6 +23,8 @@ import { handlersOf } from './make-config.js';
 export interface CheckOptions {
   /** The files are for another machine: interfaces, addresses, host names and other files are not checked. */
   readonly isElsewhere?: boolean;
+  /** The layers are only a part of the configuration, so plugins may lack options and are not loaded. */
+  readonly isPartial?: boolean;
   /** Loads plugins in threads of their own, so that none can block this one. */
   readonly isolatesPlugins?: boolean;
 }
@@ -33,10 +35,10 @@ export interface CheckOptions {
  */
 export async function* settingsProblems(
   layers: readonly SettingsLayer[],
-  { isElsewhere = false, isolatesPlugins = false }: CheckOptions = {},
+  { isElsewhere = false, isPartial = false, isolatesPlugins = false }: CheckOptions = {},
 ): AsyncGenerator<ConfigError> {
   const settings = mergeLayers(layers);
-  const handlers = isElsewhere ? [] : handlersOf(layers);
+  const handlers = isPartial ? [] : handlersOf(layers);
   yield* handlerProblems(settings, handlers, isolatesPlugins);
   yield* discoveryProblems(settings);
   if (!isElsewhere) yield* interfaceProblems(settings);

@@ -57,12 +57,11 @@ function folderOf(path: SettingPath, layers: readonly SettingsLayer[]): string {
 
 /**
  * Checks the providers among the addresses to join, and names them so that the agent finds them from any folder. `report` gets each
- * problem. With `isElsewhere`, only the form of the addresses is checked.
+ * problem.
  */
 export async function joinLists(
   layers: readonly SettingsLayer[],
   report: (problem: ConfigError) => void,
-  isElsewhere = false,
 ): Promise<Pick<AgentConfig, 'startJoin' | 'retryJoin'>> {
   const { start_join = [], retry_join = [] } = mergeLayers(layers);
   const resolved = (key: 'start_join' | 'retry_join', entries: readonly string[]) =>
@@ -72,14 +71,17 @@ export async function joinLists(
         const path: SettingPath = [key, String(index)];
         try {
           const address = parseProviderAddress(text);
-          const provider = isElsewhere
-            ? undefined
-            : await checkedProvider(address, folderOf(path, layers));
+          const provider = await checkedProvider(address, folderOf(path, layers));
           return provider === undefined ? text : formatProviderAddress({ ...address, provider });
         } catch (cause) {
           if (!(cause instanceof ProviderError)) throw cause;
           const message = `'${key}[${index}]': ${cause.message}`;
-          report(new ConfigError('BAD_VALUE', message, { path, cause }));
+          report(
+            new ConfigError(cause.isNotInstalled ? 'NOT_INSTALLED' : 'BAD_VALUE', message, {
+              path,
+              cause,
+            }),
+          );
           return text;
         }
       }),

@@ -3,6 +3,7 @@ import { type ConfigFormat, readConfigFiles } from '../../config/config-files.js
 import { located, mergeLayers } from '../../config/layers.js';
 import type { Origin } from '../../config/origin.js';
 import { flagOf, type SettingPath } from '../../config/setting.js';
+import { mergeHandlerEntries } from '../../handlers/merge-entries.js';
 import { type Settings, type SettingsLayer, settingRows, settingsByKey } from './agent-config.js';
 import { type AgentFlags, settingsOfFlags } from './flags.js';
 import { instanceLayer } from './instance-layer.js';
@@ -24,7 +25,9 @@ export async function readLayers(flags: AgentFlags): Promise<SettingsLayer[]> {
   const ofFlags: SettingsLayer = { settings: settingsOfFlags(flags), origin: flagOrigin };
   const files = await readConfigFiles(flags.configPaths ?? [], agentFormat, ofFlags.settings);
   throwAll(files.flatMap(({ error }) => error ?? []));
-  const layers = files.flatMap(({ layer }) => layer ?? []);
+  const ofFiles = files.flatMap(({ layer }) => layer ?? []);
+  const { layers, conflicts } = mergeHandlerEntries(ofFiles);
+  throwAll(conflicts.map((conflict) => located(conflict, ofFiles)));
   const given = [...layers, ofFlags];
   try {
     const instance = await instanceLayer(mergeLayers(given));

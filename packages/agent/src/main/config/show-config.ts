@@ -89,7 +89,9 @@ function describe(path: SettingPath, layers: readonly SettingsLayer[]): string {
   }
   for (const source of sourcesOf(path)) {
     const origin = originOf(layers, source);
-    if (origin !== undefined) return originText(origin);
+    if (origin === undefined) continue;
+    const others = origin.type === 'file' ? (origin.mergedWith ?? []) : [];
+    return [origin, ...others].map(originText).join(', ');
   }
   return key === 'node_name' ? 'name of this host' : 'default';
 }

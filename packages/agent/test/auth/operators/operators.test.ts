@@ -1,10 +1,10 @@
 import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Operators, type SigningPolicy } from '@tserf/signing';
+import { type AuditRecord, Operators, type SigningPolicy } from '@tserf/signing';
 import { afterAll, expect, test, vi } from 'vitest';
 import { TestKey } from '../../../../signing/test/keys.js';
-import { AuditLog, type AuditRecord } from '../../../src/auth/operators/audit-log.js';
+import { AuditLog } from '../../../src/auth/operators/audit-log.js';
 import { ReplayLog } from '../../../src/auth/operators/replay-log.js';
 import { fuzz, signedEvents } from './fuzz.js';
 

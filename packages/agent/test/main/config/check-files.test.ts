@@ -1,8 +1,8 @@
 import { chmod, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { checkConfigFiles } from '../../../src/main/config/check-files.js';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { type CheckFilesOptions, checkConfigFiles } from '../../../src/main/config/check-files.js';
 
 // Plugins are loaded in threads, which take a while to start from source on a busy machine.
 vi.setConfig({ testTimeout: 240_000 });
@@ -28,6 +28,7 @@ test('every file has a report, also after a bad one', async () => {
       file: missing,
       problems: [`Error reading '${missing}': open ${missing}: no such file or directory`],
       warnings: [],
+      unchecked: [],
     },
     {
       file: bad,
@@ -36,8 +37,9 @@ test('every file has a report, also after a bad one', async () => {
         `${bad}:2:1: 'profil' is not a known key, did you mean 'profile'?`,
       ],
       warnings: [],
+      unchecked: [],
     },
-    { file: good, problems: [], warnings: [] },
+    { file: good, problems: [], warnings: [], unchecked: [] },
   ]);
 });
 
@@ -94,13 +96,14 @@ test('each file of a directory is checked', async () => {
   await write('c.yml', 'role: web');
 
   expect(await checkConfigFiles([dir])).toEqual([
-    { file: join(dir, 'a.json'), problems: [], warnings: [] },
+    { file: join(dir, 'a.json'), problems: [], warnings: [], unchecked: [] },
     {
       file: join(dir, 'c.yml'),
       problems: [],
       warnings: [
         `${join(dir, 'c.yml')}: Deprecation warning: 'Role' has been replaced with 'Tags'`,
       ],
+      unchecked: [],
     },
   ]);
 });
@@ -159,7 +162,7 @@ test('isElsewhere skips the checks of this host', async () => {
   );
 
   expect(await checkConfigFiles([file], { isElsewhere: true })).toEqual([
-    { file, problems: [], warnings: [] },
+    { file, problems: [], warnings: [], unchecked: [] },
   ]);
 });
 
@@ -181,15 +184,14 @@ function literal(text: string): string {
 
 test('plugins that share a name are a warning', async () => {
   await write('pager.mjs', `export default { name: 'pager', onMembers() {} };`);
-  const use = '- use: ./pager.mjs\n';
-  const other = '- use: ./pager.mjs\n  name: other\n';
-  const same = await write('a.yaml', `handlers:\n${use}${use}`);
-  const named = await write('b.yaml', `handlers:\n${use}${other}`);
+  await write('siren.mjs', `export default { name: 'siren', onMembers() {} };`);
+  const file = await write(
+    'a.yaml',
+    'handlers: [{ use: ./pager.mjs, name: alarm }, { use: ./siren.mjs, name: alarm }]',
+  );
 
-  const reports = await checkConfigFiles([same, named]);
-
-  expect(reports.flatMap(({ warnings }) => warnings)).toEqual([
-    `${same}: Warning: two entries of 'handlers' are called './pager.mjs'; give each a 'name'`,
+  expect((await checkConfigFiles([file]))[0]?.warnings).toEqual([
+    `${file}: Warning: two entries of 'handlers' are called 'alarm'; give each a 'name'`,
   ]);
 });
 
@@ -199,15 +201,13 @@ test('a plugin that answers its copies on other members can have one entry only'
     'pager.mjs',
     `export default { name: 'pager', on: ${on}, onMembers() {}, onQuery() {} };`,
   );
-  const file = await write(
-    'a.yaml',
-    'handlers:\n- use: ./pager.mjs\n- use: ./pager.mjs\n  name: other\n- use: ./pager.mjs\n  on: member-join',
-  );
+  const first = await write('a.yaml', 'handlers:\n- use: ./pager.mjs');
+  const second = await write('b.yaml', 'handlers:\n- use: ./pager.mjs\n  name: other');
 
-  const reason = `only one entry can use plugin 'pager', whatever its name: put all options into one`;
-  expect((await checkConfigFiles([file]))[0]?.problems).toEqual([
-    `${file}:3:3: 'handlers[1].use': ${reason}`,
-    `${file}:5:3: 'handlers[2].use': ${reason}`,
+  const reason = `only one handler can use plugin 'pager' (entries with the same 'use' and 'name' are merged)`;
+  expect((await checkConfigFiles([dir])).map(({ problems }) => problems)).toEqual([
+    [],
+    [`${second}:2:3: 'handlers[0].use': ${reason}; conflicts with ${first}:2:3`],
   ]);
 });
 
@@ -246,7 +246,8 @@ test('mistakes in the use of a plugin are reported at their places', async () =>
 
   const none = await write('e.yaml', 'handlers:\n- use: ./pager.mjs');
 
-  const reports = await checkConfigFiles([event, key, members, several, none]);
+  const files = [event, key, members, several, none];
+  const reports = (await Promise.all(files.map((file) => checkConfigFiles([file])))).flat();
 
   expect(reports.flatMap(({ problems }) => problems)).toEqual([
     `${event}:3:3: 'handlers[0].on': plugin 'pager' has no onUser function, so it never runs for user:deploy`,
@@ -294,7 +295,7 @@ test("a forgotten 'unsigned' does not silently turn off the operators", async ()
   const options = `{ '~standard': { version: 1, validate: (value) => ({ value }) } }`;
   await write(
     'ship.mjs',
-    `export default { name: 'ship', takesSignedCommands: true, options: ${options}, onMembers() {} };`,
+    `export default { name: 'ship', takesSignedCommands: { unless: 'unsigned' }, options: ${options}, onMembers() {} };`,
   );
   const trust = `operators: ${await write('operators', '')}\ntrust_domain: shop`;
   const handlers = 'handlers:\n- use: ./ship.mjs\n  with: { unsigned: true }';
@@ -302,4 +303,65 @@ test("a forgotten 'unsigned' does not silently turn off the operators", async ()
   const [report] = await checkConfigFiles([await write('a.yaml', `${trust}\n${handlers}`)]);
 
   expect(report?.problems).toEqual([expect.stringContaining("would ignore 'operators'")]);
+});
+
+describe('for another machine', () => {
+  const check = async (text: string, options: CheckFilesOptions = {}) =>
+    (await checkConfigFiles([await write('a.yaml', text)], { isElsewhere: true, ...options }))[0];
+
+  test.each(['strictObject', 'object'])(
+    'a plugin with z.%s rejects a misspelled option',
+    async (kind) => {
+      await write(
+        'pool.mjs',
+        `import { z } from '${import.meta.resolve('zod')}';
+       export default { name: 'pool', onMembers() {}, options: z.${kind}({ drain: z.string().optional() }) };`,
+      );
+
+      const report = await check('handlers:\n- use: ./pool.mjs\n  with: { drian: 3s }');
+
+      expect(report?.problems).toEqual([
+        `${join(dir, 'a.yaml')}:3:11: 'handlers[0].with.drian': unknown key, did you mean 'drain'?`,
+      ]);
+    },
+  );
+
+  test('a provider rejects a misspelled key', async () => {
+    const report = await check(
+      'retry_join: ["provider=dns name=seeds.example.com sever=10.0.0.53"]',
+    );
+
+    expect(report?.problems).toEqual([expect.stringContaining("'sever': unknown key")]);
+  });
+
+  test('what is not installed here is reported as unchecked', async () => {
+    const report = await check(
+      'handlers: [{ use: ./absent.mjs }]\nretry_join: ["provider=@acme/inventory rack=7"]',
+    );
+
+    expect(report).toMatchObject({
+      problems: [],
+      unchecked: [
+        expect.stringMatching(/:1:14: .*absent\.mjs; its options were not checked$/),
+        expect.stringMatching(/:2:14: .*is not installed.*; its options were not checked$/),
+      ],
+    });
+  });
+
+  test('a misspelled plugin of an installed package is a mistake', async () => {
+    const report = await check('handlers: [{ use: "zod/deplyo" }]');
+
+    expect(report).toMatchObject({
+      problems: [expect.stringContaining('has no plugin')],
+      unchecked: [],
+    });
+  });
+
+  test('missing operators are a mistake only if the machine has no other files', async () => {
+    const text = 'handlers: [{ script: ./x.sh, on: user, signed: true }]';
+    const missing = [expect.stringContaining("needs the setting 'operators'")];
+
+    expect(await check(text)).toMatchObject({ problems: [], warnings: missing });
+    expect(await check(text, { hasOtherFiles: false })).toMatchObject({ problems: missing });
+  });
 });

@@ -71,7 +71,7 @@ test.each(Object.entries(mistakes))('%s: %s', async (name, problem) => {
   const file = join(folder, name);
 
   expect(await checkConfigFiles([file], { isElsewhere: true })).toEqual([
-    { file, problems: [`${file}:${problem}`], warnings: [] },
+    { file, problems: [`${file}:${problem}`], warnings: [], unchecked: [] },
   ]);
 });
 

@@ -13,7 +13,7 @@ const inUse = {
 async function reload(file: Settings, flags: Settings = {}) {
   const at = { line: 1, column: 2 };
   const layers: SettingsLayer[] = [
-    { settings: file, origin: () => ({ type: 'file', file: 'a.yaml', at }) },
+    { settings: file, origin: (path) => ({ type: 'file', path, file: 'a.yaml', at }) },
     { settings: flags, origin: () => ({ type: 'flag', flag: 'x' }) },
   ];
   const notices: string[] = [];

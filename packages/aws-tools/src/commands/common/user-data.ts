@@ -20,6 +20,8 @@ interface UserData {
   readonly script: string;
   /** The same for people to read, without the configuration, which may contain secrets. */
   readonly shown: string;
+  /** Warnings about the configuration, and what could not be checked on this machine. */
+  readonly notices: readonly string[];
 }
 
 /** Reads or writes the script. Throws `OperationError`. */
@@ -32,7 +34,7 @@ export async function userDataOf(
     if (packages.length > 0) throw new OperationError('INVALID', '-agent-package needs -agent');
     if (file === undefined) return undefined;
     const script = await read(file);
-    return { script, shown: `(${file})` };
+    return { script, shown: `(${file})`, notices: [] };
   }
   if (file !== undefined)
     throw new OperationError('INVALID', '-agent and -user-data exclude each other');
@@ -47,12 +49,13 @@ export async function userDataOf(
     );
   }
   const { checkConfigFiles } = await import('@tserf/agent');
-  const reports = await checkConfigFiles([agent], { isElsewhere: true });
+  const reports = await checkConfigFiles([agent], { isElsewhere: true, hasOtherFiles: false });
   const problems = reports.flatMap((report) => report.problems);
   if (problems.length > 0) throw new OperationError('INVALID', problems.join('\n'));
   const make = (content: string) =>
     tools.agentUserData({ config: content, cluster, ...(packages.length > 0 && { packages }) });
-  return { script: make(config), shown: make(`# (the content of ${agent})`) };
+  const notices = reports.flatMap(({ warnings, unchecked }) => [...warnings, ...unchecked]);
+  return { script: make(config), shown: make(`# (the content of ${agent})`), notices };
 }
 
 async function read(file: string): Promise<string> {

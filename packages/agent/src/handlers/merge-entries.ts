@@ -1,0 +1,214 @@
+import { dirname, resolve } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { type ConfigError, conflict } from '../config/config-error.js';
+import type { Layer, Origin } from '../config/origin.js';
+import type { SettingPath } from '../config/setting.js';
+import type { HandlerSettings } from './handler-schema.js';
+import type { HandlersSettings } from './settings.js';
+
+/*
+ * Entries of `handlers:` with the same plugin and name are one handler, so that each app can have a file of its own.
+ * See docs/handlers.md, "One plugin in several files". Nothing is overridden: what can't be combined is a conflict.
+ */
+
+export interface MergedLayers<Settings extends HandlersSettings> {
+  /** Each handler is in the place of its first entry. Its values keep their origins. */
+  readonly layers: Layer<Settings>[];
+  /** Their paths refer to the layers before the merge. The earlier value of a conflict is kept. */
+  readonly conflicts: ConfigError[];
+}
+
+/** One entry, as its file has it. */
+interface Part {
+  readonly entry: HandlerSettings;
+  /** Its position among the entries of all layers. */
+  readonly index: number;
+  origin(steps: Steps): Origin | undefined;
+}
+
+type Steps = readonly string[];
+type Mapping = Readonly<Record<string, unknown>>;
+
+/** A value that one part contributes. */
+interface Contribution {
+  readonly value: unknown;
+  /** The path of the value, or of something inside it, among the entries of all layers. */
+  pathTo(...inner: Steps): SettingPath;
+}
+
+type Report = (later: SettingPath, earlier: SettingPath, reason: string) => void;
+
+/** These decide where and when the whole handler runs, so one file must not narrow them for the others. */
+const selectors = ['on', 'where', 'from', 'single', 'once'] as const;
+
+/** Two items of a list that agree in one of these keys define the same thing. */
+const identityKeys = ['name', 'path'];
+
+export function mergeHandlerEntries<Settings extends HandlersSettings>(
+  layers: readonly Layer<Settings>[],
+): MergedLayers<Settings> {
+  const conflicts: ConfigError[] = [];
+  const report: Report = (later, earlier, reason) => {
+    const [, index, ...steps] = later;
+    const key = [`handlers[${index}]`, ...steps].join('.');
+    const remedy = "entries with the same 'use' are merged unless each has its own 'name'";
+    conflicts.push(conflict(later, earlier, `'${key}' ${reason} (${remedy})`));
+  };
+  const merged = handlersByLayer(layers).map(({ layer, handlers }): Layer<Settings> => {
+    if (layer.settings.handlers === undefined) return layer;
+    return {
+      settings: { ...layer.settings, handlers: handlers.map((parts) => mergeParts(parts, report)) },
+      origin(path) {
+        const [key, index, ...steps] = path;
+        const parts = key === 'handlers' ? handlers[Number(index)] : undefined;
+        return parts === undefined ? layer.origin(path) : originIn(parts, steps);
+      },
+    };
+  });
+  return { layers: merged, conflicts };
+}
+
+/** The handlers that begin in each layer, each with its parts from all layers. */
+function handlersByLayer<Settings extends HandlersSettings>(layers: readonly Layer<Settings>[]) {
+  const byIdentity = new Map<string, Part[]>();
+  let count = 0;
+  return layers.map((layer) => {
+    const handlers: Part[][] = [];
+    for (const [index, entry] of (layer.settings.handlers ?? []).entries()) {
+      const origin = (steps: Steps) => layer.origin(['handlers', String(index), ...steps]);
+      const part: Part = { entry, index: count++, origin };
+      const identity = identityOf(part);
+      const parts = byIdentity.get(identity) ?? [];
+      if (parts.length === 0) handlers.push(parts);
+      parts.push(part);
+      byIdentity.set(identity, parts);
+    }
+    return { layer, handlers };
+  });
+}
+
+/** Scripts are never merged. A relative path means another plugin in each directory. */
+function identityOf({ entry: { use, name = '' }, index, origin }: Part): string {
+  if (use === undefined) return String(index);
+  const source = origin([]);
+  const dir = source?.type === 'file' ? dirname(source.file) : '.';
+  return JSON.stringify([/^\.{0,2}\//.test(use) ? resolve(dir, use) : use, name]);
+}
+
+function mergeParts(parts: readonly Part[], report: Report): HandlerSettings {
+  const [first, ...others] = parts as [Part, ...Part[]];
+  if (others.length === 0) return first.entry;
+  for (const other of others) {
+    for (const key of selectors) {
+      if (isDeepStrictEqual(selectionOf(first.entry, key), selectionOf(other.entry, key))) continue;
+      const reason = 'must be the same in every entry of this plugin';
+      report(contributionOf(other).pathTo(key), contributionOf(first).pathTo(key), reason);
+    }
+  }
+  const keys = new Set(parts.flatMap(({ entry }) => Object.keys(entry)));
+  for (const key of ['use', 'name', ...selectors]) keys.delete(key);
+  const merged = [...keys].map((key) => {
+    // The options are merged, and so is each map among them, such as `apps`. What is in that map is defined once.
+    const mapLevels = key === 'with' ? 2 : 1;
+    return [key, mergeValues(valuesAt(parts.map(contributionOf), key), mapLevels, report)];
+  });
+  return { ...first.entry, ...Object.fromEntries(merged) };
+}
+
+/** Normalizes the spellings that mean the same. */
+function selectionOf(entry: HandlerSettings, key: (typeof selectors)[number]): unknown {
+  if (key === 'on') return new Set([entry.on ?? []].flat());
+  if (key === 'where') return entry.where ?? {};
+  return entry[key] ?? false;
+}
+
+function contributionOf({ entry, index }: Part): Contribution {
+  return { value: entry, pathTo: (...inner) => ['handlers', String(index), ...inner] };
+}
+
+function valuesAt(parents: readonly Contribution[], key: string): Contribution[] {
+  return parents.flatMap(({ value: parent, pathTo }) => {
+    const value = childOf(parent, key);
+    return value === undefined ? [] : [{ value, pathTo: (...inner) => pathTo(key, ...inner) }];
+  });
+}
+
+function mergeValues(given: readonly Contribution[], mapLevels: number, report: Report): unknown {
+  const [first, ...others] = given;
+  if (first === undefined || others.length === 0) return first?.value;
+  if (mapLevels > 0 && given.every(({ value }) => isMapping(value))) {
+    const keys = new Set(given.flatMap(({ value }) => Object.keys(value as Mapping)));
+    return Object.fromEntries(
+      [...keys].map((key) => [key, mergeValues(valuesAt(given, key), mapLevels - 1, report)]),
+    );
+  }
+  if (mapLevels > 0 && given.every(({ value }) => isListOfMappings(value))) {
+    reportRepeatedItems(given, report);
+    return given.flatMap(({ value }) => value);
+  }
+  // A list of strings may be a command line or an allowlist, so it is one value.
+  for (const { value, pathTo } of others) {
+    if (isMapping(value)) report(pathTo(), first.pathTo(), 'is defined twice');
+    else if (!isDeepStrictEqual(value, first.value))
+      report(pathTo(), first.pathTo(), 'is set to two different values');
+  }
+  return first.value;
+}
+
+function reportRepeatedItems(lists: readonly Contribution[], report: Report): void {
+  const earlier = new Map<string, SettingPath>();
+  for (const { value, pathTo } of lists) {
+    const identities = (value as readonly Mapping[]).map((item, index) => {
+      const key = identityKeys.find((each) => item[each] !== undefined);
+      return {
+        identity: JSON.stringify(key === undefined ? item : [key, item[key]]),
+        path: pathTo(String(index)),
+      };
+    });
+    for (const { identity, path } of identities) {
+      const first = earlier.get(identity);
+      if (first !== undefined) report(path, first, 'is defined twice');
+    }
+    // Repeats within one list are for the plugin to judge.
+    for (const { identity, path } of identities)
+      earlier.set(identity, earlier.get(identity) ?? path);
+  }
+}
+
+/** Follows a path of the merged entry back to the part that has its value, or else the value nearest to it. */
+function originIn(parts: readonly Part[], steps: Steps): Origin | undefined {
+  if (steps.length === 0) {
+    const [first, ...others] = parts.flatMap((part) => part.origin([]) ?? []);
+    return first?.type === 'file' ? { ...first, mergedWith: others } : first;
+  }
+  let holders = parts.map((part) => ({ part, value: part.entry as unknown }));
+  for (const [depth, step] of steps.entries()) {
+    if (holders.length > 1 && holders.every(({ value }) => isListOfMappings(value))) {
+      let index = Number(step);
+      for (const { part, value } of holders) {
+        const { length } = value as readonly unknown[];
+        if (index < length)
+          return part.origin([...steps.slice(0, depth), String(index), ...steps.slice(depth + 1)]);
+        index -= length;
+      }
+    }
+    const next = holders
+      .map(({ part, value }) => ({ part, value: childOf(value, step) }))
+      .filter(({ value }) => value !== undefined);
+    if (next.length === 0) break;
+    holders = next;
+  }
+  return holders[0]?.part.origin(steps);
+}
+
+function childOf(value: unknown, step: string): unknown {
+  return Object.hasOwn(Object(value), step) ? Object(value)[step] : undefined;
+}
+
+function isMapping(value: unknown): value is Mapping {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}
+
+function isListOfMappings(value: unknown): value is readonly Mapping[] {
+  return Array.isArray(value) && value.every(isMapping);
+}

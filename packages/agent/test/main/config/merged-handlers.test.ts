@@ -1,0 +1,183 @@
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { checkConfigFiles } from '../../../src/main/config/check-files.js';
+import { readLayers } from '../../../src/main/config/read-layers.js';
+import {
+  readSettings,
+  reloadConfig,
+  resolveConfig,
+} from '../../../src/main/config/resolve-config.js';
+import { showConfig } from '../../../src/main/config/show-config.js';
+
+// `config check` loads plugins in threads, which take a while to start from source on a busy machine.
+vi.setConfig({ testTimeout: 120_000 });
+
+const plugin = `import { z } from '${import.meta.resolve('zod')}';
+export default { name: 'ship', onMembers() {}, options: z.strictObject({
+  region: z.string(),
+  apps: z.record(z.string(), z.strictObject({ dir: z.string() })).optional(),
+  files: z.array(z.strictObject({ path: z.string() })).optional(),
+}) };`;
+
+let dir: string;
+beforeEach(async () => {
+  dir = await mkdtemp(join(tmpdir(), 'tserf-merge-'));
+  await writeFile(join(dir, 'ship.mjs'), plugin);
+});
+afterEach(() => rm(dir, { recursive: true }));
+
+/** Writes a file with one entry for the plugin. The given lines begin at line 3, column 3. */
+async function entry(name: string, ...lines: string[]): Promise<string> {
+  const text = ['handlers:', '- use: ./ship.mjs', ...lines.map((line) => `  ${line}`)].join('\n');
+  await writeFile(join(dir, name), text);
+  return join(dir, name);
+}
+
+const handlers = async () => (await readSettings({ configPaths: [dir] })).handlers;
+
+test('entries of one plugin become one, with the apps and files of all', async () => {
+  await entry(
+    'a.yaml',
+    'thread: true',
+    'with: { region: eu, apps: { shop: { dir: /shop } }, files: [{ path: /a }] }',
+  );
+  await entry('b.yaml');
+  await entry(
+    'c.yaml',
+    'queue: 5',
+    'with: { region: eu, apps: { blog: { dir: /blog } }, files: [{ path: /c }] }',
+  );
+
+  expect(await handlers()).toEqual([
+    {
+      use: './ship.mjs',
+      thread: true,
+      queue: 5,
+      with: {
+        region: 'eu',
+        apps: { shop: { dir: '/shop' }, blog: { dir: '/blog' } },
+        files: [{ path: '/a' }, { path: '/c' }],
+      },
+    },
+  ]);
+});
+
+test('entries with different names stay separate', async () => {
+  await entry('a.yaml', 'with: { region: eu }');
+  await entry('b.yaml', 'name: second', 'with: { region: us }');
+
+  expect(await handlers()).toMatchObject([{ with: { region: 'eu' } }, { with: { region: 'us' } }]);
+});
+
+test('a relative path names another plugin in another directory', async () => {
+  await mkdir(join(dir, 'sub'));
+  const configPaths = [await entry('a.yaml'), await entry('sub/b.yaml')];
+
+  expect((await readSettings({ configPaths })).handlers).toHaveLength(2);
+});
+
+test.each([
+  [
+    'with: { apps: { shop: { dir: /x } } }',
+    'with: { apps: { shop: { dir: /x } } }',
+    "with.apps.shop' is defined twice",
+    '3:19',
+    '3:19',
+  ],
+  [
+    'with: { files: [{ path: /x }] }',
+    'with: { files: [{ path: /y }, { path: /x, mode: 1 }] }',
+    "with.files.1' is defined twice",
+    '3:19',
+    '3:33',
+  ],
+  [
+    'with: { region: eu }',
+    'with: { region: us }',
+    "with.region' is set to two different values",
+    '3:11',
+    '3:11',
+  ],
+  [
+    'with: { run: [a] }',
+    'with: { run: [b] }',
+    "with.run' is set to two different values",
+    '3:11',
+    '3:11',
+  ],
+  ['thread: true', 'thread: false', "thread' is set to two different values", '3:3', '3:3'],
+  ['queue: 1', 'where: { role: web }', "where' must be the same in every entry", '2:3', '3:3'],
+  ['from: { role: ci }', 'queue: 1', "from' must be the same in every entry", '3:3', '2:3'],
+])(
+  '%s conflicts with %s, and the error names both files',
+  async (first, second, reason, firstAt, secondAt) => {
+    const a = await entry('a.yaml', first);
+    const b = await entry('b.yaml', second);
+
+    await expect(handlers()).rejects.toThrow(`'handlers[0].${reason}`);
+    await expect(handlers()).rejects.toThrow(
+      ` in ${b}:${secondAt}; conflicts with ${a}:${firstAt}`,
+    );
+  },
+);
+
+test('a mistake in merged options is reported for the file and line that has it', async () => {
+  await entry(
+    'a.yaml',
+    'with: { region: eu, apps: { shop: { dir: /shop } }, files: [{ path: /a }] }',
+  );
+  const b = await entry(
+    'b.yaml',
+    'with:',
+    '  apps: { blog: { dir: 5 } }',
+    '  files: [{ path: 5 }]',
+  );
+  await entry('c.yaml', 'with: { apps: { wiki: { dir: /wiki } }, files: [{ path: /c }] }');
+
+  expect((await checkConfigFiles([dir])).map(({ problems }) => problems)).toEqual([
+    [],
+    [
+      `${b}:4:21: 'handlers[0].with.apps.blog.dir' must be a string, got a number`,
+      `${b}:5:15: 'handlers[0].with.files.0.path' must be a string, got a number`,
+    ],
+    [],
+  ]);
+});
+
+test('a new file is checked with the options and the apps of the others', async () => {
+  const a = await entry('a.yaml', 'with: { region: eu, apps: { shop: { dir: /shop } } }');
+  const problemsWith = async (app: string) => {
+    const newFile = await entry('.tmp-1.b.yaml', `with: { apps: { ${app}: { dir: /new } } }`);
+    return (await checkConfigFiles([dir], { newFile })).flatMap(({ problems }) => problems);
+  };
+
+  expect(await problemsWith('blog')).toEqual([]);
+  expect(await problemsWith('shop')).toEqual([expect.stringContaining(`conflicts with ${a}:3:31`)]);
+});
+
+test('config show names every file of a merged entry', async () => {
+  const a = await entry('a.yaml', 'with: { region: eu }');
+  const b = await entry('b.yaml');
+
+  const shown = await showConfig(
+    { configPaths: [dir] },
+    { format: 'json', showsSecrets: true, notice() {} },
+  );
+
+  expect(JSON.parse(shown).origins['handlers.0']).toBe(`${a}:2:3, ${b}:2:3`);
+});
+
+test('a reload picks up the app of a new file', async () => {
+  await entry('a.yaml', 'with: { region: eu }');
+  const flags = { configPaths: [dir] };
+  const inUse = await resolveConfig(flags, () => {});
+  await entry('b.yaml', 'with: { apps: { blog: { dir: /blog } } }');
+
+  const { config } = await reloadConfig(await readLayers(flags), inUse, () => {});
+
+  expect(config.handlers).toMatchObject([
+    { runs: { with: { region: 'eu', apps: { blog: { dir: '/blog' } } } } },
+  ]);
+});
