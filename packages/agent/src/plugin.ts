@@ -77,7 +77,6 @@ export {
 } from './plugins/define-handler.js';
 export type { EventContext, HandlerContext, HandlerLog } from './plugins/handler-context.js';
 export { problemText } from './plugins/problem-text.js';
-export { reasonOf } from './plugins/reason-of.js';
 export { createDir } from './system/create-dir.js';
 export { diskUsage, fromDisk, removeDir } from './system/disk.js';
 export { isDiskFull, writingTo } from './system/disk-full.js';
@@ -87,3 +86,4 @@ export {
   ShellCommandError,
 } from './system/processes/run-command.js';
 export { type JobOptions, runJob } from './system/processes/run-job.js';
+export { reasonOf } from './system/reason-of.js';

@@ -8,8 +8,8 @@ import {
   withSignal,
 } from '@tserf/core/internal';
 import { eventText, isPluginQuery } from '../node/events/event-pattern.js';
-import { reasonOf } from '../plugins/reason-of.js';
 import { RareLog } from '../system/log/rare-log.js';
+import { reasonOf } from '../system/reason-of.js';
 import type { HandlerConfig } from './handler-config.js';
 
 /** Handles one event. Rejects when that fails, and ends soon after `signal` is aborted. */

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorCode, readJson, replaceFile } from '@tserf/core/internal';
 import { z } from 'zod';
-import { reasonOf } from '../plugins/reason-of.js';
+import { reasonOf } from '../system/reason-of.js';
 
 const time = z.number().nonnegative();
 
@@ -150,7 +150,7 @@ export class Availability {
 
   /** Throws if the folder cannot be created. */
   get #path(): string {
-    this.#knownPath ??= join(this.#host.dir, 'uptime.json');
+    this.#knownPath ??= join(this.#host.dir, 'availability.json');
     return this.#knownPath;
   }
 

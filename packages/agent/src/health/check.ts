@@ -1,12 +1,12 @@
 import { printable } from '@tserf/core/internal';
 import { z } from 'zod';
 import { duration } from '../config/duration-schema.js';
-import { reasonOf } from '../plugins/reason-of.js';
 import {
   type CommandOptions,
   runCommand,
   ShellCommandError,
 } from '../system/processes/run-command.js';
+import { reasonOf } from '../system/reason-of.js';
 import { contact, type Refusal } from './contact.js';
 import { reasonLimit } from './protocol.js';
 

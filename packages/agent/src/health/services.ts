@@ -1,6 +1,6 @@
 import { formatGoDuration, printable, within, withSignal } from '@tserf/core/internal';
 import { serviceName } from '../node/tags/down-tag.js';
-import { reasonOf } from '../plugins/reason-of.js';
+import { reasonOf } from '../system/reason-of.js';
 import { Availability, type AvailabilityHost } from './availability.js';
 import type { CheckResult } from './check.js';
 import { reasonLimit, type ServiceStatus, serviceLimit } from './protocol.js';

@@ -1,6 +1,6 @@
 import { byCodePoint, pause } from '@tserf/core/internal';
 import { downTag } from '../node/tags/down-tag.js';
-import { reasonOf } from '../plugins/reason-of.js';
+import { reasonOf } from '../system/reason-of.js';
 import type { Check, CheckResult } from './check.js';
 import { afterCheck, newService, type ServiceState } from './service-state.js';
 

@@ -1,6 +1,7 @@
 import { decodeQuery, encodeFailure, parseWireName } from '@tserf/client/protocol';
 import type { QueryEvent } from '@tserf/core';
 import { freeBytes } from '@tserf/core/free-bytes';
+import { reasonOf } from '../system/reason-of.js';
 import {
   type CallShape,
   failure,
@@ -9,7 +10,6 @@ import {
   type Outcome,
   type ProtocolShape,
 } from './calls.js';
-import { reasonOf } from './reason-of.js';
 
 /** What answers declared queries: a running plugin, or the agent itself. */
 export interface QueryTarget {

@@ -1,8 +1,8 @@
 import { createHash, randomUUID } from 'node:crypto';
 import type { ClusterEvent, MemberEvent, Payload, QueryEvent } from '@tserf/core';
+import { reasonOf } from '../system/reason-of.js';
 import type { HandlerFunctions } from './define-handler.js';
 import type { EventContext } from './handler-context.js';
-import { reasonOf } from './reason-of.js';
 
 /** Calls the function that a plugin has for this event, and answers a query with what it returns. */
 export async function handleEvent(

@@ -7,10 +7,10 @@ import { resolve as resolveModule } from 'import-meta-resolve';
 import type { z } from 'zod';
 import { kindOf, typeText } from '../config/issue-text.js';
 import { shareInstallation } from '../system/installation.js';
+import { placeIn, reasonOf } from '../system/reason-of.js';
 import type { HandlerDefinition } from './define-handler.js';
 import { definitionProblem, type PluginShape } from './plugin-shape.js';
 import { forbidExit } from './process-guard.js';
-import { placeIn, reasonOf } from './reason-of.js';
 
 /** The plugin that an entry of `handlers:` uses. */
 export interface PluginConfig {

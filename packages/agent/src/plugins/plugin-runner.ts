@@ -7,6 +7,7 @@ import { ServiceTracker } from '../health/services.js';
 import { askerOf } from '../node/declared-queries.js';
 import { type TimelineEntry, timelineEntry } from '../node/timeline.js';
 import { createDir } from '../system/create-dir.js';
+import { reasonOf, stackOf, withPlace } from '../system/reason-of.js';
 import {
   type Dispatch,
   dispatcher,
@@ -22,7 +23,6 @@ import { eventContext, type HandlerContext, liveMember } from './handler-context
 import type { LoadedPlugin } from './load-plugin.js';
 import { Counters, Gauges } from './measurements.js';
 import { allFunctions, namesOf, type PluginShape, setupProblem, shapeOf } from './plugin-shape.js';
-import { reasonOf, stackOf, withPlace } from './reason-of.js';
 import { SignedCall } from './signed-call.js';
 
 /** What plugins need of their agent. */

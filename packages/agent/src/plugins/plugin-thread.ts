@@ -6,6 +6,7 @@ import { checkedWatch, resultOfCheck, type ServiceCheck } from '../health/servic
 import { askerOf } from '../node/declared-queries.js';
 import { timelineEntry } from '../node/timeline.js';
 import { createDir } from '../system/create-dir.js';
+import { reasonOf, withPlace } from '../system/reason-of.js';
 import { type Dispatch, dispatcher, failure, implementationProblem } from './calls.js';
 import { type HandlerFunctions, HandlerRequest } from './define-handler.js';
 import { checkedPayload, handleEvent } from './handle-event.js';
@@ -14,7 +15,6 @@ import { type LoadedPlugin, loadPlugin, type PluginConfig, PluginError } from '.
 import { checkGauge } from './measurements.js';
 import { allFunctions, setupProblem, shapeOf } from './plugin-shape.js';
 import { guardProcess } from './process-guard.js';
-import { reasonOf, withPlace } from './reason-of.js';
 import type {
   AgentFunctions,
   Call,

@@ -1,4 +1,4 @@
-import { stackOf } from './reason-of.js';
+import { stackOf } from '../system/reason-of.js';
 
 /** Those that forbid it at present. */
 const guards = new Set<symbol>();

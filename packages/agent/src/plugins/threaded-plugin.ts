@@ -14,13 +14,13 @@ import type { Piscina } from 'piscina';
 import type { CheckResult } from '../health/check.js';
 import type { ServiceStatus } from '../health/protocol.js';
 import type { WatchOptions } from '../health/services.js';
+import { reasonOf } from '../system/reason-of.js';
 import type { Authorization, CallHooks, Dispatch, IncomingCall, Outcome } from './calls.js';
 import type { HandlerDefinition, HandlerFunctions } from './define-handler.js';
 import type { EventContext, HandlerContext } from './handler-context.js';
 import { type LoadedPlugin, type PluginConfig, PluginError } from './load-plugin.js';
 import { forwardCalls } from './plugin-runner.js';
 import type { PluginShape } from './plugin-shape.js';
-import { reasonOf } from './reason-of.js';
 
 /** What JavaScript may keep in the memory of one thread, and again what it may keep in buffers. */
 const memoryLimitMb = 256;

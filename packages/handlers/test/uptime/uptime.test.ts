@@ -104,7 +104,7 @@ test('keeps the availability over a restart, also without a clock that is right'
   await run((handler) =>
     vi.waitFor(async () => expect((await services(handler))[0].state).toBe('up')),
   );
-  const file = join(folder, 'uptime.json');
+  const file = join(folder, 'availability.json');
   const saved = JSON.parse(readFileSync(file, 'utf8'));
   const hour = 3_600_000;
   saved.services.web = {
@@ -130,7 +130,7 @@ test('keeps the availability over a restart, also without a clock that is right'
 test.each(['', '{"services":', '{"clockMs":-1}', '\0'.repeat(100)])(
   'begins anew after a damaged file: %j',
   async (content) => {
-    writeFileSync(join(folder, 'uptime.json'), content);
+    writeFileSync(join(folder, 'availability.json'), content);
     const options = { checks: { web: { http: address, ...quick } } };
     await using handler = await TestHandler.start(uptime, { options, dir: folder });
 

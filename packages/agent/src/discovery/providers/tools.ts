@@ -1,6 +1,6 @@
 import { isOperationError, printable } from '@tserf/core/internal';
 import { ProviderError } from '../../node/provider-address.js';
-import { reasonOf } from '../../plugins/reason-of.js';
+import { reasonOf } from '../../system/reason-of.js';
 
 /**
  * Loads the provider of a package of tserf that only those install who need it.

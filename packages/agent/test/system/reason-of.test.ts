@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { reasonOf } from '../../src/plugins/reason-of.js';
+import { reasonOf } from '../../src/system/reason-of.js';
 
 const refused = new Error('connect ECONNREFUSED 127.0.0.1:80');
 
