@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ContainerResource } from '../../packages/handlers/src/deploy/container-resource.js';
 import { optionsSchema } from '../../packages/handlers/src/deploy/options.js';
-import { type Spec, writeSpec } from '../../packages/rollout/src/protocol/spec.js';
-import type { StepContext } from '../../packages/rollout/src/resource/resource.js';
+import { writeSpec } from '../../packages/rollout/src/protocol/spec.js';
+import type { AcceptedSpec, StepContext } from '../../packages/rollout/src/resource/resource.js';
 import { docker } from '../harness/docker.ts';
 import { makeShellImage, shellImage } from '../harness/docker-images.ts';
 import { eventually } from '../harness/eventually.ts';
@@ -15,7 +15,7 @@ import { endAll, Running } from '../harness/processes.ts';
 const app = `shop-${process.pid}`;
 const folder = mkdtempSync(join(tmpdir(), 'tserf-containers-'));
 const { signal } = new AbortController();
-const context: StepContext = { signal, sources: [], enter: () => {} };
+const context: StepContext = { signal, sources: [], enter: () => {}, fetchFile: () => Promise.reject(new Error('an image has no file')) };
 let image: string;
 let port: number;
 
@@ -63,17 +63,17 @@ function open(): ContainerResource {
   return new ContainerResource(app, { ...options, image }, join(folder, 'images.json'));
 }
 
-function specFor(version: string, content: Spec['content'] = {}): Spec {
+function specFor(version: string, content: AcceptedSpec['content'] = {}): AcceptedSpec {
   const plan = { canary: 1, batch: '1', maxFailures: 0 };
   const about = { id: version, number: 1, atMs: 0, resource: app, to: {}, by: 'ada', plan };
-  return writeSpec({ ...about, version, content });
+  return { ...writeSpec({ ...about, version, content }), content };
 }
 
 const page = async () => (await fetch(`http://127.0.0.1:${port}/`)).text();
 
 test('a container is replaced by the next version, and runs again when that fails', async () => {
   const resource = open();
-  const change = async (spec: Spec) => {
+  const change = async (spec: AcceptedSpec) => {
     await resource.activate(spec, context);
     await resource.start(spec, context);
   };

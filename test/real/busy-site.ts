@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { closeSync, constants, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
 import { createServer, type ServerResponse } from 'node:http';
 import { join } from 'node:path';
-import type { HistoryEntry } from '@tserf/handlers/deploy';
+import type { HistoryEntry } from '@tserf/rollout/protocol';
 import { expect } from 'vitest';
 import { eventually } from '../harness/eventually.ts';
 import { freePort } from '../harness/ports.ts';
@@ -171,7 +171,7 @@ export class BusySite extends Site {
   async settles(version: string): Promise<void> {
     const isSettled = async () => {
       const { code, result } = await this.run(balancer, 'deploy', 'status', 'shop');
-      const nodes = webs.map((name) => ({ name, version, desired: version, isCurrent: true }));
+      const nodes = webs.map((name) => ({ name, version, desired: version, current: true, phase: null, coordinator: null, problem: null }));
       expect({ code, nodes: result[0].nodes }, this.report()).toEqual({ code: 0, nodes });
       const members = await this.agent(balancer).members();
       expect(members.filter(({ tags }) => 'drain' in tags || 'down' in tags)).toEqual([]);
@@ -237,7 +237,7 @@ export class BusySite extends Site {
   /** Where a node keeps the archive. Before it fetches it, it looks for the list of its chunks. */
   #copyOn(name: string): string {
     const sha256 = createHash('sha256').update(readFileSync(this.#archive)).digest('hex');
-    return join(this.folder, name, 'data', name, 'deploy', 'archives', sha256);
+    return join(this.folder, name, 'data', name, 'deploy', 'files', sha256);
   }
 }
 

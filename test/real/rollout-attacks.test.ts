@@ -6,6 +6,7 @@ import { Cluster } from '@tserf/core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { eventually } from '../harness/eventually.ts';
 import { closeNats, Nat } from '../harness/nat.ts';
+import { askMembers, encodeReply, memberQuery } from './rollout-wire.ts';
 import { generous, Site } from './site.ts';
 
 const site = new Site();
@@ -34,15 +35,9 @@ afterAll(async () => {
   await site.end();
 });
 
-/** Asks members as their plugins do. Resolves to the answers. */
-async function ask(query: string, question: object): Promise<string[]> {
-  const sent = await evil.query(`_serf_tserf_${query}`, JSON.stringify(question), {
-    timeoutMs: 3_000,
-  });
-  const answers: string[] = [];
-  for await (const { payload } of sent.responses())
-    if (payload?.length) answers.push(Buffer.from(payload).toString());
-  return answers;
+/** Asks all members as their plugins do. */
+function ask(plugin: string, input: object, query = 'message') {
+  return askMembers(evil, memberQuery(plugin, query), input, { timeoutMs: 3_000 });
 }
 
 async function sendAgain({ datagrams, streams }: Nat['recorded']): Promise<void> {
@@ -78,44 +73,45 @@ test('recorded messages change nothing, also after a restart of the agent', asyn
     nodes = (await site.run('web-1', 'deploy', 'status', 'shop')).result[0].nodes;
     expect(nodes).toHaveLength(names.length);
   }, generous);
-  const current = { version: '1.1', desired: '1.1', isCurrent: true };
+  const current = { version: '1.1', desired: '1.1', current: true, phase: null, coordinator: null, problem: null };
   expect(nodes).toEqual(names.map((name) => ({ name, ...current })));
   expect(await site.answers(...names)).toEqual(names.map(() => '1.1 hello'));
 });
 
-test('a file can be read by its receivers only', async () => {
+test('a file can be read by its targets only', async () => {
   await site.push('web-1', '/greeting', 'secret', '-to=role=web', '-batch=3');
 
-  const known = await ask('config-push', { type: 'orders', offset: 0 });
-  const [, sha256] = /sha256\W+([0-9a-f]{64})/.exec(known.join()) ?? [];
+  const known = await ask('config-push', { type: 'specs', offset: 0 });
+  const [, sha256] = /sha256\W+([0-9a-f]{64})/.exec(JSON.stringify(known)) ?? [];
 
   const part = { sha256, index: 0, bytes: 6 };
-  expect(await ask('config-push-file', part)).toEqual([]);
+  const chunks = () => ask('config-push', part, 'chunk');
+  expect(await chunks()).toEqual(names.map(() => ({ output: 'missing', attached: '' })));
 
   await evil.updateTags({ set: { role: 'web' } });
-  const reads = async () => expect(await ask('config-push-file', part)).toContain('secret');
+  const reads = async () => expect(await chunks()).toContainEqual({ output: 'sent', attached: 'secret' });
   await eventually(reads, generous);
   await evil.updateTags({ delete: ['role'] });
 });
 
-test('an impossible number and a false lock of one member stop nobody', async () => {
+test('an impossible number and a false lease of one member stop nobody', async () => {
   const plan = { canary: 1, batch: '1', maxFailures: 0 };
   const about = { id: 'x', atMs: 0, resource: 'shop', to: {}, by: 'evil', plan, version: '6.6' };
-  const order = JSON.stringify({ ...about, number: Number.MAX_SAFE_INTEGER });
-  evil.onQuery('_serf_tserf_deploy', () => JSON.stringify({ orders: [order] }));
+  const spec = JSON.stringify({ ...about, number: Number.MAX_SAFE_INTEGER });
+  evil.onQuery(memberQuery('deploy', 'message'), () => encodeReply({ specs: [spec] }));
   await Promise.all([
-    ask('deploy', { type: 'news', from: 'evil', digest: 'x' }),
-    ask('deploy', { type: 'behind', resource: 'shop', order }),
+    ask('deploy', { type: 'digest', from: 'evil', digest: 'x' }),
+    ask('deploy', { type: 'behind', resource: 'shop', spec }),
   ]);
   await site.deploy('web-1', '1.2', '-to=role=web', '-batch=3');
 
-  const lock = { type: 'work', resource: 'shop', coordinator: 'evil', isCatchUp: false, seq: 1 };
-  const answers = await ask('deploy', { ...lock, rollout: 'x', token: '' });
-  const tokens = answers.flatMap((text) => JSON.parse(text).reports?.shop.token ?? []);
-  const taking = { ...lock, rollout: 'x', seq: Number.MAX_SAFE_INTEGER };
-  await Promise.all(tokens.map((token) => ask('deploy', { ...taking, token })));
+  const lease = { type: 'work', resource: 'shop', coordinator: 'evil', isReconcile: false, seq: 1 };
+  const answers = await ask('deploy', { ...lease, rollout: 'x', fencingToken: '' });
+  const fencingTokens = answers.flatMap(({ output }) => output.reports?.shop.fencingToken ?? []);
+  const taking = { ...lease, rollout: 'x', seq: Number.MAX_SAFE_INTEGER };
+  await Promise.all(fencingTokens.map((fencingToken) => ask('deploy', { ...taking, fencingToken })));
   const refused = await site.run('web-1', 'deploy', 'shop', '1.2');
-  expect(refused.result.end?.reason).toContain('which evil coordinates');
+  expect(refused.result.reason).toContain('which evil coordinates');
   await site.run('web-1', 'deploy', 'unlock', 'shop');
 
   await site.deploy('web-1', '1.3', '-to=role=web', '-batch=3');

@@ -19,7 +19,7 @@ test('a command that restarts the agent runs once', async () => {
   await restarted;
 
   const status = await site.run('web-1', 'push', 'status', path);
-  expect(status.result[0].nodes).toMatchObject([{ name: 'web-2', isCurrent: true }]);
+  expect(status.result[0].nodes).toMatchObject([{ name: 'web-2', current: true }]);
   expect(readFileSync(join(site.folder, 'web-2', 'agent.yaml.log'), 'utf8')).toBe('reload\n');
 });
 
@@ -33,7 +33,7 @@ test('an agent that has missed a deploy shows the right status as soon as it has
   const { result } = await site.run('web-2', 'deploy', 'status', 'shop');
 
   expect(result[0].nodes).toMatchObject([
-    { name: 'web-1', version: '1.1', desired: '1.1', isCurrent: true },
+    { name: 'web-1', version: '1.1', desired: '1.1', current: true },
     { name: 'web-2', desired: '1.1' },
   ]);
 });

@@ -75,15 +75,15 @@ test('only confirmed nodes get a secret, also when they were away', async () => 
   await knows({ 'db-2': 'failed', mallory: 'alive' });
   const stderr = expect.stringContaining(`${await keyOf('mallory')}  mallory`);
   expect(await push('swordfish-2', '-secret')).toMatchObject({ code: 1, stderr });
-  const withoutMallory = { code: 1, result: { isRefused: true, end: { result: 'succeeded' } } };
+  const withoutMallory = { code: 1, result: { ok: false, result: 'succeeded' } };
   const skipping = await push('swordfish-2', '-secret', '-new-recipients=skip');
   expect(skipping, site.report(skipping)).toMatchObject(withoutMallory);
   await site.start(['db-2']);
   await eventually(async () => {
     const { result } = await site.run('web', 'push', 'status', path);
     expect(result[0].nodes).toMatchObject([
-      { name: 'db-1', isCurrent: true },
-      { name: 'db-2', isCurrent: true },
+      { name: 'db-1', current: true },
+      { name: 'db-2', current: true },
       { name: 'mallory', problem: expect.stringContaining('push it again with -secret') },
     ]);
   }, generous);
@@ -129,7 +129,7 @@ test('a secret is in no output and no other file, whichever command prints it', 
     expect(read('db-1')).toBe('swordfish');
     seen.push(failed);
   }
-  expect((await push('swordfish', '-secret', '-mode=644')).result.end.reason).toContain(
+  expect((await push('swordfish', '-secret', '-mode=644')).result.reason).toContain(
     'all users',
   );
 

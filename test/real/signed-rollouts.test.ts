@@ -5,13 +5,14 @@ import { Cluster } from '@tserf/core';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { TestKey } from '../../packages/signing/test/keys.ts';
 import { eventually } from '../harness/eventually.ts';
+import { askMembers, memberQuery } from './rollout-wire.ts';
 import { generous, Site } from './site.ts';
 
 const site = new Site();
 const bob = TestKey.make(site.folder, 'bob');
 const everywhere = ['-to=role=web', '-batch=3', '-canary=0'];
 let evil: Cluster;
-/** The signed orders for 1.0 and 1.1, as any member can get them. */
+/** The signed specs for 1.0 and 1.1, as any member can get them. */
 let first: string;
 let current: string;
 
@@ -20,9 +21,9 @@ beforeAll(async () => {
   const join = [site.agent('web-1').gossip];
   evil = await Cluster.start({ node: 'evil', bind: '127.0.0.1:0', profile: 'local', join });
   await site.deploy('web-1', '1.0', ...everywhere);
-  [first] = (await ask({ type: 'orders', offset: 0 })).orders;
+  [first] = (await ask({ type: 'specs', offset: 0 })).specs;
   await site.deploy('web-1', '1.1', ...everywhere);
-  [current] = (await ask({ type: 'orders', offset: 0 })).orders;
+  [current] = (await ask({ type: 'specs', offset: 0 })).specs;
 });
 
 afterAll(async () => {
@@ -30,35 +31,35 @@ afterAll(async () => {
   await site.end();
 });
 
-async function ask(message: object) {
-  const options = { filterNodes: ['web-2'], isDirect: true, timeoutMs: 30_000 };
-  const query = await evil.query('_serf_tserf_deploy', JSON.stringify(message), options);
-  for await (const { text } of query.responses()) return JSON.parse(text);
+async function ask(message: object, node = 'web-2') {
+  const options = { filterNodes: [node], isDirect: true, timeoutMs: 30_000 };
+  const [reply] = await askMembers(evil, memberQuery('deploy', 'message'), message, options);
+  return reply?.output;
 }
 
-/** Acts as a coordinator: has web-2 do a step, and claims that the order has succeeded. Resolves to the reason why the step failed. */
-async function force(order: string, step: string, isCatchUp: boolean) {
-  const lock = { resource: 'shop', rollout: randomUUID(), coordinator: 'evil', isCatchUp };
+/** Acts as a coordinator: has web-2 do a step, and claims that the spec has succeeded. Resolves to the reason why the step failed. */
+async function force(spec: string, step: string, isReconcile: boolean) {
+  const lease = { resource: 'shop', rollout: randomUUID(), coordinator: 'evil', isReconcile };
   let seq = 0;
-  let token = '';
+  let fencingToken = '';
   const send = async (fields: object) => {
     seq += 1;
-    const report = (await ask({ ...lock, seq, token, ...fields })).reports.shop;
-    token = report.token;
+    const report = (await ask({ ...lease, seq, fencingToken, ...fields })).reports.shop;
+    fencingToken = report.fencingToken;
     return report;
   };
   let reason: string | undefined;
   await eventually(async () => {
-    const { step: done } = await send({ type: 'work', order, step });
-    expect(done).toMatchObject({ key: `${lock.rollout} ${step}` });
+    const { step: done } = await send({ type: 'work', spec, step });
+    expect(done).toMatchObject({ key: `${lease.rollout} ${step}` });
     expect(done.result).not.toBe('running');
     reason = done.reason;
   }, generous);
-  await send({ type: 'end', order });
+  await send({ type: 'end', spec });
   return reason;
 }
 
-/** The fields of a new order for 1.0. */
+/** The fields of a new spec for 1.0. */
 function backTo(fields: object = {}, atMs = Date.now()) {
   const time = { atMs, number: atMs, expiresMs: atMs + 300_000 };
   const { receiptSha256: _, ...old } = JSON.parse(first.split('\n')[0] ?? '');
@@ -80,16 +81,16 @@ test.for<[string, () => string]>([
   ['differs from its timestamp', byAda({ number: Date.now() + 900_000 })],
   ['has signed the content', () => `${byAda(otherFile)()}\n${first}`],
   ['for these nodes', () => `${byAda({ isRollback: true, to: {} })()}\n${first}`],
-])('a member cannot have a node carry out an order: %s', async ([reason, order]) => {
-  for (const isCatchUp of [false, true])
-    expect(await force(order(), 'apply', isCatchUp)).toContain(reason);
+])('a member cannot have a node carry out a spec: %s', async ([reason, spec]) => {
+  for (const isReconcile of [false, true])
+    expect(await force(spec(), 'apply', isReconcile)).toContain(reason);
 
-  expect((await ask({ type: 'status', resource: 'shop' })).items).toMatchObject([
+  expect((await ask({ type: 'status', resource: 'shop' })).resources).toMatchObject([
     { version: '1.1', desired: '1.1' },
   ]);
 });
 
-test('a member cannot use real orders to bring an old release back, also after a restart', async () => {
+test('a member cannot use real specs to bring an old release back, also after a restart', async () => {
   const late = site.ada.order(backTo({}, Date.now() - 3_600_000));
   await site.agent('web-2').kill();
   await site.start(['web-2']);
@@ -103,7 +104,7 @@ test('a member cannot use real orders to bring an old release back, also after a
   await site.serves('1.1 hello', 'web-1', 'web-2');
 });
 
-test('an order that has failed stays failed, whatever a member says', async () => {
+test('a spec that has failed stays failed, whatever a member says', async () => {
   const broken = join(site.folder, 'broken.tar.gz');
   writeFileSync(broken, readFileSync(site.pack('1.2')).subarray(0, 100));
   const { result } = await site.run(
@@ -115,8 +116,9 @@ test('an order that has failed stays failed, whatever a member says', async () =
     ...everywhere,
   );
 
-  expect(result.end.result).toBe('failed');
-  expect(await force(result.order.text, 'apply', true)).toBe('the command has not succeeded');
+  expect(result.result).toBe('failed');
+  const { specs } = await ask({ type: 'tried', resource: 'shop', rollout: result.id }, 'web-1');
+  expect(await force(specs[0], 'apply', true)).toBe('the command has not succeeded');
 });
 
 test('a new node gets a rollback, and records who has signed it', async () => {
@@ -139,7 +141,7 @@ test('a deploy that one node refuses exits with 1', async () => {
 
   await eventually(async () => {
     const done = await site.run('web-1', 'deploy', 'shop', '1.0', ...everywhere);
-    expect(done).toMatchObject({ code: 1, result: { end: { result: 'succeeded' } } });
+    expect(done).toMatchObject({ code: 1, result: { ok: false, result: 'succeeded' } });
   }, generous);
 });
 
@@ -151,7 +153,7 @@ test('only an admin changes the operators, and cannot lock herself out', async (
   const bobs = `bob namespaces="deploy.shop@tserf,push.*@tserf" ${bob.line}\n`;
 
   writeFileSync(file, bobs);
-  expect((await push()).result.end.reason).toContain('would lock you out');
+  expect((await push()).result.reason).toContain('would lock you out');
   writeFileSync(file, `ada ${site.ada.line}\n${bobs}`);
   expect(await push()).toMatchObject({ code: 0 });
 

@@ -139,10 +139,10 @@ test('says so when a full disk has kept the file from rolling back, until the ne
   await expect(open().activate(good, back)).rejects.toThrow('no space');
   vi.mocked(fs.rename).mockReset();
 
-  expect(await open().difference()).toContain('incomplete');
+  expect(await open().difference(good)).toContain('incomplete');
 
   await apply(open(), good);
-  expect([await read(), await open().difference()]).toEqual(['good', undefined]);
+  expect([await read(), await open().difference(good)]).toEqual(['good', undefined]);
 });
 
 test('a new file stays although its service does not run yet, and the next attempt succeeds', async () => {
@@ -194,10 +194,11 @@ test('a change that fails before the file was replaced leaves it as it is', asyn
 
 test('replaces a file that was changed by hand only if the spec says so', async () => {
   const resource = open();
-  await apply(resource, await spec('one'));
-  expect(await resource.difference()).toBeUndefined();
+  const one = await spec('one');
+  await apply(resource, one);
+  expect(await resource.difference(one)).toBeUndefined();
   await write('by hand');
-  expect(await resource.difference()).toBe('changed by hand');
+  expect(await resource.difference(one)).toBe('changed by hand');
 
   await expect(resource.prepare(await spec('two'), step)).rejects.toThrow('changed by hand');
   await expect(resource.activate(await spec('two'), step)).rejects.toThrow('changed by hand');
@@ -205,7 +206,7 @@ test('replaces a file that was changed by hand only if the spec says so', async 
   await apply(resource, await spec('two', { overwrites: true }));
 
   expect(await read()).toBe('two');
-  expect(await resource.difference()).toBeUndefined();
+  expect(await resource.difference(one)).toBeUndefined();
 });
 
 const memberNames = '{% for member in members %}{{ member.name }} {% endfor %}';

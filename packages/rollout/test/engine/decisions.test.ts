@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { decide, type NodeState } from '../../src/coordinator/plan.js';
+import { decide } from '../../src/coordinator/plan.js';
 import type { NodeState } from '../../src/protocol/progress.js';
 import { type Lease, leaseAfter, leaseTtlMs } from '../../src/protocol/lease.js';
 import { admit, remember, type Spec, specsLimit, writeSpec } from '../../src/protocol/spec.js';

@@ -1,0 +1,24 @@
+// What a hostile member sends and receives. It builds the bytes by hand, so that no schema keeps it honest.
+
+import type { Cluster, QueryOptions } from '@tserf/core';
+
+/** The Serf query behind a declared query between the plugins of members. */
+export function memberQuery(plugin: string, query: string): string {
+  return `_serf_tserf_plugin/member/${plugin}/${query}`;
+}
+
+export function encodeReply(output: unknown): string {
+  return `${JSON.stringify({ output })}\n`;
+}
+
+/** Sends a query from `memberQuery`. Resolves to the successful replies, with their attached bytes as text. */
+export async function askMembers(member: Cluster, name: string, input: object, options: QueryOptions) {
+  const query = await member.query(name, `{}\n${JSON.stringify(input)}\n`, options);
+  const replies = [];
+  for await (const { text } of query.responses()) {
+    const end = text.indexOf('\n');
+    const reply = JSON.parse(text.slice(0, end));
+    if ('output' in reply) replies.push({ output: reply.output, attached: text.slice(end + 1) });
+  }
+  return replies;
+}
