@@ -27,6 +27,6 @@ export {
 } from './node/provider-address.js';
 // For plugins that were written for version 0.1.
 export * from './plugin.js';
-export { dataFolder } from './system/data-dir.js';
+export { dataDirOf } from './system/data-dir.js';
 export type { LogRecord } from './system/log/log-record.js';
 export { AgentStartError } from './system/start-error.js';

@@ -54,15 +54,15 @@ export const local = (node: string): AgentFlags & { node: string } => ({
 /** The end of the banner. */
 export const streaming = '==> Log data will now stream in as it occurs:\n\n';
 
-/** All test files of a worker share this module, and so this folder. */
-let folder: string | undefined;
+/** All test files of a worker share this module, and so this directory. */
+let dir: string | undefined;
 let files = 0;
-process.once('exit', () => folder && rmSync(folder, { recursive: true }));
+process.once('exit', () => dir && rmSync(dir, { recursive: true }));
 
 /** Flags that name a new configuration file with this content. */
 export function configured(kind: 'json' | 'yaml', text: string): AgentFlags {
-  folder ??= mkdtempSync(join(tmpdir(), 'tserf-agent-'));
-  const path = join(folder, `${++files}.${kind}`);
+  dir ??= mkdtempSync(join(tmpdir(), 'tserf-agent-'));
+  const path = join(dir, `${++files}.${kind}`);
   writeFileSync(path, text);
   return { configPaths: [path] };
 }

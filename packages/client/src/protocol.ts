@@ -23,7 +23,7 @@ export {
   readInputLimitBytes,
 } from './calls/wire.js';
 export { ObjectReader } from './wire/object-reader.js';
-export { isPrivateFolder, privateFolders, privateSocketName } from './wire/sockets.js';
+export { isPrivateDir, privateDirs, privateSocketName } from './wire/sockets.js';
 
 export const protocolVersion = 1;
 

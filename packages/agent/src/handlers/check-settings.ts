@@ -209,7 +209,7 @@ function* signatureProblems(
   }
 }
 
-/** Logs, requests and data folders tell plugins apart by their names. */
+/** Logs, requests and data directories tell plugins apart by their names. */
 export function repeatedPlugin({ handlers = [] }: Settings): string | undefined {
   const names = handlers.flatMap(({ name, use }) => (use === undefined ? [] : [name || use]));
   return names.find((name, index) => names.indexOf(name) < index);

@@ -25,8 +25,8 @@ export class EventJournal {
   #keys: Set<string>;
   #olderKeys: ReadonlySet<string>;
 
-  constructor(folder: string, log: Log, fileLimit = defaultFileLimit) {
-    this.#file = join(folder, '.handled');
+  constructor(dir: string, log: Log, fileLimit = defaultFileLimit) {
+    this.#file = join(dir, '.handled');
     this.#fileLimit = fileLimit;
     this.#rareLog = new RareLog(log);
     this.#olderKeys = this.#read(this.#olderFile);

@@ -50,8 +50,8 @@ const defaults = {
   outputLimitBytes: 8_192,
 } as const;
 
-/** An entry of `handlers:` with all its defaults. Its plugin is looked up from `folder`. */
-export function handlerConfig(settings: HandlerSettings, folder = process.cwd()): HandlerConfig {
+/** An entry of `handlers:` with all its defaults. Its plugin is looked up from `dir`. */
+export function handlerConfig(settings: HandlerSettings, dir = process.cwd()): HandlerConfig {
   const { name, script = '', use, on, where, timeout, retry } = settings;
   const scriptName = typeof script === 'string' ? script : script.join(' ');
   const concurrency = settings.concurrency ?? defaults.concurrency;
@@ -60,7 +60,7 @@ export function handlerConfig(settings: HandlerSettings, folder = process.cwd())
     runs:
       use === undefined
         ? script
-        : { use, folder, with: settings.with, threads: settings.thread ? concurrency : 0 },
+        : { use, dir, with: settings.with, threads: settings.thread ? concurrency : 0 },
     on: typeof on === 'string' ? [on] : on,
     where: where ?? {},
     from: settings.from,

@@ -14,7 +14,7 @@ import type { Agent } from '../node/agent.js';
 import { agentPlugin } from '../node/declared-queries.js';
 import type { Service } from '../node/service.js';
 import { answerQuery, type QueryTarget } from '../plugins/answer-query.js';
-import { dataFolder } from '../system/data-dir.js';
+import { dataDirOf } from '../system/data-dir.js';
 import { Handlers } from './handlers.js';
 import { answerNodeQueries } from './node-report.js';
 import type { HandlersConfig } from './settings.js';
@@ -23,7 +23,7 @@ import type { HandlersConfig } from './settings.js';
 export async function startHandlers(
   agent: Agent<HandlersConfig & OperatorConfig>,
 ): Promise<Service> {
-  const folder = dataFolder(agent.config);
+  const dir = dataDirOf(agent.config);
   let operators: Operators | undefined;
   const tokenFor = scriptTokens(agent.access);
   const handlers = new Handlers({
@@ -41,7 +41,7 @@ export async function startHandlers(
     timeline: (entry) => agent.timeline.add(entry),
     log: agent.log,
     setPrivileged: (isPrivileged) => agent.access.setPrivileged(isPrivileged),
-    folder: (handler) => dataFolder(agent.config, handler),
+    dir: (handler) => dataDirOf(agent.config, handler),
     operators: () => (agent.config.operators ? operators : undefined),
     ran: (handler, ms) => agent.telemetry.metrics.add('agent.invoke', ms, handler),
   });
@@ -74,7 +74,7 @@ export async function startHandlers(
   const configure = async (config: HandlersConfig) => {
     if (agent.config.operators) {
       const { openOperators } = await import('../auth/operators/open-operators.js');
-      operators ??= await openOperators(agent, folder);
+      operators ??= await openOperators(agent, dir);
     }
     await handlers.configure(config);
     for (const name of handlers.pluginQueries) {

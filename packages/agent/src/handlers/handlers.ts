@@ -360,8 +360,8 @@ export class Handlers {
   }
 
   #journal(name: string): EventJournal {
-    const { folder, log } = this.#host;
-    const journal = this.#journals.get(name) ?? new EventJournal(folder(name), log);
+    const { dir, log } = this.#host;
+    const journal = this.#journals.get(name) ?? new EventJournal(dir(name), log);
     this.#journals.set(name, journal);
     return journal;
   }

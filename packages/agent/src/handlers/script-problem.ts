@@ -7,7 +7,7 @@ import { fromDisk } from '../system/disk.js';
 const leadingPath = /^\s*([\w.@+-]*\/[\w./@+-]*)(?=\s|$)/;
 
 /**
- * Explains why a script file cannot be started. The shell only says `not found` when the folder, the interpreter or the line
+ * Explains why a script file cannot be started. The shell only says `not found` when the directory, the interpreter or the line
  * ends are wrong. Resolves to undefined when nothing is wrong, or when the command does not begin with a path.
  */
 export async function scriptProblem(

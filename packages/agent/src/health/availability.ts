@@ -148,7 +148,7 @@ export class Availability {
     }
   }
 
-  /** Throws if the folder cannot be created. */
+  /** Throws if the directory cannot be created. */
   get #path(): string {
     this.#knownPath ??= join(this.#host.dir, 'availability.json');
     return this.#knownPath;

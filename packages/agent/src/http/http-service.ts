@@ -12,7 +12,7 @@ import {
 } from '@tserf/core/internal';
 import type { Agent } from '../node/agent.js';
 import type { Service } from '../node/service.js';
-import { dataFolder } from '../system/data-dir.js';
+import { dataDirOf } from '../system/data-dir.js';
 import { AgentStartError } from '../system/start-error.js';
 import type { HttpHost, StartHttpApp } from './app.js';
 import { Connections } from './connections.js';
@@ -88,7 +88,7 @@ export async function startHttp(
 
 function hostOf(agent: Agent): HttpHost {
   return {
-    dataDir: dataFolder(agent.config),
+    dataDir: dataDirOf(agent.config),
     get local() {
       return agent.local;
     },

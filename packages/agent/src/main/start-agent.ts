@@ -7,7 +7,7 @@ import { EventLoop } from '../node/events/event-loop.js';
 import { LocalTags } from '../node/tags/local-tags.js';
 import { TagsFileError } from '../node/tags/tags-file.js';
 import { RpcListener } from '../rpc/rpc-listener.js';
-import { dataFolder } from '../system/data-dir.js';
+import { dataDirOf } from '../system/data-dir.js';
 import { type Log, type LogRecord, logRecord } from '../system/log/log-record.js';
 import { LogRing } from '../system/log/log-ring.js';
 import { AgentStartError } from '../system/start-error.js';
@@ -60,7 +60,7 @@ export async function startAgent(
   let agent: Agent | undefined;
   try {
     const tags = await openTags(config, log);
-    const downFile = join(dataFolder(config), '.down');
+    const downFile = join(dataDirOf(config), '.down');
     await tags.restoreDown(downFile, (changes) => cluster.updateTags(changes));
     await logKeyring(config, log);
     log('INFO', 'agent: Serf agent starting');

@@ -16,8 +16,8 @@ import { forbidExit } from './process-guard.js';
 export interface PluginConfig {
   /** A package, a subpath of one, or a file: `@tserf/handlers/dns`, `./announce.js`. */
   readonly use: string;
-  /** Where `use` is looked up: the folder of the configuration file. */
-  readonly folder: string;
+  /** Where `use` is looked up: the directory of the configuration file. */
+  readonly dir: string;
   /** The `with:` of the entry, unchecked. */
   readonly with: unknown;
   /** How many threads of its own the plugin has. 0: it runs in the thread of the agent. */
@@ -77,7 +77,7 @@ export async function loadPlugin(config: PluginConfig): Promise<LoadedPlugin> {
 }
 
 async function load(config: PluginConfig): Promise<LoadedPlugin> {
-  const url = moduleUrl(config.use, config.folder);
+  const url = moduleUrl(config.use, config.dir);
   const definition = await importPlugin(config.use.replace(versionSuffix, ''), url);
   const options = await checkOptions(definition, config.with);
   return { file: fileURLToPath(url), definition, options };
@@ -166,19 +166,19 @@ function placeOf(error: unknown, url: string): string {
 
 /**
  * Finds the module of a plugin. Packages are looked up beside the agent, where `npm install -g` puts them, and only then beside the
- * configuration file: that search includes all folders above it, and any user can create /tmp/node_modules.
+ * configuration file: that search includes all directories above it, and any user can create /tmp/node_modules.
  *
  * @throws {PluginError} that says what to install
  */
-export function moduleUrl(use: string, folder: string): string {
+export function moduleUrl(use: string, dir: string): string {
   if (/^\.{0,2}\//.test(use)) {
     const [version = ''] = versionSuffix.exec(use) ?? [];
-    const file = resolve(folder, use.replace(versionSuffix, ''));
+    const file = resolve(dir, use.replace(versionSuffix, ''));
     if (existsSync(file)) return pathToFileURL(file).href + version;
     throw notInstalled(`there is no file ${file}`);
   }
   const name = use.split('/', use.startsWith('@') ? 2 : 1).join('/');
-  for (const from of [import.meta.url, pathToFileURL(join(folder, 'agent.yaml')).href]) {
+  for (const from of [import.meta.url, pathToFileURL(join(dir, 'agent.yaml')).href]) {
     let url: string | undefined;
     try {
       url = resolveModule(use, from);
@@ -192,7 +192,7 @@ export function moduleUrl(use: string, folder: string): string {
   // npm could install a package of a stranger.
   if (/\.[cm]?[jt]s$/.test(use))
     throw new PluginError(`there is no package '${use}' (for a file, write ./${use})`);
-  throw notInstalled(`'${use}' is not installed (run npm install ${name} in ${folder})`);
+  throw notInstalled(`'${use}' is not installed (run npm install ${name} in ${dir})`);
 }
 
 function notInstalled(message: string): PluginError {

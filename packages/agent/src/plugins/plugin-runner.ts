@@ -35,8 +35,8 @@ export interface PluginHost {
   operators?(): Operators | undefined;
   timeline?(entry: TimelineEntry): void;
   log(level: LogLevel, text: string): void;
-  /** The path of the folder for what this handler keeps. It may not exist yet. */
-  folder(handler: string): string;
+  /** The path of the directory for what this handler keeps. It may not exist yet. */
+  dir(handler: string): string;
 }
 
 /** The proxy of a plugin with threads returns its own `Dispatch` from `setup`, under this key. */
@@ -100,7 +100,7 @@ export class PluginRunner {
     const current = () => this.#plugin;
     let created: string | undefined;
     const ownDir = () => {
-      const dir = host.folder(name);
+      const dir = host.dir(name);
       // Only once, because it blocks the agent until the disk answers.
       if (dir !== created) createDir(dir, 0o700);
       created = dir;

@@ -28,7 +28,7 @@ import type {
 
 // Piscina loads this module into each thread of a plugin with `thread: true`, and calls the functions that it exports.
 
-const { folder, memoryLimitMb } = workerData as ThreadData;
+const { dir, memoryLimitMb } = workerData as ThreadData;
 const stopping = new AbortController();
 const calls = new Map<number, AbortController>();
 const queries = new Map<number, RunningQuery>();
@@ -221,8 +221,8 @@ const context: HandlerContext = {
   },
   signal: stopping.signal,
   get dir() {
-    createDir(folder, 0o700);
-    return folder;
+    createDir(dir, 0o700);
+    return dir;
   },
   count: (counter, by = 1) => void limited(() => agent.count(counter, by)).catch(() => undefined),
   gauge(name, value, labels) {

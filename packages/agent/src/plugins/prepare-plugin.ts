@@ -30,7 +30,7 @@ export async function preparePlugin(config: PluginConfig): Promise<PreparedPlugi
     shape,
     create(name, host, before) {
       const ended = (reason: string) => runner.threadEnded(reason);
-      const plugin = { ...loaded, shape, options: { config, folder: host.folder(name), ended } };
+      const plugin = { ...loaded, shape, options: { config, dir: host.dir(name), ended } };
       const runner = before?.reconfigure(plugin) ? before : new PluginRunner(plugin, name, host);
       return runner;
     },

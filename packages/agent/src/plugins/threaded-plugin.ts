@@ -43,7 +43,7 @@ const updateMs = 1_000;
 
 /** What a thread gets when it starts. */
 export interface ThreadData {
-  readonly folder: string;
+  readonly dir: string;
   readonly memoryLimitMb: number;
 }
 
@@ -118,7 +118,7 @@ export interface AgentFunctions
 /** The options of a plugin with threads, for its runner in the agent. */
 interface ThreadedOptions {
   readonly config: PluginConfig;
-  readonly folder: string;
+  readonly dir: string;
   /** Called when the threads end by themselves. */
   ended(reason: string): void;
 }
@@ -169,9 +169,9 @@ async function load(config: PluginConfig): Promise<ThreadedPlugin> {
   }
 }
 
-async function openPool(threads: number, folder: string): Promise<Piscina> {
+async function openPool(threads: number, dir: string): Promise<Piscina> {
   const { Piscina } = await import('piscina');
-  const workerData: ThreadData = { folder, memoryLimitMb };
+  const workerData: ThreadData = { dir, memoryLimitMb };
   const pool = new Piscina({
     // From source and in `dist` the file is beside this one, and in the bundle of the agent beside all others.
     filename: new URL('./plugin-thread.js', import.meta.url).href,
@@ -234,8 +234,8 @@ class PluginThreads {
 
   /** Runs the plugin's `setup` in each thread. */
   static async start(context: HandlerContext<ThreadedOptions>): Promise<PluginThreads> {
-    const { config, folder } = context.options;
-    const threads = new PluginThreads(context, await openPool(config.threads, folder));
+    const { config, dir } = context.options;
+    const threads = new PluginThreads(context, await openPool(config.threads, dir));
     const starts = Array.from({ length: config.threads }, () => threads.#start(config));
     const late = `its setup took longer than ${formatGoDuration(setupLimitMs)}`;
     try {

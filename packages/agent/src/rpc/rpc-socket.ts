@@ -3,7 +3,7 @@ import { rmSync } from 'node:fs';
 import { chmod, lstat, mkdir, mkdtemp, rename, rm, stat } from 'node:fs/promises';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { dirname, join, resolve } from 'node:path';
-import { isPrivateFolder, privateFolders, privateSocketName } from '@tserf/client/protocol';
+import { isPrivateDir, privateDirs, privateSocketName } from '@tserf/client/protocol';
 import { errorCode, errorText, systemErrorText } from '@tserf/core/internal';
 
 /** The limit of macOS; Linux has four more. Node.js cuts off a longer path without an error. */
@@ -44,12 +44,12 @@ export class RpcSocket {
     { host, port }: { readonly host: string; readonly port: number },
     accept: Accept,
   ): Promise<RpcSocket> {
-    for (const folder of privateFolders()) {
-      await mkdir(folder, 0o700).catch(() => undefined);
-      if (isPrivateFolder(folder))
-        return RpcSocket.open(join(folder, privateSocketName(host, port)), accept, 0o600);
+    for (const dir of privateDirs()) {
+      await mkdir(dir, 0o700).catch(() => undefined);
+      if (isPrivateDir(dir))
+        return RpcSocket.open(join(dir, privateSocketName(host, port)), accept, 0o600);
     }
-    throw new Error(`no directory is private to this user: ${privateFolders().join(', ')}`);
+    throw new Error(`no directory is private to this user: ${privateDirs().join(', ')}`);
   }
 
   /** Resolves when all clients are gone. Safe to call twice. */
@@ -64,10 +64,10 @@ export class RpcSocket {
     await once(this.server.close(), 'close');
   }
 
-  /** A new socket has the mode that the umask allows, so it stays in a closed folder until it has its own. */
+  /** A new socket has the mode that the umask allows, so it stays in a closed directory until it has its own. */
   async #listen(mode: number): Promise<void> {
-    const folder = await mkdtemp(`${dirname(this.path)}/.s`);
-    const hidden = join(folder, 's');
+    const dir = await mkdtemp(`${dirname(this.path)}/.s`);
+    const hidden = join(dir, 's');
     try {
       if ([hidden, this.path].some((path) => Buffer.byteLength(path) > pathLimitBytes))
         throw new Error(`the path is too long for a socket (about ${pathLimitBytes} bytes fit)`);
@@ -75,7 +75,7 @@ export class RpcSocket {
       await chmod(hidden, mode);
       await rename(hidden, this.path);
     } finally {
-      await rm(folder, { recursive: true, force: true });
+      await rm(dir, { recursive: true, force: true });
     }
   }
 }

@@ -2,16 +2,16 @@ import { existsSync, lstatSync, mkdirSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 
 /**
- * Creates a folder with all folders above it, unless it exists.
+ * Creates a directory with all directories above it, unless it exists.
  *
- * @throws {Error} also when another user has created a part of the path in a public folder, such as /tmp
+ * @throws {Error} also when another user has created a part of the path in a public directory, such as /tmp
  */
 export function createDir(path: string, mode?: number): void {
   try {
     mkdirSync(path, { recursive: true, mode });
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
-    // With `recursive`, Node.js reports a read-only file system as a missing folder. Creating only the first folder gives the real reason.
+    // With `recursive`, Node.js reports a read-only file system as a missing directory. Creating only the first directory gives the real reason.
     let first = path;
     while (!existsSync(dirname(first))) first = dirname(first);
     mkdirSync(first, { mode });

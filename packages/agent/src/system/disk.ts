@@ -23,7 +23,7 @@ let lastTurn: Promise<unknown> = Promise.resolve();
 const slowReads = new Map<string, Promise<true>>();
 
 /**
- * Runs a short, asynchronous `read` of a file or folder that may be on a dead network disk. Without `read`, it only waits for an answer of
+ * Runs a short, asynchronous `read` of a file or directory that may be on a dead network disk. Without `read`, it only waits for an answer of
  * the disk: call it before you write there. `path` need not exist. `read` must not call this function.
  *
  * Reads begin one after another. While one of them hangs, another process tries the disk of each further one first. So dead disks occupy
@@ -64,16 +64,16 @@ async function awaitSlowRead(path: string): Promise<void> {
 }
 
 /**
- * Deletes a folder with all that it contains, if it exists. Another process does it: the `rm` of Node.js uses all threads at once.
+ * Deletes a directory with all that it contains, if it exists. Another process does it: the `rm` of Node.js uses all threads at once.
  *
- * @throws {Error} `the disk of PATH does not answer`; the folder is then deleted when the disk is back. Or why it cannot be deleted
+ * @throws {Error} `the disk of PATH does not answer`; the directory is then deleted when the disk is back. Or why it cannot be deleted
  */
 export async function removeDir(path: string): Promise<void> {
   const removal = new Promise<boolean>((resolve) =>
     detach(execFile('rm', ['-rf', '--', path], (error) => resolve(error === null))),
   );
   while ((await within(slowMs, removal, undefined)) === undefined) await refuseDead(path);
-  // Windows has no `rm`. Node.js also has the better errors, and tries again if somebody still writes into the folder.
+  // Windows has no `rm`. Node.js also has the better errors, and tries again if somebody still writes into the directory.
   if (!(await removal)) await rm(path, { recursive: true, force: true, maxRetries: 5 });
 }
 

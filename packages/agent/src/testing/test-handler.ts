@@ -53,7 +53,7 @@ export interface TestHandlerOptions<Input> {
   readonly members?: readonly SerfMember[];
   /** Answers the queries that the handler sends: by member, as the cluster would. */
   readonly answer?: (name: string, payload: Payload) => Readonly<Record<string, Payload>>;
-  /** The handler's folder. Default: a new folder, which `stop` removes. */
+  /** The handler's directory. Default: a new directory, which `stop` removes. */
   readonly dir?: string;
 }
 
@@ -93,7 +93,7 @@ export class TestHandler {
   /** What the handler has set tags to. Other values are the operator's. */
   readonly #tags = new Map<string, string | undefined>();
   /** Created on first use. */
-  #ownFolder: string | undefined;
+  #ownDir: string | undefined;
   #ltime = 0;
   /** Without this, a plugin that ends the process would end the test with success. */
   readonly #allowExit = forbidExit();
@@ -150,10 +150,10 @@ export class TestHandler {
         // The other lines are the agent's.
         if (text.startsWith(prefix)) this.log.push(`${level} ${text.slice(prefix.length)}`);
       },
-      folder: () => {
+      dir: () => {
         if (dir !== undefined) return dir;
-        this.#ownFolder ??= mkdtempSync(join(tmpdir(), 'handler-'));
-        return this.#ownFolder;
+        this.#ownDir ??= mkdtempSync(join(tmpdir(), 'handler-'));
+        return this.#ownDir;
       },
     });
   }
@@ -240,7 +240,7 @@ export class TestHandler {
   async stop(): Promise<void> {
     await this.#runner.stop(Number.POSITIVE_INFINITY);
     this.#allowExit();
-    if (this.#ownFolder !== undefined) rmSync(this.#ownFolder, { recursive: true, force: true });
+    if (this.#ownDir !== undefined) rmSync(this.#ownDir, { recursive: true, force: true });
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -283,13 +283,13 @@ describe('a token', () => {
 });
 
 test("scripts get the rights of their entry while they run; those in Serf's form keep all", async () => {
-  const { agent, folder } = guarded;
+  const { agent, dir } = guarded;
   const names = ['serf', 'plain', 'tagging'];
-  for (const name of names) writeFileSync(join(folder, name), '');
+  for (const name of names) writeFileSync(join(dir, name), '');
   const script = (name: string) =>
-    `cd ${folder}; printf %s $SERF_RPC_AUTH > ${name}; while [ -e serf -a ! -e end ]; do sleep 0.05; done`;
+    `cd ${dir}; printf %s $SERF_RPC_AUTH > ${name}; while [ -e serf -a ! -e end ]; do sleep 0.05; done`;
   const rights = () =>
-    names.map((name) => agent.access.rightsOf(readFileSync(join(folder, name), 'utf8'))?.list);
+    names.map((name) => agent.access.rightsOf(readFileSync(join(dir, name), 'utf8'))?.list);
   await agent.reload({
     ...agent.config,
     eventHandlers: [`user:run=${script('serf')}`],
@@ -303,6 +303,6 @@ test("scripts get the rights of their entry while they run; those in Serf's form
   await agent.event('run', undefined, false);
 
   await expect.poll(rights, { timeout: 30_000 }).toEqual([['all'], ['read'], ['tags']]);
-  writeFileSync(join(folder, 'end'), '');
+  writeFileSync(join(dir, 'end'), '');
   await expect.poll(rights, { timeout: 30_000 }).toEqual([['all'], undefined, undefined]);
 });

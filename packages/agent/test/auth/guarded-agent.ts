@@ -13,22 +13,22 @@ export type GuardedAgent = Awaited<ReturnType<typeof startGuarded>>;
 
 /** An agent with a privileged plugin. With `rpc_socket`, clients of the same user stay on TCP, as those of other users do. */
 export async function startGuarded() {
-  const folder = mkdtempSync(join(tmpdir(), 'tserf-access-'));
-  writeFileSync(join(folder, 'power.mjs'), plugin);
-  const socket = join(folder, 'rpc.sock');
+  const dir = mkdtempSync(join(tmpdir(), 'tserf-access-'));
+  writeFileSync(join(dir, 'power.mjs'), plugin);
+  const socket = join(dir, 'rpc.sock');
   const agent = await startAgent({
     node: 'a',
     bind: { host: '127.0.0.1', port: 0 },
     rpcAddr: '127.0.0.1:0',
     rpcSocket: socket,
-    handlers: [handlerConfig({ use: './power.mjs' }, folder)],
+    handlers: [handlerConfig({ use: './power.mjs' }, dir)],
   });
   const first = agent.config;
   const connect = (authKey = '') =>
     Client.connect({ address: `127.0.0.1:${agent.rpcAddress.port}`, authKey });
   return {
     agent,
-    folder,
+    dir,
     socket,
     connect,
     reset: () => agent.reload(first),
@@ -40,7 +40,7 @@ export async function startGuarded() {
     },
     async stop() {
       await agent.shutdown();
-      rmSync(folder, { recursive: true });
+      rmSync(dir, { recursive: true });
     },
   };
 }

@@ -167,11 +167,11 @@ describe('single', () => {
 });
 
 describe('once', () => {
-  let folder: string;
+  let dir: string;
   beforeAll(() => {
-    folder = mkdtempSync(join(tmpdir(), 'tserf-once-'));
+    dir = mkdtempSync(join(tmpdir(), 'tserf-once-'));
   });
-  afterAll(() => rmSync(folder, { recursive: true }));
+  afterAll(() => rmSync(dir, { recursive: true }));
 
   /** A handler as it is after each start of the agent. */
   function start(name: string, run: RunHandler) {
@@ -181,7 +181,7 @@ describe('once', () => {
     const options = { name, kind: 'script', concurrency: 2, queueLimit: 1, retry };
     const host = { log, ending: ending.signal };
     const queue = new HandlerQueue({ ...options, timeoutMs: undefined }, run, host);
-    const journal = new EventJournal(join(folder, name), log);
+    const journal = new EventJournal(join(dir, name), log);
     const runs: Promise<boolean>[] = [];
     const next = (event: ClusterEvent) => {
       const run = queue.add(event);
@@ -247,7 +247,7 @@ describe('once', () => {
 describe('in a cluster', () => {
   test('one agent handles a deploy by CI, and the next one after its failure', async () => {
     await using cluster = new HandlerCluster();
-    const script = `echo $SERF_SELF_NAME $SERF_EVENT >>${cluster.folder}/written`;
+    const script = `echo $SERF_SELF_NAME $SERF_EVENT >>${cluster.dir}/written`;
     const on = ['user:deploy', 'member-failed'];
     const entry = { name: 'deploy', script, on, from: { role: 'ci' }, once: true, single: true };
     const agents = new Map();
@@ -272,7 +272,7 @@ describe('in a cluster', () => {
 
   test('an event that is replayed after a restart is not handled again with `once`', async () => {
     await using cluster = new HandlerCluster();
-    const write = `echo $SERF_USER_EVENT >>${cluster.folder}/written; echo done`;
+    const write = `echo $SERF_USER_EVENT >>${cluster.dir}/written; echo done`;
     const handlers = [{ name: 'deploy', script: write, on: 'user', once: true }];
     const sender = await cluster.start('sender');
     await cluster.start('worker', handlers);

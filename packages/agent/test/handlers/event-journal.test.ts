@@ -11,15 +11,15 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { EventJournal } from '../../src/handlers/event-journal.js';
 
-let folder: string;
+let dir: string;
 let log: string[];
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tserf-journal-'));
+  dir = mkdtempSync(join(tmpdir(), 'tserf-journal-'));
   log = [];
 });
-afterEach(() => rmSync(folder, { recursive: true }));
+afterEach(() => rmSync(dir, { recursive: true }));
 
-const open = (path = folder, fileLimit?: number) =>
+const open = (path = dir, fileLimit?: number) =>
   new EventJournal(path, (level, text) => log.push(`[${level}] ${text}`), fileLimit);
 
 /** Keys have 22 characters. */
@@ -34,7 +34,7 @@ function handle(journal: EventJournal, ...names: readonly string[]): boolean[] {
 }
 
 test('remembers handled events over a restart', () => {
-  const path = join(folder, 'new', 'folder');
+  const path = join(dir, 'new', 'directory');
 
   expect(handle(open(path), 'a', 'b', 'a')).toEqual([true, true, false]);
   expect(handle(open(path), 'a', 'b', 'c')).toEqual([false, false, true]);
@@ -53,7 +53,7 @@ test('an event in progress is not begun again, and one that was not handled is',
 
 test('a crash in the middle of a line loses this line only', () => {
   handle(open(), 'a', 'b');
-  const file = join(folder, '.handled');
+  const file = join(dir, '.handled');
   writeFileSync(file, readFileSync(file).subarray(0, -5));
 
   expect(handle(open(), 'a', 'b', 'c')).toEqual([false, true, true]);
@@ -62,29 +62,29 @@ test('a crash in the middle of a line loses this line only', () => {
 
 test('forgets the oldest events, in memory and on disk', () => {
   const ids = Array.from({ length: 100 }, (_, index) => `event ${index}`);
-  const journal = open(folder, 10);
+  const journal = open(dir, 10);
   handle(journal, ...ids);
 
-  for (const each of [journal, open(folder, 10)]) {
+  for (const each of [journal, open(dir, 10)]) {
     const known = ids.filter((id) => !each.begin(keyOf(id)));
     expect(known.length).toBeGreaterThanOrEqual(10);
     expect(known.length).toBeLessThan(20);
     expect(known).toEqual(ids.slice(-known.length));
   }
-  const bytes = readdirSync(folder).map((name) => readFileSync(join(folder, name)).length);
+  const bytes = readdirSync(dir).map((name) => readFileSync(join(dir, name)).length);
   expect(Math.max(...bytes)).toBeLessThan(300);
 });
 
 test('foreign content in the file does no harm', () => {
-  appendFileSync(join(folder, '.handled'), Buffer.from('\0\xff\n\n'.repeat(1_000), 'latin1'));
+  appendFileSync(join(dir, '.handled'), Buffer.from('\0\xff\n\n'.repeat(1_000), 'latin1'));
 
   expect(handle(open(), 'a')).toEqual([true]);
   expect(handle(open(), 'a')).toEqual([false]);
 });
 
 test('works in memory when the disk fails, and says so once', () => {
-  writeFileSync(join(folder, 'file'), '');
-  const journal = open(join(folder, 'file', 'x'));
+  writeFileSync(join(dir, 'file'), '');
+  const journal = open(join(dir, 'file', 'x'));
 
   expect(handle(journal, 'a', 'b', 'a')).toEqual([true, true, false]);
   expect(log).toContainEqual(

@@ -9,9 +9,9 @@ import type { Agent } from '../../src/main/services.js';
 import { startAgent } from '../../src/main/start-agent.js';
 import { eventually } from '../running.js';
 
-/** Agents with handlers in one cluster, and a folder for what their scripts write. */
+/** Agents with handlers in one cluster, and a directory for what their scripts write. */
 export class HandlerCluster implements AsyncDisposable {
-  readonly folder = mkdtempSync(join(tmpdir(), 'tserf-cluster-'));
+  readonly dir = mkdtempSync(join(tmpdir(), 'tserf-cluster-'));
   readonly log: string[] = [];
   readonly #agents = new Map<string, Agent>();
 
@@ -28,8 +28,8 @@ export class HandlerCluster implements AsyncDisposable {
         bind: { host: '127.0.0.1', port: 0 },
         rpcAddr: '127.0.0.1:0',
         profile: 'local',
-        dataDir: join(this.folder, 'data'),
-        handlers: handlers.map((entry) => handlerConfig(handlerSchema.parse(entry), this.folder)),
+        dataDir: join(this.dir, 'data'),
+        handlers: handlers.map((entry) => handlerConfig(handlerSchema.parse(entry), this.dir)),
       },
       { onLog: ({ level, text }) => this.log.push(`${node} [${level}] ${text}`) },
     );
@@ -64,7 +64,7 @@ export class HandlerCluster implements AsyncDisposable {
   /** The lines of a file that scripts write to. */
   lines(file = 'written'): string[] {
     try {
-      return readFileSync(join(this.folder, file), 'utf8').split('\n').slice(0, -1);
+      return readFileSync(join(this.dir, file), 'utf8').split('\n').slice(0, -1);
     } catch {
       return [];
     }
@@ -86,6 +86,6 @@ export class HandlerCluster implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all([...this.#agents.values()].map((agent) => agent.shutdown()));
-    rmSync(this.folder, { recursive: true });
+    rmSync(this.dir, { recursive: true });
   }
 }

@@ -5,9 +5,9 @@ import { HandlerCluster } from './handler-cluster.js';
 
 test('a plugin asks itself on another member, and no log or other handler sees the query', async () => {
   await using cluster = new HandlerCluster();
-  const { folder, log } = cluster;
+  const { dir, log } = cluster;
   writeFileSync(
-    join(folder, 'probe.mjs'),
+    join(dir, 'probe.mjs'),
     `export default {
       name: 'probe',
       on: ['query:_serf_tserf_probe'],
@@ -22,7 +22,7 @@ test('a plugin asks itself on another member, and no log or other handler sees t
   const use = './probe.mjs';
   const asker = await cluster.start('a', [{ use }]);
   // Another member cannot answer for this one.
-  const script = `echo $SERF_EVENT >>${folder}/written`;
+  const script = `echo $SERF_EVENT >>${dir}/written`;
   await cluster.start('b', [
     { use, single: true },
     { script, on: 'query' },

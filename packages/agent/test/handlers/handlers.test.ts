@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { incomingQuery, userEvent } from '../events.js';
 import { member } from '../rpc/fake-host.js';
 import { eventually, isRunning } from '../running.js';
-import { config, folder, type Started, start, until } from './started-handlers.js';
+import { config, dir, type Started, start, until } from './started-handlers.js';
 
 describe('a script', () => {
   test('gets the event, and the log shows its output', async () => {
@@ -165,7 +165,7 @@ describe('scripts in Serf’s form', () => {
   });
 
   test('never run twice at once, also over a reload', async () => {
-    const go = join(folder, 'go-on');
+    const go = join(dir, 'go-on');
     const handler = (one: Started) => `user=${one.say('start')}; ${until(go)}; ${one.say('end')}`;
     const one = await start((self) => ({ eventHandlers: [handler(self)] }));
     one.handlers.take(userEvent('u1'));
@@ -220,7 +220,7 @@ describe('an entry of `handlers:`', () => {
   });
 
   test('ends a script and all its children at the timeout', async () => {
-    const file = join(folder, 'grandchild');
+    const file = join(dir, 'grandchild');
     const script = `sleep 60 & echo $! >${file}; wait`;
     const one = await start(() => ({
       handlers: [{ name: 'n', script, on: 'user', timeout: '1s' }],
@@ -263,7 +263,7 @@ describe('an entry of `handlers:`', () => {
   });
 
   test('keeps its queue over a reload that does not change it, and loses it when removed', async () => {
-    const go = join(folder, 'go');
+    const go = join(dir, 'go');
     const one = await start(() => ({ handlers: [{ name: 'n', script: until(go), on: 'user' }] }));
     for (const name of ['1', '2', '3']) one.handlers.take(userEvent(name));
 
@@ -279,7 +279,7 @@ describe('an entry of `handlers:`', () => {
   });
 
   test('keeps its waiting events and counters when its settings change', async () => {
-    const go = join(folder, 'go-changed');
+    const go = join(dir, 'go-changed');
     const entry = { name: 'n', script: until(go), on: 'user' };
     const one = await start(() => ({ handlers: [{ ...entry, script: 'true' }] }));
     one.handlers.take(userEvent('0'));
@@ -308,8 +308,8 @@ describe('an entry of `handlers:`', () => {
 });
 
 test('when the agent ends, scripts in Serf’s form go on, and all others are ended', async () => {
-  const serfForm = join(folder, 'serfForm');
-  const entry = join(folder, 'entry');
+  const serfForm = join(dir, 'serfForm');
+  const entry = join(dir, 'entry');
   const one = await start((self) => ({
     eventHandlers: [`user=sleep 60 & echo $! >${serfForm}; wait`, `user=${self.say('later')}`],
     handlers: [{ script: `sleep 60 & echo $! >${entry}; wait`, on: 'user', retry: {} }],

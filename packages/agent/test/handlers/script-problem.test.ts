@@ -4,20 +4,20 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { scriptProblem } from '../../src/handlers/script-problem.js';
 
-let folder: string;
+let dir: string;
 beforeAll(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tserf-scripts-'));
+  dir = mkdtempSync(join(tmpdir(), 'tserf-scripts-'));
 });
-afterAll(() => rmSync(folder, { recursive: true }));
+afterAll(() => rmSync(dir, { recursive: true }));
 
 function write(name: string, text: string, mode = 0o755): string {
-  const file = join(folder, name);
+  const file = join(dir, name);
   writeFileSync(file, text);
   chmodSync(file, mode);
   return file;
 }
 
-test('a missing file is reported, with the current folder for a relative path', async () => {
+test('a missing file is reported, with the current directory for a relative path', async () => {
   expect(await scriptProblem('./gone.sh --now')).toBe(
     `./gone.sh: no such file or directory (the agent runs in ${process.cwd()})`,
   );

@@ -11,11 +11,11 @@ import { incomingQuery } from '../events.js';
 import { member } from '../rpc/fake-host.js';
 import { eventually } from '../running.js';
 
-export let folder: string;
+export let dir: string;
 beforeAll(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tserf-handlers-'));
+  dir = mkdtempSync(join(tmpdir(), 'tserf-handlers-'));
 });
-afterAll(() => rmSync(folder, { recursive: true }));
+afterAll(() => rmSync(dir, { recursive: true }));
 
 const started: Started[] = [];
 afterEach(async () => {
@@ -35,7 +35,7 @@ export class Started {
   tags: Tags = { role: 'web' };
   /** Answers to queries. */
   readonly answers: string[] = [];
-  readonly #file = join(folder, `written-${Math.random()}`);
+  readonly #file = join(dir, `written-${Math.random()}`);
 
   constructor() {
     this.handlers = new Handlers({
@@ -46,7 +46,7 @@ export class Started {
       self: () => member('nodeA'),
       members: () => [],
       event: async () => {},
-      folder: () => '',
+      dir: () => '',
       setTag: async () => {},
       query: () => Promise.reject(new Error('no cluster here')),
     });

@@ -15,10 +15,10 @@ export const tokens: TokenSettings[] = [
   { name: 'ci', sha256: hash('sha256', 'ci'), permissions: ['read', 'monitor', 'event:deploy'] },
 ];
 
-export function temporaryFolder(): string {
-  const folder = mkdtempSync(join(tmpdir(), 'tserf-http-'));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  return folder;
+export function temporaryDir(): string {
+  const dir = mkdtempSync(join(tmpdir(), 'tserf-http-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  return dir;
 }
 
 const testApp: HttpApp = {
@@ -44,7 +44,7 @@ export async function serve(
     {
       node: 'web-1',
       profile: 'local',
-      dataDir: temporaryFolder(),
+      dataDir: temporaryDir(),
       bind: { host: '127.0.0.1', port: 0 },
       rpcAddr: '127.0.0.1:0',
       httpAddr: '127.0.0.1:0',

@@ -10,7 +10,7 @@ import { eventually } from '../running.js';
 
 /** The handlers of node `web-1`, in a cluster that exists only in the test. */
 export class FakeCluster {
-  readonly folder = mkdtempSync(join(tmpdir(), 'tserf-plugins-'));
+  readonly dir = mkdtempSync(join(tmpdir(), 'tserf-plugins-'));
   readonly log: string[] = [];
   /** The events and tags that plugins have sent. */
   readonly sent: unknown[][] = [];
@@ -28,14 +28,14 @@ export class FakeCluster {
       query.done(true);
       return query;
     },
-    folder: (handler) => join(this.folder, 'data', handler),
+    dir: (handler) => join(this.dir, 'data', handler),
     log: (level, text) => void this.log.push(`${level} ${text}`),
   };
   readonly handlers = new Handlers(this.host);
 
   /** Writes a plugin module with these members, and configures an entry that uses it. */
   configure(file: string, members: string, entry: object = {}): Promise<void> {
-    writeFileSync(join(this.folder, file), `export default { name: 'probe', ${members} };`);
+    writeFileSync(join(this.dir, file), `export default { name: 'probe', ${members} };`);
     return this.use(file, entry);
   }
 
@@ -43,7 +43,7 @@ export class FakeCluster {
     return this.handlers.configure({
       eventHandlers: [],
       eventHandlerTimeoutMs: undefined,
-      handlers: [handlerConfig({ use: `./${file}`, ...entry }, this.folder)],
+      handlers: [handlerConfig({ use: `./${file}`, ...entry }, this.dir)],
     });
   }
 
@@ -56,7 +56,7 @@ export class FakeCluster {
 
   async end(): Promise<void> {
     await this.handlers.stop();
-    rmSync(this.folder, { recursive: true });
+    rmSync(this.dir, { recursive: true });
   }
 
   #self(): SerfMember {

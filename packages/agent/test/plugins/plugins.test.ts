@@ -8,14 +8,14 @@ import { eventually } from '../running.js';
 import { FakeCluster } from './fake-cluster.js';
 
 let cluster: FakeCluster;
-let folder: string;
+let dir: string;
 let log: string[];
 let handlers: Handlers;
 let host: FakeCluster['host'];
 
 beforeEach(() => {
   cluster = new FakeCluster();
-  ({ folder, log, handlers, host } = cluster);
+  ({ dir, log, handlers, host } = cluster);
 });
 afterEach(() => cluster.end());
 
@@ -55,7 +55,7 @@ describe('a plugin', () => {
        }`,
     );
     const entries = ['one', 'two'].map((name) =>
-      handlerConfig({ use: './counter.mjs', name }, folder),
+      handlerConfig({ use: './counter.mjs', name }, dir),
     );
     const settings = { eventHandlers: [], eventHandlerTimeoutMs: undefined };
     await handlers.configure({ ...settings, handlers: entries });
@@ -257,7 +257,7 @@ describe('a plugin', () => {
         };
       }`;
     await configure('first.mjs', source);
-    const entry = handlerConfig({ use: './first.mjs' }, folder);
+    const entry = handlerConfig({ use: './first.mjs' }, dir);
     const settings = { eventHandlers: [], eventHandlerTimeoutMs: undefined };
     await handlers.configure({ ...settings, handlers: [entry, entry] });
     await logged('INFO agent: probe: starts');
@@ -284,7 +284,7 @@ describe('a plugin', () => {
         return {
           reconfigure({ log, options }, before) {
             log.info(before + ' becomes ' + options);
-            if (options === 'bad') throw new Error('no such folder');
+            if (options === 'bad') throw new Error('no such directory');
           },
         };
       },
@@ -308,7 +308,7 @@ describe('a plugin', () => {
       'INFO agent: probe: two becomes bad',
     ]);
     await eventually(
-      () => handlers.states()[0]?.problem === 'cannot apply the new options: no such folder',
+      () => handlers.states()[0]?.problem === 'cannot apply the new options: no such directory',
       () => JSON.stringify(handlers.states()),
     );
   });

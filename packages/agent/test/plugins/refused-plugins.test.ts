@@ -7,12 +7,12 @@ import { moduleUrl } from '../../src/plugins/load-plugin.js';
 import { FakeCluster } from './fake-cluster.js';
 
 let cluster: FakeCluster;
-let folder: string;
+let dir: string;
 let handlers: Handlers;
 
 beforeEach(() => {
   cluster = new FakeCluster();
-  ({ folder, handlers } = cluster);
+  ({ dir, handlers } = cluster);
 });
 afterEach(() => cluster.end());
 
@@ -63,7 +63,7 @@ describe('a plugin that cannot be used is refused, and the old configuration sta
     ['export default { name: "x", onUser() {} };', /^the plugin 'x' has no options$/],
   ])('%s', async (source, message) => {
     await configure('probe.mjs', 'onUser() {}');
-    writeFileSync(join(folder, 'bad.mjs'), source);
+    writeFileSync(join(dir, 'bad.mjs'), source);
 
     await expect(use('bad.mjs', { with: { port: 1 } })).rejects.toThrow(message);
 
@@ -80,18 +80,18 @@ describe('a plugin that cannot be used is refused, and the old configuration sta
     const configured = handlers.configure({
       eventHandlers: [],
       eventHandlerTimeoutMs: undefined,
-      handlers: [handlerConfig({ use: name }, folder)],
+      handlers: [handlerConfig({ use: name }, dir)],
     });
 
     await expect(configured).rejects.toThrow(message);
   });
 });
 
-test('a package in a folder above the configuration does not replace an installed one', () => {
-  const planted = join(folder, 'node_modules', '@tserf', 'handlers');
+test('a package in a directory above the configuration does not replace an installed one', () => {
+  const planted = join(dir, 'node_modules', '@tserf', 'handlers');
   mkdirSync(planted, { recursive: true });
   writeFileSync(join(planted, 'package.json'), '{ "exports": { "./uptime": "./index.js" } }');
   writeFileSync(join(planted, 'index.js'), '');
 
-  expect(moduleUrl('@tserf/handlers/uptime', join(folder, 'private'))).not.toContain(planted);
+  expect(moduleUrl('@tserf/handlers/uptime', join(dir, 'private'))).not.toContain(planted);
 });

@@ -9,11 +9,11 @@ import { startAgent } from '../../src/main/start-agent.js';
 
 vi.setConfig({ testTimeout: 60_000 });
 
-let folder: string;
+let dir: string;
 let agent: Agent;
 let client: Client;
 beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'tserf-requests-'));
+  dir = mkdtempSync(join(tmpdir(), 'tserf-requests-'));
   const module = `
     import { readFileSync, writeFileSync } from 'node:fs';
     export default {
@@ -25,14 +25,14 @@ beforeAll(async () => {
         return readFileSync(context.dir + '/stored');
       },
     };`;
-  writeFileSync(join(folder, 'store.mjs'), module);
+  writeFileSync(join(dir, 'store.mjs'), module);
   agent = await startAgent({
     node: 'web/1',
     bind: { host: '127.0.0.1', port: 0 },
     rpcAddr: '127.0.0.1:0',
-    dataDir: join(folder, 'data'),
+    dataDir: join(dir, 'data'),
     handlers: [{}, { name: 'b' }].map((entry) =>
-      handlerConfig({ use: './store.mjs', ...entry }, folder),
+      handlerConfig({ use: './store.mjs', ...entry }, dir),
     ),
   });
   client = await Client.connect({ address: `127.0.0.1:${agent.rpcAddress.port}` });
@@ -40,17 +40,17 @@ beforeAll(async () => {
 afterAll(async () => {
   await client.close();
   await agent.shutdown();
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
-test('a plugin answers requests of 16 MiB, and has a folder that survives restarts', async () => {
+test('a plugin answers requests of 16 MiB, and has a directory that survives restarts', async () => {
   const payload = new Uint8Array(16 * 1_024 * 1_024).fill(7);
 
   const answer = await client.request('store', payload);
   expect(Buffer.compare(answer.payload ?? Buffer.of(), payload)).toBe(0);
 
   const where = await client.request('store', 'where');
-  expect(where.text).toBe(join(folder, 'data', 'web%2F1', 'store'));
+  expect(where.text).toBe(join(dir, 'data', 'web%2F1', 'store'));
   expect((await client.request('b', 'where')).text).toMatch(/1.b$/);
 });
 

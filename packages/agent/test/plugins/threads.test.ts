@@ -20,14 +20,14 @@ afterEach(() => cluster.end());
 function configure(plugins: Readonly<Record<string, string>>, entry: object = {}): Promise<void> {
   for (const [name, functions] of Object.entries(plugins))
     writeFileSync(
-      join(cluster.folder, `${name}.mjs`),
+      join(cluster.dir, `${name}.mjs`),
       `export default { name: '${name}', ${functions} };`,
     );
   return cluster.handlers.configure({
     eventHandlers: [],
     eventHandlerTimeoutMs: undefined,
     handlers: Object.keys(plugins).map((name) =>
-      handlerConfig({ use: `./${name}.mjs`, thread: true, ...entry }, cluster.folder),
+      handlerConfig({ use: `./${name}.mjs`, thread: true, ...entry }, cluster.dir),
     ),
   });
 }

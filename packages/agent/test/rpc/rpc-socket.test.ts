@@ -2,7 +2,7 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Client } from '@tserf/client';
-import { isPrivateFolder } from '@tserf/client/protocol';
+import { isPrivateDir } from '@tserf/client/protocol';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { RpcListener } from '../../src/rpc/rpc-listener.js';
 import { RpcServer } from '../../src/rpc/rpc-server.js';
@@ -10,13 +10,13 @@ import { RpcSocket } from '../../src/rpc/rpc-socket.js';
 import { eventually } from '../running.js';
 import { FakeHost, startServer } from './fake-host.js';
 
-let folder: string;
+let dir: string;
 let path: string;
 beforeEach(() => {
-  folder = fs.mkdtempSync(join(tmpdir(), 'tserf-socket-'));
-  path = join(folder, 'rpc.sock');
+  dir = fs.mkdtempSync(join(tmpdir(), 'tserf-socket-'));
+  path = join(dir, 'rpc.sock');
 });
-afterEach(() => fs.rmSync(folder, { recursive: true }));
+afterEach(() => fs.rmSync(dir, { recursive: true }));
 
 const open = (at = path) => RpcSocket.open(at, (socket) => socket.destroy());
 
@@ -29,7 +29,7 @@ test('the socket is for user and group, needs no token, and is removed at the en
   await client.listKeys();
   expect(fs.statSync(path).mode & 0o777).toBe(0o660);
   await server.stop();
-  expect(fs.readdirSync(folder)).toEqual([]);
+  expect(fs.readdirSync(dir)).toEqual([]);
 });
 
 test('the socket of a crashed agent is replaced, but not that of a running one', async () => {
@@ -42,19 +42,19 @@ test('the socket of a crashed agent is replaced, but not that of a running one',
   await (await open()).close();
 });
 
-test('a file, a long path and a folder that others can write to are refused', async () => {
+test('a file, a long path and a directory that others can write to are refused', async () => {
   fs.writeFileSync(path, 'data');
   await expect(open()).rejects.toThrow('is not a socket');
   await expect(open(path + 'x'.repeat(100))).rejects.toThrow('too long');
-  fs.chmodSync(folder, 0o1777);
+  fs.chmodSync(dir, 0o1777);
   await expect(open(`${path}2`)).rejects.toThrow('other users can write to its directory');
 });
 
-test('a link, or a folder that is open to others, is not searched for sockets', () => {
-  fs.symlinkSync(folder, path);
-  expect([folder, path].map(isPrivateFolder)).toEqual([true, false]);
-  fs.chmodSync(folder, 0o770);
-  expect(isPrivateFolder(folder)).toBe(false);
+test('a link, or a directory that is open to others, is not searched for sockets', () => {
+  fs.symlinkSync(dir, path);
+  expect([dir, path].map(isPrivateDir)).toEqual([true, false]);
+  fs.chmodSync(dir, 0o770);
+  expect(isPrivateDir(dir)).toBe(false);
 });
 
 test("the agent's user keeps all rights when a reload restricts TCP", async () => {

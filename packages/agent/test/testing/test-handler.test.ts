@@ -90,7 +90,7 @@ test('invalid options are refused with their names', async () => {
   );
 });
 
-test('a handler answers requests, and its folder exists until it stops', async () => {
+test('a handler answers requests, and its directory exists until it stops', async () => {
   const keeper = defineHandler({
     name: 'keeper',
     onRequest(request, { dir }) {
@@ -100,12 +100,12 @@ test('a handler answers requests, and its folder exists until it stops', async (
   });
   const handler = await TestHandler.start(keeper);
 
-  const folder = String(await handler.request('where?'));
-  expect(existsSync(folder)).toBe(true);
+  const dir = String(await handler.request('where?'));
+  expect(existsSync(dir)).toBe(true);
   await expect(handler.request('refuse')).rejects.toThrow('no');
 
   await handler.stop();
-  expect(existsSync(folder)).toBe(false);
+  expect(existsSync(dir)).toBe(false);
 });
 
 test('what an agent refuses fails in a test, too', async () => {

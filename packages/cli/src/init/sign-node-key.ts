@@ -9,10 +9,10 @@ export async function signNodeKey(config: AgentConfig, user: User): Promise<stri
     ({ runs }) => typeof runs === 'object' && 'use' in runs && runs.use === pushPlugin,
   );
   if (entry === undefined) return undefined;
-  const { createDir, dataFolder } = await import('@tserf/agent');
+  const { createDir, dataDirOf } = await import('@tserf/agent');
   const secret = await import('@tserf/handlers/config-push/secret');
   const { node, trustDomain: cluster = '', dataDir = serviceState } = config;
-  const folder = dataFolder({ ...config, dataDir }, entry.name ?? 'config-push');
+  const folder = dataDirOf({ ...config, dataDir }, entry.name ?? 'config-push');
   try {
     const { publicKey: key } = await asUser(user, () => {
       createDir(folder, 0o700);

@@ -1,7 +1,7 @@
 import { existsSync, lstatSync, readlinkSync } from 'node:fs';
 import { isIP } from 'node:net';
 
-/** Where the systemd unit of tserf has its socket. Only root can create this folder, and it stays when the service stops. */
+/** Where the systemd unit of tserf has its socket. Only root can create this directory, and it stays when the service stops. */
 export const systemConfigDir = '/run/tserf';
 const serviceSocket = `${systemConfigDir}/rpc.sock`;
 
@@ -10,20 +10,20 @@ export const defaultAddress = '127.0.0.1:7373';
 export const isSocketPath = (address: string): boolean => /^\.{0,2}\//.test(address);
 
 /**
- * The folders for the sockets of agents that this user has started by hand. Unlike $XDG_RUNTIME_DIR, the first is the same in cron
+ * The directories for the sockets of agents that this user has started by hand. Unlike $XDG_RUNTIME_DIR, the first is the same in cron
  * jobs, and outlasts a login. Another user can take its name, so there is a second one. None on Windows.
  */
-export function privateFolders(): string[] {
+export function privateDirs(): string[] {
   const user = process.geteuid?.();
   if (user === undefined) return [];
   const home = process.env['HOME'];
   return [`/tmp/tserf-${user}`, ...(home ? [`${home}/.tserf-sockets`] : [])];
 }
 
-/** Whether no other user can have put something into this folder. A symbolic link does not count. */
-export function isPrivateFolder(folder: string): boolean {
+/** Whether no other user can have put something into this directory. A symbolic link does not count. */
+export function isPrivateDir(dir: string): boolean {
   try {
-    const found = lstatSync(folder);
+    const found = lstatSync(dir);
     return found.isDirectory() && found.uid === process.geteuid?.() && (found.mode & 0o077) === 0;
   } catch {
     return false;
@@ -54,10 +54,10 @@ export function socketsFor(address: string | undefined): string[] {
   const host = given === 'localhost' ? '127.0.0.1' : given.replace(/^\[|\]$/g, '');
   if (!isIP(host)) return [];
   const wildcards = host.startsWith('127.') ? ['0.0.0.0', '::'] : host === '::1' ? ['::'] : [];
-  const own = privateFolders()
-    .filter(isPrivateFolder)
-    .flatMap((folder) =>
-      [host, ...wildcards].map((each) => `${folder}/${privateSocketName(each, Number(port))}`),
+  const own = privateDirs()
+    .filter(isPrivateDir)
+    .flatMap((dir) =>
+      [host, ...wildcards].map((each) => `${dir}/${privateSocketName(each, Number(port))}`),
     );
   return [...own, ...(address === undefined ? [serviceSocket] : [])].filter(existsSync);
 }

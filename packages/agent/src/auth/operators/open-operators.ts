@@ -1,4 +1,6 @@
 import { join, resolve } from 'node:path';
+import type { Stats } from '@tserf/client';
+import type { QueryResponder, SerfMember } from '@tserf/core';
 import { errorText } from '@tserf/core/internal';
 import {
   auditQuery,
@@ -8,8 +10,8 @@ import {
   readTrustFiles,
   type SigningPolicy,
 } from '@tserf/signing';
-import type { Agent } from '../../node/agent.js';
 import { createDir } from '../../system/create-dir.js';
+import type { Log } from '../../system/log/log-record.js';
 import { AgentStartError } from '../../system/start-error.js';
 import { Syslog } from '../../system/syslog/syslog.js';
 import { AuditLog } from './audit-log.js';
@@ -17,20 +19,26 @@ import { auditResponder } from './audit-page.js';
 import { ReplayLog } from './replay-log.js';
 import type { OperatorConfig } from './settings.js';
 
+/** What verification needs from the agent. */
+interface OperatorsHost {
+  readonly config: OperatorConfig & { readonly node: string; readonly cluster: string };
+  readonly local: SerfMember;
+  readonly log: Log;
+  onQuery(name: string, responder: QueryResponder): void;
+  addService(service: { stop(): void | Promise<void>; stats(): Stats }): void;
+}
+
 /**
- * Lets an agent check signed commands. It keeps what it must remember in `folder`.
+ * Lets an agent check signed commands. It keeps what it must remember in `dir`.
  *
- * @throws {AgentStartError} when the folder cannot be used
+ * @throws {AgentStartError} when the directory cannot be used
  */
-export async function openOperators(
-  agent: Agent<OperatorConfig>,
-  folder: string,
-): Promise<Operators> {
+export async function openOperators(agent: OperatorsHost, dir: string): Promise<Operators> {
   const { log, config } = agent;
-  const used = await openReplayLog(folder);
+  const used = await openReplayLog(dir);
   // Containers often have no syslog daemon. The file has the same records.
   const syslog = await Syslog.open({ facility: 'AUTHPRIV', log }).catch(() => undefined);
-  const path = config.auditLog ?? join(folder, 'audit.jsonl');
+  const path = config.auditLog ?? join(dir, 'audit.jsonl');
   const audit = new AuditLog({ path, node: config.node, log, syslog });
   const policy = () => policyOf(agent.config);
   agent.addService({
@@ -48,17 +56,17 @@ export async function openOperators(
   return operators;
 }
 
-async function openReplayLog(folder: string): Promise<ReplayLog> {
+async function openReplayLog(dir: string): Promise<ReplayLog> {
   try {
-    createDir(folder, 0o700);
-    return await ReplayLog.open(join(folder, '.replay-log'));
+    createDir(dir, 0o700);
+    return await ReplayLog.open(join(dir, '.replay-log'));
   } catch (cause) {
     const message = `Cannot record signed commands in data_dir: ${errorText(cause)}`;
     throw new AgentStartError('SETUP_FAILED', message, { cause });
   }
 }
 
-function policyOf(config: OperatorConfig & { readonly cluster: string }): SigningPolicy {
+function policyOf(config: OperatorsHost['config']): SigningPolicy {
   const { operators = '', revokedKeys, trustDomain, cluster, signatures } = config;
   const files = { operators: resolve(operators), revokedKeys: revokedKeys && resolve(revokedKeys) };
   return { cluster: trustDomain || cluster || '', signatures, files };

@@ -9,7 +9,7 @@ const limitMs = 30_000;
 export interface FindOptions {
   readonly signal?: AbortSignal | undefined;
   /** Where packages and files of other providers are looked up. Default: the working directory. */
-  readonly folder?: string;
+  readonly dir?: string;
 }
 
 /**
@@ -24,7 +24,7 @@ export interface FindOptions {
  */
 export async function findAddresses(text: string, options: FindOptions = {}): Promise<string[]> {
   const address = parseProviderAddress(text);
-  const find = await loadProvider(address, options.folder ?? process.cwd());
+  const find = await loadProvider(address, options.dir ?? process.cwd());
   let found: unknown;
   try {
     const { signal } = options;

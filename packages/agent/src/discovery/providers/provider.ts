@@ -24,10 +24,10 @@ const shortNames = ['dns', ...packages.keys()];
  */
 export async function loadProvider(
   { provider, keys }: ProviderAddress,
-  folder: string,
+  dir: string,
 ): Promise<(signal: AbortSignal) => Promise<unknown>> {
   try {
-    const found = await importProvider(provider, folder);
+    const found = await importProvider(provider, dir);
     const { options } = found;
     const config =
       options === undefined ? keys : await checkOptions({ name: provider, options }, keys);
@@ -42,8 +42,8 @@ export async function loadProvider(
   }
 }
 
-async function importProvider(provider: string, folder: string): Promise<JoinProvider> {
-  const found = await defaultOf(provider, folder);
+async function importProvider(provider: string, dir: string): Promise<JoinProvider> {
+  const found = await defaultOf(provider, dir);
   if (typeof (found as Partial<JoinProvider> | undefined)?.resolve === 'function') {
     return found as JoinProvider;
   }
@@ -51,18 +51,18 @@ async function importProvider(provider: string, folder: string): Promise<JoinPro
   throw new ProviderError(`'${provider}' is not a provider (expected ${expected})`);
 }
 
-async function defaultOf(provider: string, folder: string): Promise<unknown> {
+async function defaultOf(provider: string, dir: string): Promise<unknown> {
   if (provider === 'dns') return (await import('./dns-provider.js')).dnsProvider;
   const tools = packages.get(provider);
   return tools === undefined
-    ? importDefault(provider, urlOf(provider, folder))
+    ? importDefault(provider, urlOf(provider, dir))
     : (await importTools(tools, `provider=${provider}`))['default'];
 }
 
 /** Finds a provider that is not part of tserf, as plugins are found. */
-function urlOf(provider: string, folder: string): string {
+function urlOf(provider: string, dir: string): string {
   try {
-    return moduleUrl(provider, folder);
+    return moduleUrl(provider, dir);
   } catch (cause) {
     // There may be a package of this name that has nothing to do with tserf, so it is not recommended.
     if (!(cause instanceof PluginError) || !/^\w+$/.test(provider)) throw cause;
@@ -76,7 +76,7 @@ function urlOf(provider: string, folder: string): string {
   }
 }
 
-/** The path of a provider's module; `undefined` for those of tserf, which have the same name in every folder. */
-export function modulePath(provider: string, folder: string): string | undefined {
-  return shortNames.includes(provider) ? undefined : fileURLToPath(urlOf(provider, folder));
+/** The path of a provider's module; `undefined` for those of tserf, which have the same name in every directory. */
+export function modulePath(provider: string, dir: string): string | undefined {
+  return shortNames.includes(provider) ? undefined : fileURLToPath(urlOf(provider, dir));
 }

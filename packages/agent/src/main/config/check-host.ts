@@ -71,7 +71,7 @@ export async function hostProblems(settings: Settings): Promise<ConfigError[]> {
     ...settingRows
       // A keyring may be read-only.
       .filter(([key, { type }]) => type === 'file' && key !== 'keyring_file')
-      .map(([key]) => [key, settings[key], () => checkFolder(String(settings[key]))] as const),
+      .map(([key]) => [key, settings[key], () => checkDir(String(settings[key]))] as const),
     ['enable_syslog', enable_syslog, checkSyslog],
   ];
   const found = checks.map(([key, isSet, check]) => (isSet ? problemsOf([key], check) : []));
@@ -122,10 +122,10 @@ async function checkListen({ host }: { readonly host: string }): Promise<void> {
 }
 
 /** The agent replaces such a file as a whole, or creates it. */
-async function checkFolder(path: string): Promise<void> {
-  const folder = dirname(path);
-  await access(folder, constants.W_OK).catch((cause: unknown) => {
-    throw new Error(`cannot write to ${folder}: ${systemErrorText(cause)}`, { cause });
+async function checkDir(path: string): Promise<void> {
+  const dir = dirname(path);
+  await access(dir, constants.W_OK).catch((cause: unknown) => {
+    throw new Error(`cannot write to ${dir}: ${systemErrorText(cause)}`, { cause });
   });
 }
 

@@ -37,7 +37,7 @@ function secretOptions(value: unknown, path: string): string[] {
   );
 }
 
-/** Others need the permission to read the file, and to enter each folder above it. */
+/** Others need the permission to read the file, and to enter each directory above it. */
 async function isPublic(file: string): Promise<boolean> {
   let path = await realpath(file);
   if (process.platform === 'win32' || !((await stat(path)).mode & 0o004)) return false;

@@ -42,21 +42,21 @@ export function configOf(
   };
 }
 
-/** The entries of `handlers:`. Plugins are looked up from the folder of the file that names them. */
+/** The entries of `handlers:`. Plugins are looked up from the directory of the file that names them. */
 export function handlersOf(layers: readonly SettingsLayer[]): HandlerConfig[] {
   return (mergeLayers(layers).handlers ?? []).map((handler, index) =>
-    handlerConfig(handler, folderOf(['handlers', String(index)], layers)),
+    handlerConfig(handler, dirOf(['handlers', String(index)], layers)),
   );
 }
 
-/** The folder of the file that contains a setting; for a flag that of the agent. */
-function folderOf(path: SettingPath, layers: readonly SettingsLayer[]): string {
+/** The directory of the file that contains a setting; for a flag that of the agent. */
+function dirOf(path: SettingPath, layers: readonly SettingsLayer[]): string {
   const origin = originOf(layers, path);
   return origin?.type === 'file' ? dirname(resolve(origin.file)) : process.cwd();
 }
 
 /**
- * Checks the providers among the addresses to join, and names them so that the agent finds them from any folder. `report` gets each
+ * Checks the providers among the addresses to join, and names them so that the agent finds them from any directory. `report` gets each
  * problem.
  */
 export async function joinLists(
@@ -71,7 +71,7 @@ export async function joinLists(
         const path: SettingPath = [key, String(index)];
         try {
           const address = parseProviderAddress(text);
-          const provider = await checkedProvider(address, folderOf(path, layers));
+          const provider = await checkedProvider(address, dirOf(path, layers));
           return provider === undefined ? text : formatProviderAddress({ ...address, provider });
         } catch (cause) {
           if (!(cause instanceof ProviderError)) throw cause;
@@ -92,10 +92,10 @@ export async function joinLists(
   };
 }
 
-/** The path of its module, unless the provider has the same name in every folder. */
-async function checkedProvider(address: ProviderAddress, folder: string) {
+/** The path of its module, unless the provider has the same name in every directory. */
+async function checkedProvider(address: ProviderAddress, dir: string) {
   // Loaded here, because few agents need it.
   const { loadProvider, modulePath } = await import('../../discovery/providers/provider.js');
-  await loadProvider(address, folder);
-  return modulePath(address.provider, folder);
+  await loadProvider(address, dir);
+  return modulePath(address.provider, dir);
 }

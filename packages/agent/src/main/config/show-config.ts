@@ -52,8 +52,8 @@ const hidden = '(hidden, see -show-secrets)';
 function shownHandler(handler: HandlerConfig, showsSecrets: boolean): SettingValue {
   const { runs } = handler;
   if (!isPlugin(runs)) return handlerEntry(handler);
-  // The output may be saved in another folder.
-  const use = runs.use.startsWith('.') ? resolve(runs.folder, runs.use) : runs.use;
+  // The output may be saved in another directory.
+  const use = runs.use.startsWith('.') ? resolve(runs.dir, runs.use) : runs.use;
   // Options may be passwords, or addresses that contain one.
   const options = showsSecrets || runs.with === undefined ? runs.with : hidden;
   return handlerEntry({ ...handler, runs: { ...runs, use, with: options } });

@@ -235,16 +235,16 @@ function hasZeroByte(environment: ProcessOptions['environment']): boolean {
 /**
  * Runs a command in the system's shell, without positional arguments.
  *
- * @param folder where it runs; by default in that of the agent. The shell goes there, because Node.js would wait for ever for a folder on a
+ * @param directory where it runs; by default in that of the agent. The shell goes there, because Node.js would wait for ever for a directory on a
  *   disk that hangs
  */
-export function shellProgram(script: string, folder?: string): Program {
+export function shellProgram(script: string, dir?: string): Program {
   if (process.platform === 'win32') {
-    const inFolder = folder === undefined ? script : `cd /D "${folder}" && ${script}`;
-    return { file: 'cmd', args: ['/C', inFolder] };
+    const inDir = dir === undefined ? script : `cd /D "${dir}" && ${script}`;
+    return { file: 'cmd', args: ['/C', inDir] };
   }
-  if (folder === undefined) return { file: shell, args: ['-c', script] };
-  return { file: shell, args: ['-c', `cd -- "$0" && exec ${shell} -c "$1"`, folder, script] };
+  if (dir === undefined) return { file: shell, args: ['-c', script] };
+  return { file: shell, args: ['-c', `cd -- "$0" && exec ${shell} -c "$1"`, dir, script] };
 }
 
 /**

@@ -4,13 +4,13 @@ import { auditSubject, newTickets, Operators, type OperatorsHost } from '@tserf/
 import { expect, test } from 'vitest';
 import { TestKey } from '../../../../signing/test/keys.js';
 import { auditResponder } from '../../../src/auth/operators/audit-page.js';
-import { temporaryFolder } from '../../http/served-agent.js';
+import { temporaryDir } from '../../http/served-agent.js';
 
 test('the audit log is sent only for a fresh order, with the ticket for this node', async () => {
-  const folder = temporaryFolder();
-  const ada = TestKey.make(folder, 'ada');
-  const path = join(folder, 'audit');
-  const files = { operators: join(folder, 'operators') };
+  const dir = temporaryDir();
+  const ada = TestKey.make(dir, 'ada');
+  const path = join(dir, 'audit');
+  const files = { operators: join(dir, 'operators') };
   writeFileSync(path, 'log');
   writeFileSync(files.operators, `ada namespaces="audit@tserf" ${ada.line}`);
   const policy = () => ({ cluster: 'test', signatures: 'log', files });

@@ -20,10 +20,10 @@ export type FuzzTarget = (
 
 /** Resolves to how often each outcome came. */
 export async function fuzz(target: FuzzTarget, count: number): Promise<Map<string, number>> {
-  const folder = mkdtempSync(join(tmpdir(), 'tserf-fuzz-'));
+  const dir = mkdtempSync(join(tmpdir(), 'tserf-fuzz-'));
   const outcomes = new Map<string, number>();
   try {
-    const { keys, operators } = makeOperators(folder);
+    const { keys, operators } = makeOperators(dir);
     for (let left = count; left > 0; left -= roundInputs) {
       const attack = await target(keys, operators);
       for (let index = Math.min(left, roundInputs); index > 0; index -= 1) {
@@ -33,7 +33,7 @@ export async function fuzz(target: FuzzTarget, count: number): Promise<Map<strin
     }
     return outcomes;
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 }
 
@@ -58,12 +58,12 @@ export const signedEvents: FuzzTarget = async (keys, operators) => {
   };
 };
 
-function makeOperators(folder: string) {
+function makeOperators(dir: string) {
   const plain = ['ed25519', 'ecdsa', 'rsa -b 2048'].map((type) =>
-    TestKey.make(folder, type, `-t ${type}`),
+    TestKey.make(dir, type, `-t ${type}`),
   );
-  const authority = TestKey.make(folder, 'authority');
-  const files = { operators: join(folder, 'operators') };
+  const authority = TestKey.make(dir, 'authority');
+  const files = { operators: join(dir, 'operators') };
   const lines = [...plain.map(({ line }) => `ada ${line}`), `* cert-authority ${authority.line}`];
   writeFileSync(files.operators, lines.join('\n'));
   const operators = new Operators({
@@ -71,10 +71,10 @@ function makeOperators(folder: string) {
     self: () => ({ name: 'web-1', tags: {} }),
     // Otherwise a damaged signature that passes would be refused as a replay.
     used: { add: async () => undefined },
-    // A late record in the folder would make its deletion fail, and that error would hide a finding.
+    // A late record in the directory would make its deletion fail, and that error would hide a finding.
     audit: new AuditLog({ path: devNull, node: 'web-1', log: () => {} }),
   });
-  return { keys: [...plain, authority.certify(TestKey.make(folder, 'bob'), '-n bob')], operators };
+  return { keys: [...plain, authority.certify(TestKey.make(dir, 'bob'), '-n bob')], operators };
 }
 
 export const pick = <Each>(list: readonly Each[]) => list[randomInt(list.length)] as Each;

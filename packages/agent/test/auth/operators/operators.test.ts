@@ -15,21 +15,21 @@ const hour = 3_600_000;
 
 async function startNode(
   signatures: SigningPolicy['signatures'] = 'require',
-  folder = mkdtempSync(`${root}/`),
+  dir = mkdtempSync(`${root}/`),
 ) {
-  const files = { operators: join(folder, 'operators'), revokedKeys: join(folder, 'revoked') };
+  const files = { operators: join(dir, 'operators'), revokedKeys: join(dir, 'revoked') };
   writeFileSync(files.operators, `ada ${ada.line}`);
   writeFileSync(files.revokedKeys, '');
-  const path = join(folder, 'audit');
+  const path = join(dir, 'audit');
   const syslog = { write: vi.fn() };
   const operators = new Operators({
     policy: () => ({ cluster: 'test', signatures, files }),
     self: () => ({ name: 'web-1', tags: { role: 'web' } }),
-    used: await ReplayLog.open(join(folder, 'used')),
+    used: await ReplayLog.open(join(dir, 'used')),
     audit: new AuditLog({ path, node: 'web-1', log: () => {}, syslog }),
   });
   return {
-    folder,
+    dir,
     files,
     syslog,
     refusal: async (text: string, isStrict = false) =>
@@ -65,7 +65,7 @@ test('no order is accepted twice: not at the same time, and not after a restart'
       used,
     ]);
 
-  const restarted = await startNode('require', node.folder);
+  const restarted = await startNode('require', node.dir);
   for (const order of orders) expect(await restarted.refusal(`${order}\nmore`)).toBe(used);
 });
 
@@ -83,11 +83,11 @@ test('a forgotten order counts as used, but no signer can crowd out the orders o
 });
 
 test('a forged order brings no control characters into the audit log', async () => {
-  const { refusal, records, folder } = await startNode();
+  const { refusal, records, dir } = await startNode();
 
   await refusal('\x1b[2J\x9b2J');
 
-  expect(readFileSync(join(folder, 'audit'), 'utf8')).toMatch(/^[ -~]+\n$/);
+  expect(readFileSync(join(dir, 'audit'), 'utf8')).toMatch(/^[ -~]+\n$/);
   expect(records()).toMatchObject([{ command: '\x1b[2J\x9b2J' }]);
 });
 

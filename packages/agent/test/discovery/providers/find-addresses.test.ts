@@ -6,16 +6,16 @@ import { type Answer, decode, encode } from 'dns-packet';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { findAddresses } from '../../../src/discovery/providers/find-addresses.js';
 
-let folder: string;
+let dir: string;
 beforeAll(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tserf-providers-'));
+  dir = mkdtempSync(join(tmpdir(), 'tserf-providers-'));
 });
-afterAll(() => rmSync(folder, { recursive: true }));
+afterAll(() => rmSync(dir, { recursive: true }));
 
 /** Writes a provider that resolves to the value of this expression. */
 function provider(name: string, expression: string): void {
   writeFileSync(
-    join(folder, name),
+    join(dir, name),
     `export default { async resolve(config, signal) { return ${expression}; } };`,
   );
 }
@@ -24,7 +24,7 @@ describe('a provider in a file', () => {
   test('gets the keys of the address, and answers with addresses', async () => {
     provider('one.mjs', '["10.0.0.1", "10.0.0.2:" + config.port, "10.0.0.1", "[::1]:7000"]');
 
-    expect(await findAddresses('provider=./one.mjs port=7000', { folder })).toEqual([
+    expect(await findAddresses('provider=./one.mjs port=7000', { dir })).toEqual([
       '10.0.0.1',
       '10.0.0.2:7000',
       '[::1]:7000',
@@ -34,7 +34,7 @@ describe('a provider in a file', () => {
   test('may find machines without an address', async () => {
     provider('two.mjs', '[undefined, null, "", "10.0.0.1", "undefined", "undefined:7946", 5]');
 
-    expect(await findAddresses('provider=./two.mjs', { folder })).toEqual(['10.0.0.1']);
+    expect(await findAddresses('provider=./two.mjs', { dir })).toEqual(['10.0.0.1']);
   });
 
   test.each([
@@ -48,7 +48,7 @@ describe('a provider in a file', () => {
   ])('%s fails with a message about it', async (file, expression, message) => {
     provider(file, expression);
 
-    const found = findAddresses(`provider=./${file} api_key=hunter2`, { folder });
+    const found = findAddresses(`provider=./${file} api_key=hunter2`, { dir });
 
     await expect(found).rejects.toThrow(`provider=./${file}: ${message}`);
   });
@@ -57,20 +57,20 @@ describe('a provider in a file', () => {
     provider('slow.mjs', 'new Promise(() => {})');
     const ending = new AbortController();
 
-    const found = findAddresses('provider=./slow.mjs', { folder, signal: ending.signal });
+    const found = findAddresses('provider=./slow.mjs', { dir, signal: ending.signal });
     ending.abort();
 
     await expect(found).rejects.toThrow('aborted');
   });
 });
 
-test('a provider in a package is found from the folder of the configuration', async () => {
-  const home = join(folder, 'node_modules', 'tserf-consul');
+test('a provider in a package is found from the directory of the configuration', async () => {
+  const home = join(dir, 'node_modules', 'tserf-consul');
   mkdirSync(home, { recursive: true });
   writeFileSync(join(home, 'package.json'), '{ "type": "module", "exports": "./index.js" }');
   writeFileSync(join(home, 'index.js'), 'export default { resolve: async () => ["10.0.0.9"] };');
 
-  expect(await findAddresses('provider=tserf-consul', { folder })).toEqual(['10.0.0.9']);
+  expect(await findAddresses('provider=tserf-consul', { dir })).toEqual(['10.0.0.9']);
 });
 
 test.each([
@@ -80,7 +80,7 @@ test.each([
   ['provider=dns nam=x', "'nam': unknown key, did you mean 'name'?"],
   ['provider=dns', "'name' is missing"],
 ])('%s is refused', async (text, message) => {
-  await expect(findAddresses(text, { folder })).rejects.toThrow(message);
+  await expect(findAddresses(text, { dir })).rejects.toThrow(message);
 });
 
 describe('provider=dns', () => {

@@ -7,15 +7,15 @@ import { type JoiningAgent, joinListed } from '../../../src/discovery/providers/
 
 const options = { replay: false, signal: new AbortController().signal };
 
-let folder: string;
+let dir: string;
 beforeAll(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tserf-join-'));
+  dir = mkdtempSync(join(tmpdir(), 'tserf-join-'));
 });
-afterAll(() => rmSync(folder, { recursive: true }));
+afterAll(() => rmSync(dir, { recursive: true }));
 
 /** An address to join whose provider resolves to the value of this expression. */
 function found(name: string, expression: string): string {
-  const file = join(folder, `${name}.mjs`);
+  const file = join(dir, `${name}.mjs`);
   writeFileSync(file, `export default { resolve: async () => ${expression} };`);
   return `provider=${file} api_key=hunter2`;
 }
@@ -58,7 +58,7 @@ test('a provider that fails does not keep the agent from joining the others', as
   await joinListed(agent, [broken, '10.0.0.5'], options);
 
   expect(joined).toEqual(['10.0.0.5']);
-  expect(logged).toEqual([`WARN agent: provider=${join(folder, 'broken.mjs')}: throttled`]);
+  expect(logged).toEqual([`WARN agent: provider=${join(dir, 'broken.mjs')}: throttled`]);
 });
 
 test('without any address, nothing is joined, and the error has the reasons without secrets', async () => {

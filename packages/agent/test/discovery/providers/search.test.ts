@@ -6,16 +6,16 @@ import { startSearch } from '../../../src/discovery/providers/search.js';
 import type { Agent } from '../../../src/main/services.js';
 import { eventually } from '../../running.js';
 
-let folder: string;
+let dir: string;
 beforeAll(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tserf-search-'));
+  dir = mkdtempSync(join(tmpdir(), 'tserf-search-'));
 });
-afterAll(() => rmSync(folder, { recursive: true }));
+afterAll(() => rmSync(dir, { recursive: true }));
 
 test('an agent joins machines that appear later, each once, and goes on after a failure', async () => {
   // Reads the addresses from a file, which is missing at first.
-  const file = join(folder, 'provider.mjs');
-  const list = join(folder, 'machines.json');
+  const file = join(dir, 'provider.mjs');
+  const list = join(dir, 'machines.json');
   writeFileSync(
     file,
     `import { readFile } from 'node:fs/promises';

@@ -261,13 +261,13 @@ test('mistakes in the use of a plugin are reported at their places', async () =>
 });
 
 test('secrets that every user can read get a warning, which does not show them', async () => {
-  // The temporary folder of a user may be closed to others.
+  // The temporary directory of a user may be closed to others.
   await rm(dir, { recursive: true });
   dir = await mkdtemp('/tmp/tserf-check-');
   const keys = await write('keys', '["HvY8ubRZMgafUOWvrOadwOckVa1wN3QWAo46FVKbVN8="]');
   const file = await write('agent.yaml', `rpc_auth: hidden\nkeyring_file: ${keys}`);
-  const warnings = async (folderMode: number, mode: number) => {
-    await Promise.all([chmod(dir, folderMode), chmod(file, mode), chmod(keys, mode)]);
+  const warnings = async (dirMode: number, mode: number) => {
+    await Promise.all([chmod(dir, dirMode), chmod(file, mode), chmod(keys, mode)]);
     return (await checkConfigFiles([file]))[0]?.warnings;
   };
 

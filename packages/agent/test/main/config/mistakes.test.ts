@@ -65,16 +65,16 @@ const mistakes: Readonly<Record<string, string>> = {
     '2:1: %YAML 1.1 is not supported: remove the line or write %YAML 1.2, in which yes, no and 010 are not converted',
 };
 
-const folder = fileURLToPath(new URL('mistakes', import.meta.url));
+const dir = fileURLToPath(new URL('mistakes', import.meta.url));
 
 test.each(Object.entries(mistakes))('%s: %s', async (name, problem) => {
-  const file = join(folder, name);
+  const file = join(dir, name);
 
   expect(await checkConfigFiles([file], { isElsewhere: true })).toEqual([
     { file, problems: [`${file}:${problem}`], warnings: [], unchecked: [] },
   ]);
 });
 
-test('every file of the folder is tested', () => {
-  expect(readdirSync(folder).sort()).toEqual(Object.keys(mistakes).sort());
+test('every file of the directory is tested', () => {
+  expect(readdirSync(dir).sort()).toEqual(Object.keys(mistakes).sort());
 });

@@ -14,20 +14,20 @@ import { expect, test } from 'vitest';
 import { makePipes } from '../../../src/system/processes/pipes.js';
 
 test('Node.js still resolves modules behind symbolic links after pipes were made', async () => {
-  const folder = realpathSync(mkdtempSync(join(tmpdir(), 'tserf-pipes-')));
-  mkdirSync(join(folder, 'real'));
-  symlinkSync('real', join(folder, 'link'));
-  for (const name of ['one.js', 'two.js']) writeFileSync(join(folder, 'real', name), '');
-  const { resolve } = createRequire(join(folder, 'main.js'));
+  const dir = realpathSync(mkdtempSync(join(tmpdir(), 'tserf-pipes-')));
+  mkdirSync(join(dir, 'real'));
+  symlinkSync('real', join(dir, 'link'));
+  for (const name of ['one.js', 'two.js']) writeFileSync(join(dir, 'real', name), '');
+  const { resolve } = createRequire(join(dir, 'main.js'));
   try {
-    // Node.js caches the folders on the way to the first module.
-    expect(resolve('./link/one.js')).toBe(join(folder, 'real', 'one.js'));
+    // Node.js caches the directories on the way to the first module.
+    expect(resolve('./link/one.js')).toBe(join(dir, 'real', 'one.js'));
 
     const pipes = await makePipes();
 
-    expect(resolve('./link/two.js')).toBe(join(folder, 'real', 'two.js'));
+    expect(resolve('./link/two.js')).toBe(join(dir, 'real', 'two.js'));
     for (const descriptor of Object.values(pipes ?? {})) closeSync(descriptor);
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 });

@@ -19,7 +19,7 @@ test('{} is replaced by the file, whatever its path contains', async () => {
   );
 });
 
-test('a command gets its folder and additional variables', async () => {
+test('a command gets its directory and additional variables', async () => {
   const given = { ...options, dir: '/usr', environment: { VERSION: '1.2.3' } };
 
   expect(await runCommand('pwd; echo "$VERSION"', given)).toBe('/usr\n1.2.3\n');

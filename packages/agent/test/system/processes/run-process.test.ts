@@ -10,11 +10,11 @@ import {
 } from '../../../src/system/processes/run-process.js';
 import { eventually, isRunning } from '../../running.js';
 
-let folder: string;
+let dir: string;
 beforeAll(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tserf-processes-'));
+  dir = mkdtempSync(join(tmpdir(), 'tserf-processes-'));
 });
-afterAll(() => rmSync(folder, { recursive: true }));
+afterAll(() => rmSync(dir, { recursive: true }));
 
 const platforms: [string, NodeJS.Platform][] = [['sockets', 'darwin']];
 if (process.platform === 'linux') platforms.unshift(['pipes', 'linux']);
@@ -134,7 +134,7 @@ describe.each(platforms)('over %s', (kind, platform) => {
   });
 
   test('without a group of its own, an aborted process goes on by itself', async () => {
-    const file = join(folder, `aborted-${kind}`);
+    const file = join(dir, `aborted-${kind}`);
     const aborter = new AbortController();
     const result = run(`echo begun >${file}; sleep 0.5; echo over >>${file}`, {}, aborter.signal);
     await eventually(() => existsSync(file));
@@ -146,7 +146,7 @@ describe.each(platforms)('over %s', (kind, platform) => {
   });
 
   test('what a process leaves behind in its own group is ended, not waited for', async () => {
-    const file = join(folder, `grandchild-${kind}`);
+    const file = join(dir, `grandchild-${kind}`);
     const script = `(echo $$ >/dev/null; exec sleep 60) & echo $! >${file}; echo fg`;
 
     expect(await run(script, limited)).toMatchObject({
@@ -160,7 +160,7 @@ describe.each(platforms)('over %s', (kind, platform) => {
   test.each([true, false])(
     'an abort ends the whole group, also processes that ignore SIGTERM (waitsForOutput: %s)',
     async (waitsForOutput) => {
-      const file = join(folder, `group-${kind}-${waitsForOutput}`);
+      const file = join(dir, `group-${kind}-${waitsForOutput}`);
       const script = `trap '' TERM; sleep 60 & echo waiting; echo $! >${file}; sleep 60; sleep 60`;
       const aborter = new AbortController();
       const result = run(script, { hasOwnGroup: true, waitsForOutput }, aborter.signal);
@@ -175,7 +175,7 @@ describe.each(platforms)('over %s', (kind, platform) => {
   );
 
   test('a process that is aborted before its start never runs', async () => {
-    const file = join(folder, `early-${kind}`);
+    const file = join(dir, `early-${kind}`);
     const aborter = new AbortController();
     const result = run(`echo >${file}`, limited, aborter.signal);
 

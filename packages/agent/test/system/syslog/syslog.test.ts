@@ -11,14 +11,14 @@ import { eventually } from '../../running.js';
 
 vi.setConfig({ testTimeout: 60_000 });
 
-let folder = '';
+let dir = '';
 const cleanups: (() => unknown)[] = [];
 beforeEach(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'tserf-syslog-'));
+  dir = await mkdtemp(join(tmpdir(), 'tserf-syslog-'));
 });
 afterEach(async () => {
   for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
-  await rm(folder, { recursive: true });
+  await rm(dir, { recursive: true });
 });
 
 /** A syslog daemon with a Unix datagram socket, as most have. It runs in Perl, because Node.js lacks these sockets. */
@@ -91,9 +91,9 @@ const record = (text: string) => logRecord('INFO', text, new Date());
 
 describe('a syslog daemon that expects datagrams', () => {
   test('gets each record with priority and name, without time and level', async () => {
-    const daemon = new DatagramDaemon(join(folder, 'log'));
+    const daemon = new DatagramDaemon(join(dir, 'log'));
     await daemon.untilReceived('ready');
-    const syslog = await open([join(folder, 'missing'), join(folder, 'log')]);
+    const syslog = await open([join(dir, 'missing'), join(dir, 'log')]);
 
     syslog.write(logRecord('INFO', 'agent: Serf agent starting', new Date()));
     syslog.write(logRecord('ERR', 'agent: two\nlines', new Date()));
@@ -108,9 +108,9 @@ describe('a syslog daemon that expects datagrams', () => {
   });
 
   test('gets the last record before syslog is closed', async () => {
-    const daemon = new DatagramDaemon(join(folder, 'log'));
+    const daemon = new DatagramDaemon(join(dir, 'log'));
     await daemon.untilReceived('ready');
-    const syslog = await open([join(folder, 'log')]);
+    const syslog = await open([join(dir, 'log')]);
 
     syslog.write(record('agent: shutdown complete'));
     await syslog.close();
@@ -122,8 +122,8 @@ describe('a syslog daemon that expects datagrams', () => {
 
 describe('a syslog daemon that expects a stream', () => {
   test('gets each record as a line', async () => {
-    const daemon = new StreamDaemon(join(folder, 'log'));
-    const syslog = await open([join(folder, 'log')]);
+    const daemon = new StreamDaemon(join(dir, 'log'));
+    const syslog = await open([join(dir, 'log')]);
 
     syslog.write(record('agent: one'));
     syslog.write(record('agent: two'));
@@ -134,7 +134,7 @@ describe('a syslog daemon that expects a stream', () => {
   });
 
   test('is connected again after a restart, and gets the number of lost records', async () => {
-    const path = join(folder, 'log');
+    const path = join(dir, 'log');
     const daemon = new StreamDaemon(path);
     const said: string[] = [];
     const syslog = await open([path], said);
@@ -160,8 +160,8 @@ describe('a syslog daemon that expects a stream', () => {
   });
 
   test('that reads nothing loses records, but does not use memory or delay the agent', async () => {
-    new StreamDaemon(join(folder, 'log'), { reads: false });
-    const syslog = await open([join(folder, 'log')]);
+    new StreamDaemon(join(dir, 'log'), { reads: false });
+    const syslog = await open([join(dir, 'log')]);
     const before = process.memoryUsage().rss;
 
     for (let count = 0; count < 20_000; count += 1) syslog.write(record('x'.repeat(5_000)));
@@ -173,7 +173,7 @@ describe('a syslog daemon that expects a stream', () => {
 test("without a daemon, the start fails with Serf's text and a remedy", async () => {
   const error = await Syslog.open({
     facility: 'LOCAL0',
-    paths: [join(folder, 'a'), join(folder, 'b')],
+    paths: [join(dir, 'a'), join(dir, 'b')],
     log: () => {},
   }).catch((reason: unknown) => reason);
 
