@@ -32,7 +32,10 @@ const scenes: readonly Scene[] = [
   {
     name: 'query',
     view: 'query',
-    act: (page) => click(page, 'load'),
+    async act(page) {
+      await click(page, 'load');
+      await click(page, 'Send query');
+    },
     shows: '22 of 23 nodes answered',
   },
   {

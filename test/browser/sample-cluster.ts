@@ -1,4 +1,4 @@
-import type { App, Detail, Entry, Node, Rollout, Run, State } from '@tserf/dashboard/api';
+import type { Detail, Entry, Node, Resource, Rollout, Run, State } from '@tserf/dashboard/api';
 
 /** Everything that an agent can tell the page. */
 export interface Sample {
@@ -12,6 +12,8 @@ const minutesAgo = (minutes: number) => sampleTime - minutes * 60_000;
 
 /** Looks random, between 0 and 1. */
 const scatter = (index: number) => (index * 0.618) % 1;
+
+const deploy = { plugin: 'deploy', command: 'deploy', noun: 'app' };
 
 const reason = 'not healthy after 30s: http://127.0.0.1:8080/healthz answered 503';
 const output = 'shop 2.8.1 listening on :8080\nError: relation "discounts" does not exist';
@@ -41,14 +43,15 @@ export function sampleCluster(size = 24): Sample {
     answers: [],
     isOver: true,
   };
-  const apps = [api(named('api')), shop(named('web'))];
+  const resources = [api(named('api')), shop(named('web'))];
   const state = {
     self: 'lb-1',
     at: sampleTime,
     isComplete: true,
     refusals: {},
     nodes,
-    apps,
+    kinds: [deploy],
+    resources,
     runs: [run],
   };
   return { state, entries, detail };
@@ -71,6 +74,7 @@ function nodeOf({ name, role }: { name: string; role: string }, index: number): 
     },
     load: [0.2 + 2 * scatter(index), 0.6, 0.5],
     cores: 4,
+    queries: ['load', 'memory'],
     problems:
       name === 'db-2'
         ? [{ kind: 'service', name: 'postgres', reason: refused, since: minutesAgo(22) }]
@@ -98,7 +102,7 @@ function rolloutOf(
   };
 }
 
-function specOf(role: string, version: string, previous: string): App['spec'] {
+function specOf(role: string, version: string, previous: string): Resource['spec'] {
   return {
     id: `spec-${version}`,
     number: 2,
@@ -110,7 +114,7 @@ function specOf(role: string, version: string, previous: string): App['spec'] {
   };
 }
 
-function shop(names: readonly string[]): App {
+function shop(names: readonly string[]): Resource {
   const steps = names.map((name, index): Rollout['nodes'][number] =>
     name === 'web-4'
       ? { name, state: 'failed', phase: '', reason, output }
@@ -118,7 +122,7 @@ function shop(names: readonly string[]): App {
   );
   return {
     name: 'shop',
-    kind: 'app',
+    kind: deploy,
     spec: specOf('web', '2.8.0', '2.7.4'),
     nodes: steps.map(({ name, state }) => ({
       name,
@@ -130,7 +134,7 @@ function shop(names: readonly string[]): App {
   };
 }
 
-function api(names: readonly string[]): App {
+function api(names: readonly string[]): Resource {
   const steps = names.map((name, index): Rollout['nodes'][number] =>
     index === 0
       ? { name, state: 'failed', phase: '', reason: 'no space left on device' }
@@ -138,7 +142,7 @@ function api(names: readonly string[]): App {
   );
   return {
     name: 'api',
-    kind: 'app',
+    kind: deploy,
     spec: specOf('api', '5.12', '5.11'),
     nodes: names.map((name) => ({ name, version: '5.12', desired: '5.12', state: 'current' })),
     rollout: {
@@ -170,6 +174,18 @@ const entries = [
   entry(4, 'node', 'failed', { nodes: ['web-7'], facts: { Address: '10.2.0.18:7946' } }),
   entry(9, 'release', 'started', { name: 'shop', version: '2.8.1', by: 'ada@laptop' }),
   entry(22, 'node', 'down', { name: 'postgres', nodes: ['db-2'] }),
+  entry(35, 'plugin', 'error', {
+    name: 'backup',
+    title: 'Backup of orders failed',
+    nodes: ['db-2'],
+    facts: { Reason: 'the bucket is full', 'Reported by': 'backup on db-2' },
+  }),
+  entry(95, 'plugin', 'info', {
+    name: 'backup',
+    title: 'Backed up photos',
+    nodes: ['db-2'],
+    facts: { Size: '1.2 GB', 'Reported by': 'backup on db-2' },
+  }),
   entry(190, 'release', 'failed', {
     name: 'api',
     version: '5.13',
@@ -183,23 +199,42 @@ const entries = [
   entry(1_300, 'node', 'returned', { nodes: ['db-2'] }),
 ];
 
-const lastHour = (result: (minute: number) => 0 | 1 | null) =>
-  Array.from({ length: 60 }, (_, minute) => result(minute));
-const idle = { kind: 'script', state: 'idle', waiting: 0, failed: 0, timedOut: 0, dropped: 0 };
+const idle = {
+  kind: 'script',
+  state: 'idle',
+  waiting: 0,
+  failed: 0,
+  timedOut: 0,
+  dropped: 0,
+  counters: {},
+  gauges: [],
+};
 
 const detail: Detail = {
-  checks: [
-    { name: 'disk', state: 'up', day: 1, minutes: lastHour((minute) => (minute < 5 ? null : 1)) },
+  services: [
+    { name: 'disk', state: 'up', day: 1, isFlapping: false, lastHour: '-----'.padEnd(60, '1') },
     {
       name: 'postgres',
       state: 'down',
-      since: minutesAgo(22),
+      isFlapping: false,
+      forMs: 22 * 60_000,
       reason: refused,
-      minutes: lastHour((minute) => (minute < 38 ? 1 : 0)),
+      lastHour: '1'.repeat(38).padEnd(60, '0'),
     },
   ],
   handlers: [
     { ...idle, name: 'uptime', succeeded: 412 },
+    {
+      ...idle,
+      kind: 'plugin',
+      name: 'backup',
+      succeeded: 30,
+      counters: { uploads: 1_204 },
+      gauges: [
+        { name: 'size_bytes', value: 1_288_490_188, labels: { volume: 'photos' } },
+        { name: 'quota_used', value: 0.9731, labels: {} },
+      ],
+    },
     {
       ...idle,
       name: 'backup.sh',

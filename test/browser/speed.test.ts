@@ -34,7 +34,7 @@ test.each([
   '1,000 nodes change without a frame over 50 ms while $doing in $view',
   async ({ view, doing, act }) => {
     const sample = sampleCluster(1_000);
-    const { nodes, apps } = sample.state;
+    const { nodes, resources } = sample.state;
     let lastId = 0;
     const failureOf = (name: string, at: number): Entry => ({
       id: String(++lastId),
@@ -62,7 +62,7 @@ test.each([
             load: [((index * step) % 40) / 10],
             status: index % 50 === step + 1 ? ('failed' as const) : node.status,
           }));
-          agent.change({ nodes: changed, apps, entries: [failureOf('web-1', sampleTime)] });
+          agent.change({ nodes: changed, resources, entries: [failureOf('web-1', sampleTime)] });
           await settle(page);
           await act(page, step);
           await settle(page);

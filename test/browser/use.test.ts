@@ -80,8 +80,31 @@ test('a click on a cell opens its node', async () => {
 test('the timeline finds what a person did, and why it failed', async () => {
   const { page } = await open('timeline?q=ada+!started');
 
-  await expectText(rows(page)).toBe('11:54 Deploy of api 5.13 failed ada@laptop');
+  await expectText(rows(page)).toBe('11:54 Rollout of api 5.13 failed ada@laptop');
   await expectText(page.getByLabel('Details')).toContain('"discounts" does not exist');
+});
+
+test("the timeline filters the entries of plugins, and a node shows its plugins' metrics", async () => {
+  const { page } = await open('timeline');
+
+  await click(page, 'Plugins 2');
+  await page.getByRole('searchbox').fill('bucket');
+  await expectText(rows(page)).toBe('14:29 backup: Backup of orders failed (db-2)');
+  await page.getByLabel('Details').getByRole('link', { name: 'db-2' }).first().click();
+
+  await expectText(page.locator('.metrics tbody')).toBe(
+    'backup uploads counter 1,204 backup size_bytes volume=photos gauge 1,288,490,188 backup quota_used gauge 0.973',
+  );
+});
+
+test('a cluster without resources names the command of each rollout kind', async () => {
+  const sample = sampleCluster();
+  sample.state.resources = [];
+  sample.state.kinds = [{ plugin: 'flags', command: 'flag; rm', noun: 'feature flag' }];
+
+  const { page } = await open('releases', sample);
+
+  await expectText(page.locator('main')).toContain("first feature flag tserf 'flag; rm' -help");
 });
 
 test.each([
@@ -89,19 +112,19 @@ test.each([
     'Stop the rollout…',
     'deploy unlock shop',
     'Stop and roll back',
-    ['api/stop', { app: 'shop', rollout: 'rollout-2.8.1' }],
+    ['api/stop', { kind: 'deploy', resource: 'shop', rollout: 'rollout-2.8.1' }],
   ],
   [
     'Roll back to 5.11…',
     'deploy rollback api',
     'Roll back on 5 nodes',
-    ['api/rollback', { app: 'api', spec: 'spec-5.12' }],
+    ['api/rollback', { kind: 'deploy', resource: 'api', spec: 'spec-5.12' }],
   ],
   [
     'Try 5.13 again…',
     'deploy -to role=api',
-    'Deploy on 5 nodes',
-    ['api/restart', { app: 'api', rollout: 'rollout-5.13' }],
+    'Roll out to 5 nodes',
+    ['api/restart', { kind: 'deploy', resource: 'api', rollout: 'rollout-5.13' }],
   ],
 ])('"%s" shows its command and asks first', async (button, command, confirmation, post) => {
   const { page, agent } = await open('releases');
@@ -155,7 +178,7 @@ test('hostile names, tags and output stay text in every view, and in commands', 
   const hostile = `-"'><img src=x onerror=alert(1)>$(echo run)\\#?&%/${'W'.repeat(80)}`;
   const json = JSON.stringify(sampleCluster())
     .replace(
-      /lb-1|web-[47]|shop|2\.8\.1|5\.11|fra1|postgres|ada@|cache-clear|queue-length|discounts|backup/g,
+      /lb-1|web-[47]|shop|2\.8\.1|5\.11|fra1|postgres|ada@|cache-clear|queue-length|discounts|backup|uploads|photos/g,
       (word) => JSON.stringify(hostile + word).slice(1, -1),
     )
     .replace('"tags":{', '"tags":{"__proto__":"a","constructor":"b",');

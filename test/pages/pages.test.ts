@@ -33,7 +33,7 @@ const readings: readonly Reading[] = [
     page: 'docs/http.md',
     given: `tserf dev > dev.log &
       ${untilUp}`,
-    prints: { '/api/query': /"answers":\[\{"node":"dev-/ },
+    prints: { '/api/query': /"answers":\[\{"node":"dev-/, httpApp: /\["web-1"\]/ },
   },
   { page: 'docs/leader.md' },
   {

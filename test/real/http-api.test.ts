@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { type App, detailSchema, historySchema, stateSchema } from '@tserf/dashboard/api';
+import { detailSchema, historySchema, type Resource, stateSchema } from '@tserf/dashboard/api';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { eventually } from '../harness/eventually.ts';
 import { root } from '../harness/pages.ts';
@@ -30,14 +30,14 @@ afterAll(async () => {
 const read = async (path: string) =>
   (await fetch(`${url.origin.replace('.1:', '.4:')}/api/${path}`)).json();
 
-const shop = async () => stateSchema.parse(await read('state')).apps[0] as App;
+const shop = async () => stateSchema.parse(await read('state')).resources[0] as Resource;
 
 const shopBecomes = (part: object) =>
   eventually(async () => expect(await shop()).toMatchObject(part), generous);
 
 async function post(path: string, fields: object, token = url.hash.replace('#token=', '')) {
   const headers = { 'content-type': 'application/json', authorization: `Bearer ${token}` };
-  const body = JSON.stringify({ app: 'shop', ...fields });
+  const body = JSON.stringify({ kind: 'deploy', resource: 'shop', ...fields });
   const response = await fetch(`${url.origin}/api/${path}`, { method: 'POST', headers, body });
   return { status: response.status, ...((await response.json()) as { hasChanged?: boolean }) };
 }
@@ -54,7 +54,7 @@ test('any agent shows the failed node, the failing check and the broken release'
       },
       { name: 'worker-1', status: 'failed', since: expect.any(Number) },
     ]);
-    expect(detailSchema.parse(await read('nodes/db-1')).checks[0]?.minutes).toContain(0);
+    expect(detailSchema.parse(await read('nodes/db-1')).services[0]?.lastHour).toContain('0');
     const { entries } = historySchema.parse(await read('history?kind=release'));
     expect(entries[0]).toMatchObject({ type: 'failed', version: '1.2', nodes: ['web-1'] });
   }, generous);
@@ -65,7 +65,7 @@ test('any agent shows the failed node, the failing check and the broken release'
   const headers = { authorization: url.hash.replace('#token=', 'Bearer ') };
   await eventually(async () => {
     const answer = await fetch(`${url.origin}/api/state`, { headers });
-    const [app] = stateSchema.parse(await answer.json()).apps;
+    const [app] = stateSchema.parse(await answer.json()).resources;
     expect(app?.rollout?.nodes[0]?.output).toContain('discounts');
   }, generous);
   expect(stateSchema.parse(await read('state')).refusals.rollouts).toContain(

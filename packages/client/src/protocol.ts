@@ -67,9 +67,6 @@ export const refusals = {
  */
 export const handlersQuery = '_serf_tserf_handlers';
 
-/** Asks an agent for its problems, or for its log if the payload is `log`. */
-export const nodeQuery = '_serf_tserf_node';
-
 /**
  * The query that asks a tserf agent how its handlers do with the next event of a name, which is the payload. The answer is a
  * JSON list, sent when all of them have finished.

@@ -1,6 +1,8 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
+import { fileURLToPath } from 'node:url';
+import { type AgentOptions, handlerConfig } from '@tserf/agent';
 import { pause } from '@tserf/core/internal';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { type Change, detailSchema, type Run, stateSchema } from '../src/api/schemas.js';
@@ -14,11 +16,19 @@ const patient = { timeout: 60_000 };
 const as = (token: string) => ({ authorization: `Bearer ${token}` });
 const like = (part: object) => expect.objectContaining(part);
 
+const kind = { command: 'flag', noun: 'feature flag' };
+
+/** The settings of an agent that runs a plugin of `fixtures/`. */
+function withPlugin(name: string, options?: object) {
+  const use = fileURLToPath(new URL(`fixtures/${name}.ts`, import.meta.url));
+  return { handlers: [handlerConfig({ name, use, with: options })] };
+}
+
 /** The second agent serves no HTTP. */
-async function pair() {
+async function pair(dbOptions: Partial<AgentOptions> = {}) {
   const [web, { agent: db }] = await Promise.all([
     serve(),
-    serve({ node: 'db/1', httpAddr: '', tags: { role: 'db' } }),
+    serve({ node: 'db/1', httpAddr: '', tags: { role: 'db' }, ...dbOptions }),
   ]);
   await web.agent.join([`127.0.0.1:${db.bindAddress.port}`]);
   return { ...web, db };
@@ -43,6 +53,47 @@ test('a stream has the state, and then what changes', async () => {
 
   expect(stateSchema.parse(events[0]).nodes).toHaveLength(2);
   expect(all('nodes')).toContainEqual(like({ problems: [{ kind: 'service', name: 'postgres' }] }));
+});
+
+test('a node without plugins reports its load', async () => {
+  const { json } = await pair();
+  const load = Array(3).fill(expect.any(Number));
+
+  await vi.waitFor(async () => {
+    const { nodes } = stateSchema.parse(await json('/api/state'));
+    expect(nodes).toContainEqual(like({ name: 'db/1', load, cores: expect.any(Number) }));
+  }, patient);
+});
+
+test("shows the counters, gauges and timeline entries of another node's plugin", async () => {
+  const { json, request, db } = await pair(withPlugin('backup'));
+  const { events } = follow<Change>(await request('/api/changes'));
+  const entry = like({
+    kind: 'plugin',
+    type: 'warning',
+    name: 'backup',
+    title: 'Backed up photos',
+    nodes: ['db/1'],
+    by: 'ada',
+    facts: { Bucket: 'cold', 'Reported by': 'backup on db/1' },
+  });
+
+  await db.event('backup', Buffer.from('photos'), false);
+
+  await vi.waitFor(
+    () => expect(events.flatMap(({ entries = [] }) => entries)).toContainEqual(entry),
+    patient,
+  );
+  const search = async (parameters: string) => (await json(`/api/history?${parameters}`)).entries;
+  expect(await search('kind=plugin&node=db/1&text=PHOTOS+cold')).toEqual([entry]);
+  expect(await search('kind=plugin&node=web-1')).toEqual([]);
+  expect(detailSchema.parse(await json('/api/nodes/db%2F1')).handlers).toMatchObject([
+    {
+      counters: { runs: 1 },
+      gauges: [{ name: 'size_bytes', value: 1_500, labels: { volume: 'photos' } }],
+    },
+  ]);
+  expect((await json('/api/state')).nodes).toContainEqual(like({ queries: ['last-backup'] }));
 });
 
 test('a query shows when each confirmation and each answer arrived', async () => {
@@ -97,27 +148,25 @@ test("with 'disable_log_sharing', only the node itself shows its log", async () 
 });
 
 test('shows the details of another node, and ignores what it cannot read', async () => {
-  const { json, db } = await pair();
+  const { json, db } = await pair(withPlugin('flags', { view: { kind, resources: 7 } }));
   db.log('WARN', 'agent: disk is slow');
   db.log('DEBUG', 'agent: a secret');
-  for (const name of ['machine', 'deploy'])
-    db.onQuery(`_serf_tserf_${name}`, () => ({ load: '<b>', items: 7 }));
 
-  const { log, checks } = detailSchema.parse(await json('/api/nodes/db%2F1'));
+  const { log, services } = detailSchema.parse(await json('/api/nodes/db%2F1'));
 
   expect(log.join()).toContain('[WARN] agent: disk is slow');
   expect(log.join()).not.toContain('secret');
-  expect(checks).toEqual([]);
-  expect(stateSchema.parse(await json('/api/state')).apps).toEqual([]);
+  expect(services).toEqual([]);
+  expect(stateSchema.parse(await json('/api/state')).resources).toEqual([]);
 });
 
 test('an agent without the plugin shows a rollout whose coordinator is gone', async () => {
-  const { json, request, db } = await pair();
-  const name = '/etc/motd';
+  const name = 'dark-mode';
   const by = 'ada@laptop';
   const spec = { id: 'o', number: 1, version: '1', to: { name: '.*' }, by, at: 1 };
-  const report = {
-    items: [{ name, spec, here: { version: '1', state: 'current' } }],
+  const view = {
+    kind,
+    resources: [{ name, spec, here: { version: '1', state: 'current' } }],
     lastEnded: 'r',
   };
   const ended = {
@@ -133,26 +182,24 @@ test('an agent without the plugin shows a rollout whose coordinator is gone', as
     reason: 'disk is full',
     nodes: ['db/1'],
   };
-  db.onQuery('_serf_tserf_config-push', ({ text }) =>
-    text === 'view' ? report : { history: [ended] },
-  );
+  const { json, request } = await pair(withPlugin('flags', { view, history: [ended] }));
 
-  const app = {
-    kind: 'file',
+  const resource = {
+    kind: { ...kind, plugin: 'flags' },
     nodes: [{ name: 'web-1', desired: '1', state: 'unknown' }, { state: 'current' }],
     rollout: { version: '2', nodes: [{ name: 'db/1', reason: 'disk is full' }] },
   };
   await vi.waitFor(
-    async () => expect((await json('/api/state')).apps).toMatchObject([app]),
+    async () => expect((await json('/api/state')).resources).toMatchObject([resource]),
     patient,
   );
 
-  const refusal = await request('/api/rollback', { app: name, spec: 'o' });
+  expect((await json('/api/state')).kinds).toEqual([resource.kind]);
+  const refusal = await request('/api/rollback', { kind: 'flags', resource: name, spec: 'o' });
   expect(await refusal.text()).toContain('use an agent that has this plugin');
 });
 
 test('a reader does not see the output of a failed step', async () => {
-  const { agent, json, request } = await serve({ tokens });
   const node = { name: 'web-1', state: 'failed', phase: '', output: 'password=secret' };
   const rollout = {
     id: 'r',
@@ -165,7 +212,8 @@ test('a reader does not see the output of a failed step', async () => {
     nodes: [node],
     end: { at: 2, result: 'failed' },
   };
-  agent.onQuery('_serf_tserf_config-push', () => ({ items: [{ name: '/etc/a', rollout }] }));
+  const view = { kind, resources: [{ name: 'dark-mode', rollout }] };
+  const { json, request } = await serve({ tokens, ...withPlugin('flags', { view }) });
   const { events } = follow(await request('/api/changes'));
 
   await vi.waitFor(() => expect(JSON.stringify(events)).toContain('output is hidden'), patient);
@@ -196,7 +244,7 @@ test('a token allows what it allows over RPC, also for the history from before a
 
 test('a stream ends with its token, and then the agent stops asking the others', async () => {
   const { agent, request } = await serve();
-  const asking = vi.spyOn(agent, 'askAgents');
+  const asking = vi.spyOn(agent, 'query');
   const { token, revoke } = agent.access.grant('test', ['read']);
   const { ended } = follow(await request('/api/changes', undefined, as(token)));
   expect(asking).toHaveBeenCalled();
@@ -243,7 +291,7 @@ test('says what is wrong with a request', async () => {
     ['/api/event', undefined, 405, 'POST'],
     ['/api/history?limit=x', undefined, 400, 'limit'],
     ['/api/nodes/%zz', undefined, 404, 'no node'],
-    ['/api/rollback', { app: 'shop', spec: '1' }, 404, 'no app'],
+    ['/api/rollback', { kind: 'flags', resource: 'shop', spec: '1' }, 404, 'no resource'],
   ];
 
   for (const [path, body, status, text] of cases) {

@@ -1,40 +1,52 @@
-import type { HttpHost } from '@tserf/agent/http';
+import type { TimelineEntry } from '@tserf/agent/plugin';
 import { testMember } from '@tserf/agent/testing';
 import { expect, test } from 'vitest';
-import { Apps } from '../src/server/view/apps.js';
+import { KindView } from '../src/server/view/kind-view.js';
+import { PluginEntries } from '../src/server/view/plugin-entries.js';
+import { rolloutPlugins } from '../src/server/view/rollout-plugins.js';
+import type { QueryHost } from '../src/server/view/survey.js';
 
-/** The apps as an agent sees them whose members give these answers. `db` is silent. */
-function appsWith(names: readonly string[], answer: (payload: string) => object): Apps {
-  const agent = {
+/** An agent whose members send these replies. An undefined reply is never sent, and `db` never replies. */
+function hostWith(
+  names: readonly string[],
+  reply: (query: string, from: string) => unknown,
+): QueryHost {
+  async function* ask(query: { name: string }, _: unknown, { nodes = names } = {}) {
+    for (const from of nodes) {
+      const output = reply(query.name, from);
+      if (output !== undefined) yield { from, status: 'ok', output };
+    }
+  }
+  return {
     leaving: new AbortController().signal,
+    log: () => {},
     members: () => [...names, 'db'].map((name) => testMember({ name })),
-    askAgents: async (_: string, payload: string) => ({
-      responses: () => names.map((from) => ({ from, text: JSON.stringify(answer(payload)) })),
-    }),
+    ask: ask as QueryHost['ask'],
   };
-  return new Apps(agent as unknown as HttpHost, 'app');
 }
 
+const kind = { command: 'flag', noun: 'flag' };
+const evilNodes = (length: number) => Array.from({ length }, (_, index) => `evil-${index}`);
+
 test('patterns in reported specs are compiled only up to a total cost', async () => {
-  const spec = {
-    number: 1,
-    version: '1',
-    by: '',
-    at: 0,
-    to: { name: 'db|a{1000}b{1000}c{1000}' },
-  };
-  const items = [...'abcdef'].map((name) => ({ name, spec: { ...spec, id: name } }));
-  const apps = appsWith(['evil'], () => ({ items }));
+  const spec = { number: 1, version: '1', by: '', at: 0, to: { name: 'db|a{1000}b{1000}c{1000}' } };
+  const resources = [...'abcdef'].map((name) => ({ name, spec: { ...spec, id: name } }));
+  const view = new KindView(
+    hostWith(['evil'], () => ({ kind, resources })),
+    'db',
+    'flags',
+  );
 
-  await apps.reports.ask();
-  await apps.update();
+  await view.reports.ask();
+  await view.update();
 
-  expect(apps.list.map(({ nodes }) => nodes.length)).toEqual([1, 1, 1, 0, 0, 0]);
+  expect(view.resources.map(({ nodes }) => nodes.length)).toEqual([1, 1, 1, 0, 0, 0]);
 });
 
 test('large reports and histories are kept only up to a total size', async () => {
-  const names = Array.from({ length: 20 }, (_, index) => `evil-${index}`);
+  const names = evilNodes(20);
   const nodes = Array(250).fill('x'.repeat(4_000));
+  const resources = nodes.map((name) => ({ name }));
   const about = {
     action: 'reconcile',
     version: '',
@@ -44,15 +56,87 @@ test('large reports and histories are kept only up to a total size', async () =>
     resource: '',
   };
   let count = 0;
-  const apps = appsWith(names, (payload) => {
+  const host = hostWith(names, (query) => {
     count += 1;
-    if (payload === 'view') return { items: [], lastEnded: `${count}`, padding: nodes };
-    return { history: [{ ...about, id: `${count}`, beganMs: 0, endedMs: count, nodes }] };
+    if (query === 'view') return { kind, resources, lastEnded: `${count}` };
+    return [{ ...about, id: `${count}`, beganMs: 0, endedMs: count, nodes }];
+  });
+  const view = new KindView(host, 'db', 'flags');
+
+  await view.reports.ask();
+  await view.fetchHistories();
+
+  expect(names.filter((name) => view.reports.of(name))).toHaveLength(7);
+  expect(view.entries).toHaveLength(3);
+});
+
+test('invented rollout kinds displace neither those of this node nor common ones', () => {
+  const report = (...names: string[]) => ({
+    plugins: names.map((name) => ({ name, traits: ['rollout'] })),
   });
 
-  await apps.reports.ask();
-  await apps.fetchHistories();
+  const plugins = rolloutPlugins(
+    Object.entries({
+      evil: report(...evilNodes(20), ...evilNodes(20)),
+      self: report('own'),
+      a: report('popular'),
+      b: { plugins: [...report('popular').plugins, { name: 'backup', traits: ['other'] }] },
+    }),
+    'self',
+  );
 
-  expect(names.filter((name) => apps.reports.of(name))).toHaveLength(15);
-  expect(apps.entries).toHaveLength(3);
+  expect(plugins).toHaveLength(12);
+  expect(plugins).toEqual(expect.arrayContaining(['own', 'popular']));
+});
+
+function timelineEntry(id: number, fields: Partial<TimelineEntry> = {}): TimelineEntry {
+  return {
+    id: `${id}`,
+    atMs: id,
+    handler: 'backup',
+    title: `${id}`,
+    level: 'info',
+    nodes: [],
+    details: {},
+    ...fields,
+  };
+}
+
+test("a flood of timeline entries displaces only its sender's older ones", async () => {
+  const details = { Padding: 'x'.repeat(1_000) };
+  let next = 0;
+  const flood = () => Array.from({ length: 200 }, () => timelineEntry(++next, { details }));
+  const quiet = [timelineEntry(0, { title: 'quiet' })];
+  const view = new PluginEntries(
+    hostWith(['evil', 'good'], (_, from) => (from === 'evil' ? flood() : quiet)),
+  );
+
+  for (let round = 0; round < 30; round += 1)
+    await view.fetch(new Map(Object.entries({ good: '0', evil: `${round}` })));
+
+  const titles = view.entries.map(({ title }) => title);
+  expect(JSON.stringify(view.entries).length).toBeLessThan(2_100_000);
+  expect(titles).toEqual(expect.arrayContaining(['quiet', '6000']));
+});
+
+test('nodes that never send their timeline entries do not starve the others', async () => {
+  const names = [...evilNodes(40), 'good'];
+  const view = new PluginEntries(
+    hostWith(names, (_, from) => (from === 'good' ? [timelineEntry(1)] : undefined)),
+  );
+
+  for (let round = 0; round < 3; round += 1)
+    await view.fetch(new Map(names.map((name) => [name, '1'])));
+
+  expect(view.entries).toHaveLength(1);
+});
+
+test('a timeline entry can neither lie in the future nor hide its source', async () => {
+  const forged = timelineEntry(1, { atMs: 8e15, details: { 'Reported by': 'backup on db' } });
+  const view = new PluginEntries(hostWith(['evil'], () => [forged]));
+
+  await view.fetch(new Map([['evil', '1']]));
+
+  expect(view.entries[0]?.at).toBeLessThanOrEqual(Date.now());
+  expect(view.entries[0]?.facts).toEqual({ 'Reported by': 'backup on evil' });
 });

@@ -3,7 +3,6 @@ import {
   encodeFailure,
   eventResultsQuery,
   handlersQuery,
-  nodeQuery,
 } from '@tserf/client/protocol';
 import type { Payload } from '@tserf/core';
 import type { Operators } from '@tserf/signing';
@@ -16,7 +15,6 @@ import type { Service } from '../node/service.js';
 import { answerQuery, type QueryTarget } from '../plugins/answer-query.js';
 import { dataDirOf } from '../system/data-dir.js';
 import { Handlers } from './handlers.js';
-import { answerNodeQueries } from './node-report.js';
 import type { HandlersConfig } from './settings.js';
 
 /** Runs the handlers of an agent. */
@@ -64,13 +62,7 @@ export async function startHandlers(
   });
   agent.subscribe((event) => handlers.take(event));
   // The agent's own queries are not for plugins.
-  const answered = new Set([
-    handlersQuery,
-    eventResultsQuery,
-    operatorsQuery,
-    auditQuery,
-    nodeQuery,
-  ]);
+  const answered = new Set([handlersQuery, eventResultsQuery, operatorsQuery, auditQuery]);
   const configure = async (config: HandlersConfig) => {
     if (agent.config.operators) {
       const { openOperators } = await import('../auth/operators/open-operators.js');
@@ -85,7 +77,6 @@ export async function startHandlers(
   };
   await configure(agent.config);
   agent.onQuery(handlersQuery, () => JSON.stringify(handlers.states()));
-  answerNodeQueries(agent);
   return {
     stop: () => handlers.stop(),
     reload: () => configure(agent.config),

@@ -2,7 +2,6 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Asker, Client, HandlerRecord } from '@tserf/client';
 import type { ClusterEvent, Coordinate, Query, QueryOptions, SerfMember } from '@tserf/core';
 import type { Action } from '../auth/rights.js';
-import type { Timeline } from '../node/timeline.js';
 import type { Log } from '../system/log/log-record.js';
 
 /**
@@ -74,16 +73,10 @@ export interface HttpHost {
   subscribe(listener: (event: ClusterEvent) => void): () => void;
   /** Sends a query as `tserf query` does. */
   query(name: string, payload: Uint8Array | undefined, options: QueryOptions): Promise<Query>;
-  /** Sends an internal query, which is not logged. */
-  askAgents(name: string, payload: string | undefined, options: QueryOptions): Promise<Query>;
-  /** Sends a declared query to the plugins of members, or to their agents: see `servicesQuery` and `timelineQuery`. */
+  /** Sends a declared query to the plugins of members, or to their agents: see `nodeReportQuery`, `servicesQuery` and `timelineQuery` of `@tserf/agent/plugin`. */
   readonly ask: Asker['ask'];
   /** Sends a declared request to a plugin of this agent, like `client.call`. */
   readonly call: Client['call'];
   /** The handlers of this agent, with the traits, counters and gauges of its plugins. */
   handlers(): readonly HandlerRecord[];
-  /** The entries that this node's plugins add with `context.timeline`. `timelineQuery` fetches those of other nodes. */
-  readonly timeline: Pick<Timeline, 'recent' | 'subscribe'>;
-  /** Sends a request to a plugin of this agent. */
-  request(handler: string, payload: Uint8Array | undefined): Promise<Uint8Array | undefined>;
 }

@@ -99,12 +99,9 @@ function hostOf(agent: Agent): HttpHost {
     coordinate: (node) => agent.coordinate(node),
     subscribe: (listener) => agent.subscribe(listener),
     query: (name, payload, options) => agent.query(name, payload, options),
-    askAgents: (name, payload, options) => agent.askAgents(name, payload, options),
     ask: agent.ask,
     call: (request, input, options) => agent.call(request, input, options),
     handlers: () => agent.handlers(),
-    timeline: agent.timeline,
-    request: (handler, payload) => agent.request(handler, payload),
   };
 }
 

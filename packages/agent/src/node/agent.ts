@@ -354,11 +354,6 @@ export class Agent<Config = unknown> {
     return this.#services.flatMap((service) => service.gauges?.() ?? []);
   }
 
-  /** Sends a query between agents. It is not logged: a dashboard sends so many that they would push out all other records. */
-  askAgents(name: string, payload: string | undefined, options: QueryOptions): Promise<Query> {
-    return this.#cluster.query(name, payload, options);
-  }
-
   /** Answers queries between agents, which are no events: their names begin with `_serf_tserf_`. */
   onQuery(name: string, responder: QueryResponder): void {
     this.#cluster.onQuery(name, responder);

@@ -150,7 +150,7 @@ export function startInProcess(use: string | undefined): StartDevAgent {
     const { name: node, gossipPort, rpcPort, httpPort, tags, profile, join } = spec;
     const { handlerConfig, startAgent } = await import('@tserf/agent');
     const name = parse(use ?? '').name;
-    // It gives the dashboard loads to show, and queries that get an answer.
+    // It answers queries, so the dashboard has some to suggest.
     const uptime =
       name === 'uptime' ? [] : [handlerConfig({ name: 'uptime', use: '@tserf/handlers/uptime' })];
     const handlers = (file: string | undefined) =>

@@ -1,13 +1,19 @@
 /**
- * The entry point `@tserf/dashboard/api`: what the HTTP interface of an agent takes and returns. These schemas are the one source of
- * the types, of the agent's checks and of its OpenAPI document. With `import type`, a program loads nothing.
+ * The entry point `@tserf/dashboard/api`: the requests and responses of the HTTP API. These schemas are the single source of its types,
+ * its input validation and its OpenAPI document. With `import type`, nothing is loaded.
  */
 
-import { z } from '@tserf/agent/plugin';
 import {
+  handlerSummarySchema,
+  serviceStatusSchema,
+  timelineEntrySchema,
+  z,
+} from '@tserf/agent/plugin';
+import {
+  kindNamesSchema,
   localViewSchema,
-  rolloutViewSchema as rolloutSchema,
-  specViewSchema as specSchema,
+  rolloutViewSchema,
+  specViewSchema,
 } from '@tserf/rollout/protocol';
 
 const time = z.number().describe('Milliseconds since the epoch.');
@@ -19,7 +25,7 @@ const patterns = z
   .describe('Selects nodes as `-to` does: a pattern for each tag, or for `name`. Empty: all.');
 
 export const problemSchema = z.object({
-  kind: z.enum(['service', 'handler', 'app']),
+  kind: z.enum(['service', 'handler', 'resource']),
   name,
   reason: text.optional(),
   since: time.optional(),
@@ -36,24 +42,36 @@ export const nodeSchema = z.object({
     .object({ vec: z.array(z.number()), height: z.number(), adjustment: z.number() })
     .optional()
     .describe('In seconds. A round trip is the distance, plus both heights and adjustments.'),
-  load: z.array(z.number()).max(3).optional().describe('Of 1, 5 and 15 minutes. Needs `uptime`.'),
+  load: z.array(z.number()).max(3).optional().describe('Load averages over 1, 5 and 15 minutes.'),
   cores: z.int().optional(),
+  queries: names.optional().describe('Names of queries that its handlers listen for.'),
   problems: z.array(problemSchema),
 });
 
-export { rolloutSchema, specSchema };
+export const serviceSchema = serviceStatusSchema;
 
-export const appNodeSchema = z.object({
+export const rolloutSchema = rolloutViewSchema;
+
+export const specSchema = specViewSchema;
+
+export const kindSchema = kindNamesSchema
+  .extend({ plugin: name })
+  .describe(
+    'A kind of rollout: `tserf COMMAND` manages its resources, and each of them is a NOUN.',
+  );
+
+export const resourceNodeSchema = localViewSchema.extend({
   name,
-  ...localViewSchema.shape,
-  state: z.enum(['current', 'changing', 'behind', 'unknown']).describe('`unknown`: no answer.'),
+  state: z
+    .enum([...localViewSchema.shape.state.options, 'unknown'])
+    .describe('`unknown`: the node has not replied.'),
 });
 
-export const appSchema = z.object({
-  name: name.describe('The name of an app, or the path of a file.'),
-  kind: z.enum(['app', 'file']),
+export const resourceSchema = z.object({
+  name: name.describe('For example, the name of an app or the path of a file.'),
+  kind: kindSchema,
   spec: specSchema.optional().describe('What is desired: the newest spec that has succeeded.'),
-  nodes: z.array(appNodeSchema),
+  nodes: z.array(resourceNodeSchema),
   rollout: rolloutSchema.optional().describe('The one that runs, or else the last one.'),
 });
 
@@ -75,7 +93,7 @@ export const runSchema = z.object({
 export const entrySchema = z.object({
   id: z.string(),
   at: time,
-  kind: z.enum(['node', 'release', 'event', 'query']),
+  kind: z.enum(['node', 'release', 'event', 'query', 'plugin']),
   type: z.enum([
     'started',
     'joined',
@@ -91,8 +109,10 @@ export const entrySchema = z.object({
     'sent',
     'received',
     'dropped',
+    ...timelineEntrySchema.shape.level.options,
   ]),
-  name: name.optional().describe('The service, app, file, event or query.'),
+  name: name.optional().describe('The service, resource, event, query or handler.'),
+  title: name.optional().describe('What a plugin says has happened.'),
   version: name.optional(),
   action: rolloutSchema.shape.action.optional(),
   nodes: names,
@@ -104,12 +124,15 @@ export const entrySchema = z.object({
 export const stateSchema = z.object({
   self: name,
   at: time,
-  isComplete: z.boolean().describe('False in the first second: apps and loads may be missing.'),
+  isComplete: z
+    .boolean()
+    .describe('False in the first second: resources and loads may be missing.'),
   refusals: z
     .partialRecord(z.enum(['ping', 'query', 'event', 'rollouts', 'stop', 'log']), z.string())
     .describe('What this client may not do, with the reason.'),
   nodes: z.array(nodeSchema),
-  apps: z.array(appSchema),
+  kinds: z.array(kindSchema),
+  resources: z.array(resourceSchema),
   runs: z.array(runSchema).describe('The last ones of this interface, newest first, no answers.'),
 });
 
@@ -118,7 +141,8 @@ export const changeSchema = z.object({
   isComplete: z.boolean(),
   nodes: z.array(nodeSchema).optional().describe('Those that are new or have changed.'),
   removed: names.optional().describe('Nodes that are no longer in the list.'),
-  apps: z.array(appSchema).optional().describe('All of them, if one has changed.'),
+  kinds: z.array(kindSchema).optional().describe('All of them, if one has changed.'),
+  resources: z.array(resourceSchema).optional().describe('All of them, if one has changed.'),
   runs: z.array(runSchema).optional().describe('All of them, if one has changed.'),
   entries: z.array(entrySchema).optional().describe('New in the history, newest first.'),
 });
@@ -140,37 +164,11 @@ export const historySchema = z.object({
   hasMore: z.boolean(),
 });
 
-export const checkSchema = z.object({
-  name,
-  state: z.enum(['up', 'down', 'unknown']),
-  since: time.optional(),
-  reason: text.optional().describe('Why the last check that failed has failed.'),
-  day: z.number().optional().describe('The share of the last day in which it was fine.'),
-  minutes: z
-    .array(z.literal([1, 0, null]))
-    .max(60)
-    .describe('The last 60 minutes, oldest first. 1: fine, 0: a check failed, null: not checked.'),
-});
-
-export const handlerSchema = z.object({
-  name: text,
-  kind: name,
-  state: name.describe('As in `tserf handlers`: idle, running, hung, inactive, problem, …'),
-  problem: text.optional(),
-  waiting: z.number(),
-  succeeded: z.number(),
-  failed: z.number(),
-  timedOut: z.number(),
-  dropped: z.number(),
-  lastResult: name.optional(),
-  lastResultAt: time.optional(),
-  lastError: text.optional(),
-  lastErrorAt: time.optional(),
-});
+export const handlerSchema = handlerSummarySchema;
 
 export const detailSchema = z.object({
   missing: text.optional().describe('Why the lists are empty, such as a node that has failed.'),
-  checks: z.array(checkSchema),
+  services: z.array(serviceSchema),
   handlers: z.array(handlerSchema),
   log: z.array(text).describe('Oldest first: `2026/11/23 12:37:56 [INFO] agent: …`.'),
 });
@@ -183,12 +181,14 @@ export const sendRequestSchema = z.strictObject({
 });
 
 export const rollbackRequestSchema = z.strictObject({
-  app: name,
+  kind: name.describe("The `plugin` of the resource's kind."),
+  resource: name,
   spec: name.describe('The `id` of the spec to be undone.'),
 });
 
 export const rolloutRequestSchema = z.strictObject({
-  app: name,
+  kind: name.describe("The `plugin` of the resource's kind."),
+  resource: name,
   rollout: name.describe('The `id` of the rollout.'),
 });
 
@@ -202,15 +202,16 @@ export type Problem = z.output<typeof problemSchema>;
 export type Node = z.output<typeof nodeSchema>;
 export type Rollout = z.output<typeof rolloutSchema>;
 export type Spec = z.output<typeof specSchema>;
-export type AppNode = z.output<typeof appNodeSchema>;
-export type App = z.output<typeof appSchema>;
+export type ResourceNode = z.output<typeof resourceNodeSchema>;
+export type Resource = z.output<typeof resourceSchema>;
 export type Run = z.output<typeof runSchema>;
 export type Entry = z.output<typeof entrySchema>;
 export type State = z.output<typeof stateSchema>;
 export type Change = z.output<typeof changeSchema>;
 export type HistoryRequest = z.output<typeof historyRequestSchema>;
 export type History = z.output<typeof historySchema>;
-export type Check = z.output<typeof checkSchema>;
+export type Service = z.output<typeof serviceSchema>;
+export type Kind = z.output<typeof kindSchema>;
 export type Handler = z.output<typeof handlerSchema>;
 export type Detail = z.output<typeof detailSchema>;
 export type SendRequest = z.input<typeof sendRequestSchema>;

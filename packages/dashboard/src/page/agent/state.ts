@@ -1,5 +1,5 @@
 import { signal } from '@preact/signals';
-import type { App, Change, Node, Run, State } from '../../api/schemas.js';
+import type { Change, Kind, Node, Resource, Run, State } from '../../api/schemas.js';
 import { naturalOrder } from '../format/words.js';
 
 // Each part of the agent's state is a signal of its own, so that a change draws only what depends on it.
@@ -8,7 +8,8 @@ import { naturalOrder } from '../format/words.js';
 export const ownName = signal('');
 /** Sorted by name. */
 export const nodes = signal<readonly Node[]>([]);
-export const apps = signal<readonly App[]>([]);
+export const kinds = signal<readonly Kind[]>([]);
+export const resources = signal<readonly Resource[]>([]);
 export const lastRun = signal<Run | undefined>(undefined);
 export const refusals = signal<State['refusals']>({});
 export const isComplete = signal(false);
@@ -31,7 +32,8 @@ export function update(message: State | Change): void {
     for (const name of message.removed ?? []) byName.delete(name);
     nodes.value = hasNewNames ? sorted([...byName.values()]) : [...byName.values()];
   }
-  if (message.apps) apps.value = message.apps;
+  if (message.kinds) kinds.value = message.kinds;
+  if (message.resources) resources.value = message.resources;
   if (message.runs) lastRun.value = message.runs[0];
   isComplete.value = message.isComplete;
   heardAt.value = message.at;

@@ -10,6 +10,11 @@ export function commandLine(
   return ['tserf', command, ...[...flags, ...endOfFlags, ...args].map(quoted)].join(' ');
 }
 
+/** A command line of a rollout kind. The name of its command comes from another machine, too. */
+export function kindCommand(command: string, words: readonly string[], ...args: readonly string[]) {
+  return commandLine(quoted(command), words, ...args);
+}
+
 export const toFlags = (to: Readonly<Record<string, string>>) =>
   pairs(to).flatMap((pair) => ['-to', pair]);
 

@@ -8,6 +8,12 @@ export const naturalOrder = new Intl.Collator('en', { numeric: true }).compare;
 /** `1,000` */
 export const figure = (value: number) => value.toLocaleString('en');
 
+/** `1,000`, `1,234.57`, `0.00123` */
+export function decimal(value: number): string {
+  const rounded = Math.abs(value) < 1 ? value.toPrecision(3) : value.toFixed(2);
+  return String(Number(rounded)).replace(/\d+/, (whole) => figure(Number(whole)));
+}
+
 /** `1 node`, `2 nodes` */
 export const count = (value: number, noun = 'node') =>
   `${figure(value)} ${noun}${value === 1 ? '' : 's'}`;

@@ -10,6 +10,7 @@ export function storyOf(entry: Entry): Story {
   const { kind, type, name, nodes } = entry;
   if (type === 'dropped') return ['hollow', 'Too much happened to record all of it'];
   if (kind === 'release') return releaseStory(entry);
+  if (kind === 'plugin') return pluginStory(entry);
   if (kind !== 'node') return [kind, `${capital(kind)} “${name}” ${type}`];
   switch (type) {
     case 'started':
@@ -33,9 +34,14 @@ export function storyOf(entry: Entry): Story {
   }
 }
 
+function pluginStory({ type, name, title, nodes }: Entry): Story {
+  const mark = type === 'error' ? 'failed' : type === 'warning' ? 'problem' : 'plugin';
+  const text = `${name}: ${title}`;
+  return nodes.length > 0 ? [mark, `${text} (`, nodes, ')'] : [mark, text];
+}
+
 function releaseStory({ type, name = '', version, action = 'update', nodes }: Entry): Story {
-  const update = name.startsWith('/') ? 'Push of' : 'Deploy of';
-  const actions = { update, rollback: 'Rollback to', reconcile: 'Reconciliation to' };
+  const actions = { update: 'Rollout of', rollback: 'Rollback to', reconcile: 'Reconciliation to' };
   const what = `${actions[action]} ${releaseName(name, version)}`;
   if (type === 'started') return ['updating', `${what} started`];
   if (type === 'interrupted') return ['problem', `${what} was interrupted`];

@@ -24,6 +24,7 @@ export function memberHas(member: Member, word: string): boolean {
 function textOf(member: Member): string {
   let text = `${member.name}\n${member.address}\n${stateWord(member.mark)}\n`;
   for (const key in member.tags) text += `${key}=${member.tags[key]}\n`;
-  for (const { app, here } of member.releases) text += `${app.name} ${here.version ?? ''}\n`;
+  for (const { resource, here } of member.releases)
+    text += `${resource.name} ${here.version ?? ''}\n`;
   return (text + member.troubles.join('\n')).toLowerCase();
 }

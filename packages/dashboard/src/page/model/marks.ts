@@ -17,6 +17,7 @@ export const marks = {
   confirmed: { color: 'updating-fill', path: 'M6 1.6a4.4 4.4 0 1 0 0 8.8 4.4 4.4 0 1 0 0-8.8z' },
   done: { color: 'up-fill', path: 'M.9 6.3 2.4 4.8l2.4 2.4 5-5.2 1.5 1.5-6.5 6.7z' },
   event: { color: 'border', path: 'M6 .4 11.6 6 6 11.6.4 6z' },
+  plugin: { color: 'border', path: 'M2 2h8v8H2z' },
   query: { color: 'border', path: 'M6 .4 11.6 6 6 11.6.4 6zM6 3 3 6l3 3 3-3z' },
 };
 

@@ -1,30 +1,32 @@
 import { computed } from '@preact/signals';
-import type { App, AppNode, Node, Problem } from '../../api/schemas.js';
-import { apps, nodes } from '../agent/state.js';
+import type { Node, Problem, Resource, ResourceNode } from '../../api/schemas.js';
+import { nodes, resources } from '../agent/state.js';
 import type { MarkName } from './marks.js';
 import { failuresOf, releaseName, runningRollout } from './rollouts.js';
 
-/** A node, together with what the apps say about it. */
+/** A node, together with what the resources say about it. */
 export interface Member extends Node {
   readonly mark: MarkName;
   /** Its problems, in a few words each. */
   readonly troubles: readonly string[];
-  readonly releases: readonly { readonly app: App; readonly here: AppNode }[];
+  readonly releases: readonly { readonly resource: Resource; readonly here: ResourceNode }[];
 }
 
 /** The word for each mark that a node can have. */
 export const stateWord = (mark: MarkName) => (mark === 'hollow' ? 'left' : mark);
 
 const releasesByNode = computed(() => {
-  const all = apps.value.flatMap((app) => app.nodes.map((here) => ({ app, here })));
+  const all = resources.value.flatMap((resource) =>
+    resource.nodes.map((here) => ({ resource, here })),
+  );
   return Map.groupBy(all, ({ here }) => here.name);
 });
 
 const failuresByNode = computed(() => {
-  const all = apps.value.flatMap((app) => {
-    const rollout = runningRollout(app);
+  const all = resources.value.flatMap((resource) => {
+    const rollout = runningRollout(resource);
     if (!rollout) return [];
-    const text = `${releaseName(app.name, rollout.version)} failed`;
+    const text = `${releaseName(resource.name, rollout.version)} failed`;
     return failuresOf(rollout).map(({ name }) => ({ name, text }));
   });
   return Map.groupBy(all, ({ name }) => name);
@@ -64,7 +66,7 @@ export function problemText({ kind, name }: Problem): string {
 /** `shop 2.8.0, haproxy.cfg 41` */
 export const releasesText = ({ releases }: Member) =>
   releases
-    .flatMap(({ app, here }) => (here.version ? releaseName(app.name, here.version) : []))
+    .flatMap(({ resource, here }) => (here.version ? releaseName(resource.name, here.version) : []))
     .join(', ');
 
 /** The estimate that `tserf rtt` prints (protocol/coordinates §5). Unknown until both nodes have been measured. */

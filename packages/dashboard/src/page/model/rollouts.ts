@@ -1,4 +1,4 @@
-import type { App, Rollout } from '../../api/schemas.js';
+import type { Resource, Rollout } from '../../api/schemas.js';
 import { count, figure } from '../format/words.js';
 
 export type RolloutNode = Rollout['nodes'][number];
@@ -7,10 +7,13 @@ export type RolloutNode = Rollout['nodes'][number];
 export const releaseName = (name: string, version = '') =>
   `${name.slice(name.lastIndexOf('/') + 1)} ${version}`.trim();
 
-export const runningRollout = ({ rollout }: App) => (rollout?.end ? undefined : rollout);
+/** Two kinds can have a resource with the same name. */
+export const keyOf = ({ kind, name }: Resource) => `${kind.plugin}/${name}`;
+
+export const runningRollout = ({ rollout }: Resource) => (rollout?.end ? undefined : rollout);
 
 /** The last rollout, if it has ended without success. */
-export const brokenRollout = ({ rollout }: App) =>
+export const brokenRollout = ({ rollout }: Resource) =>
   rollout?.end && rollout.end.result !== 'succeeded' ? { ...rollout, end: rollout.end } : undefined;
 
 export const failuresOf = ({ nodes }: Rollout) =>

@@ -1,24 +1,25 @@
-import type { Check } from '../../api/schemas.js';
+import type { Service } from '../../api/schemas.js';
 import { Marked } from '../parts/marks.js';
 import { Ago, Section } from '../parts/text.js';
 
 const checkMarks = { up: 'up', down: 'failed', unknown: 'hollow' } as const;
 
-export function Checks({ checks }: { checks: readonly Check[] }) {
-  const downFirst = checks.toSorted(
+const minuteLooks: Readonly<Record<string, string>> = { '1': 'up', '0': 'failed', '-': 'hollow' };
+
+/** `at` is when the node reported its services. */
+export function Checks({ services, at }: { services: readonly Service[]; at: number }) {
+  const downFirst = services.toSorted(
     (a, b) => Number(b.state === 'down') - Number(a.state === 'down'),
   );
   return (
     <Section title="Health checks, last hour">
-      {checks.length === 0 ? (
-        <p class="quiet">
-          This node checks no services. The plugin <code>@tserf/handlers/uptime</code> can do that.
-        </p>
+      {services.length === 0 ? (
+        <p class="quiet">No plugin on this node reports the health of a service.</p>
       ) : (
         <div class="stack">
           <ul class="checks">
-            {downFirst.map((check) => (
-              <Row key={check.name} {...check} />
+            {downFirst.map((service) => (
+              <Row key={service.name} service={service} at={at} />
             ))}
           </ul>
           <p class="hint">
@@ -30,9 +31,11 @@ export function Checks({ checks }: { checks: readonly Check[] }) {
   );
 }
 
-function Row({ name, state, since, reason, day, minutes }: Check) {
-  const failures = minutes.filter((result) => result === 0).length;
-  const checked = minutes.filter((result) => result !== null).length;
+function Row({ service, at }: { service: Service; at: number }) {
+  const { name, state, forMs, reason, day, lastHour } = service;
+  const minutes = [...lastHour];
+  const failures = minutes.filter((result) => result === '0').length;
+  const checked = minutes.filter((result) => result !== '-').length;
   // Rounded down: 100 % means no failure at all.
   const availability =
     day === undefined ? '' : `, ${Math.floor(day * 1_000) / 10} % of the last day`;
@@ -44,7 +47,7 @@ function Row({ name, state, since, reason, day, minutes }: Check) {
       {state === 'down' ? (
         <span class="failed">
           went down
-          <Ago at={since} />
+          <Ago at={forMs === undefined ? undefined : at - forMs} />
         </span>
       ) : (
         <span class="quiet">{state === 'up' ? `up${availability}` : 'no result yet'}</span>
@@ -57,7 +60,7 @@ function Row({ name, state, since, reason, day, minutes }: Check) {
       )}
       <p class="minutes" role="img" aria-label={`Failed in ${failures} of ${checked} minutes`}>
         {minutes.map((result, minute) => (
-          <i key={minute} class={result === null ? 'hollow' : ['failed', 'up'][result]} />
+          <i key={minute} class={minuteLooks[result]} />
         ))}
       </p>
     </li>

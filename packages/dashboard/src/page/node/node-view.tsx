@@ -1,13 +1,15 @@
 import { linkTo } from '../browser/route.js';
 import { commandLine } from '../format/commands.js';
-import { count, exactTime, listed, pairs, sentence } from '../format/words.js';
+import { capital, count, exactTime, listed, pairs, sentence } from '../format/words.js';
 import { hostAndPort, type Member, membersByName } from '../model/members.js';
+import { keyOf } from '../model/rollouts.js';
 import { Ago, Command, Fact, Headline, Section, TagLink } from '../parts/text.js';
 import { Latest } from '../timeline/entries.js';
 import { Checks } from './checks.js';
 import { useDetail } from './detail.js';
 import { Handlers } from './handlers.js';
 import { Log } from './log.js';
+import { Metrics } from './metrics.js';
 import { RoundTrips } from './round-trips.js';
 
 /** Is this node healthy, since when not, and what does its log say? */
@@ -108,8 +110,9 @@ function Inside({ name }: { name: string }) {
           {sentence(missing)} What follows is from {exactTime(last.at)}.
         </p>
       )}
-      <Checks checks={last.checks} />
+      <Checks services={last.services} at={last.at} />
       <Handlers handlers={last.handlers} />
+      <Metrics handlers={last.handlers} />
       <Log lines={last.log} />
     </div>
   );
@@ -125,10 +128,10 @@ function About({ member }: { member: Member }) {
           <span class="tags">{tags.length > 0 ? tags : 'none'}</span>
         </Fact>
         <Fact name="Address">{hostAndPort(member)}</Fact>
-        {releases.map(({ app, here: { version, state, desired, problem } }) => (
-          <Fact key={app.name} name={app.kind === 'app' ? 'Release' : 'File'}>
-            <a href={linkTo('releases', { app: app.name })}>
-              {app.name} {version}
+        {releases.map(({ resource, here: { version, state, desired, problem } }) => (
+          <Fact key={keyOf(resource)} name={capital(resource.kind.noun)}>
+            <a href={linkTo('releases', { resource: resource.name })}>
+              {resource.name} {version}
             </a>
             {state === 'behind' && desired && <span class="problem">, should be {desired}</span>}
             {problem && <p class="problem">{sentence(problem)}</p>}

@@ -1,7 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import type { App } from '../../api/schemas.js';
-import { apps, now } from '../agent/state.js';
+import type { Resource } from '../../api/schemas.js';
+import { now, resources } from '../agent/state.js';
 import { isPhone } from '../browser/media.js';
 import { linkTo } from '../browser/route.js';
 import { dayMs, figure } from '../format/words.js';
@@ -33,7 +33,7 @@ export function Alerts() {
   const [limit, setLimit] = useState(6);
   const all = [
     ...commonCause(),
-    ...apps.value.flatMap((app) => [...ofRollout(app)]),
+    ...resources.value.flatMap((resource) => [...ofRollout(resource)]),
     ...ofNodes(),
   ].sort(urgentFirst);
   if (all.length === 0) return null;
@@ -70,13 +70,13 @@ function* commonCause(): Generator<Alert> {
   yield { key: 'cause', mark: 'failed', text, at: failed.value[0]?.since };
 }
 
-function* ofRollout(app: App): Generator<Alert> {
-  const rollout = runningRollout(app) ?? brokenRollout(app);
+function* ofRollout(resource: Resource): Generator<Alert> {
+  const rollout = runningRollout(resource) ?? brokenRollout(resource);
   // After a day, only the view of the releases shows a failure.
   if (!rollout || (rollout.end && now.value - rollout.end.at > dayMs)) return;
   const { id, end, at } = rollout;
-  const release = releaseName(app.name, rollout.version);
-  const link = linkTo('releases', { app: app.name });
+  const release = releaseName(resource.name, rollout.version);
+  const link = linkTo('releases', { resource: resource.name });
   const names = namesOf(failuresOf(rollout));
   if (end || names.length > 0) {
     const result =

@@ -1,4 +1,4 @@
-import { apps, ownName } from '../agent/state.js';
+import { ownName, resources } from '../agent/state.js';
 import { count } from '../format/words.js';
 import { roundTripColumn } from '../map/distances.js';
 import { urgency } from '../model/marks.js';
@@ -14,7 +14,7 @@ export function nodeColumns(): readonly Column[] {
   return [
     role !== undefined && textColumn('role', 'Role', (member) => tagOf(member, role) ?? ''),
     site !== undefined && textColumn('site', 'Site', (member) => tagOf(member, site) ?? ''),
-    apps.value.length > 0 && textColumn('release', 'Release', releasesText),
+    resources.value.length > 0 && textColumn('release', 'Release', releasesText),
     health,
     members.value.some((member) => member.load) && load,
     roundTripColumn(membersByName.value.get(ownName.value)),

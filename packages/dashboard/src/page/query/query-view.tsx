@@ -54,10 +54,10 @@ export function QueryView() {
     forget();
   }
 
-  function suggest(suggested: string, isHarmless: boolean): void {
+  /** It only fills in the form: the page cannot know whether a handler changes something. */
+  function suggest(suggested: string): void {
     form.name.value = suggested;
-    if (isHarmless && !refusal) send(kind, { ...message, name: suggested });
-    else document.querySelector('input')?.focus();
+    document.querySelector('input')?.focus();
   }
 
   return (

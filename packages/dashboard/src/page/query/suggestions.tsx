@@ -1,33 +1,26 @@
 import { entries, useHistory } from '../agent/history.js';
+import { count } from '../format/words.js';
 import { liveMembers } from '../model/members.js';
 import { Button } from '../parts/controls.js';
 import { Ago } from '../parts/text.js';
 
-/** The queries that the plugin `uptime` answers. They change nothing. */
-const ofUptime = Object.entries({
-  load: 'How busy the processors are',
-  memory: 'How much memory is used',
-  disk: 'How full the disk is',
-  uptime: 'How long the machine has been running',
-  versions: 'The versions of the system, Node.js and tserf',
-});
-
 interface Props {
   readonly kind: 'query' | 'event';
-  readonly onPick: (name: string, isHarmless: boolean) => void;
+  readonly onPick: (name: string) => void;
 }
 
-/** What can be sent: the queries of `uptime`, and the names in the history. */
+/** What can be sent: the queries that the handlers of the nodes listen for, and the names in the timeline. */
 export function Suggestions({ kind, onPick }: Props) {
   const missing = useHistory({ kind });
-  const known = new Map(
-    kind === 'query' && liveMembers.value.some(({ load }) => load) ? ofUptime : [],
+  const handled = Map.groupBy(
+    kind === 'query' ? liveMembers.value.flatMap(({ queries = [] }) => queries) : [],
+    (name) => name,
   );
   const seen = Map.groupBy(
     entries.value.filter((entry) => entry.kind === kind && entry.name),
     ({ name = '' }) => name,
   );
-  const names = [...new Set([...known.keys(), ...seen.keys()])].slice(0, 15);
+  const names = [...new Set([...handled.keys(), ...seen.keys()])].slice(0, 15);
   if (names.length === 0) {
     return (
       <p class="quiet">
@@ -50,12 +43,14 @@ export function Suggestions({ kind, onPick }: Props) {
           {names.map((name) => (
             <tr key={name}>
               <td>
-                <Button look="link" onClick={() => onPick(name, known.has(name))}>
+                <Button look="link" onClick={() => onPick(name)}>
                   <b>{name}</b>
                 </Button>
               </td>
               <td class="quiet">
-                {known.get(name) ?? (
+                {handled.has(name) ? (
+                  `Handled on ${count(handled.get(name)?.length ?? 0)}`
+                ) : (
                   <>
                     Last sent
                     <Ago at={seen.get(name)?.[0]?.at} />

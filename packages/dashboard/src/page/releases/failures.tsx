@@ -1,20 +1,20 @@
 import type { ComponentChildren } from 'preact';
-import type { App } from '../../api/schemas.js';
+import type { Resource } from '../../api/schemas.js';
 import { sentence } from '../format/words.js';
 import { namesOf } from '../model/members.js';
 import { brokenRollout, failuresOf, resultWords } from '../model/rollouts.js';
 import { Marked } from '../parts/marks.js';
 import { NodeLinks, Output } from '../parts/text.js';
 
-export const troubledNodes = ({ nodes }: App) =>
+export const troubledNodes = ({ nodes }: Resource) =>
   nodes.filter(({ state, problem }) => state === 'behind' || problem !== undefined);
 
-/** What went wrong with an app, and what it printed. Nodes with the same reason share one report. */
-export function Failures({ app }: { app: App }) {
-  const { rollout } = app;
+/** What went wrong with a resource, and what it printed. Nodes with the same reason share one report. */
+export function Failures({ resource }: { resource: Resource }) {
+  const { rollout } = resource;
   const failures = rollout ? failuresOf(rollout) : [];
-  const end = brokenRollout(app)?.end;
-  const troubled = Map.groupBy(troubledNodes(app), ({ state, version, desired, problem }) =>
+  const end = brokenRollout(resource)?.end;
+  const troubled = Map.groupBy(troubledNodes(resource), ({ state, version, desired, problem }) =>
     [
       state === 'behind' &&
         `has ${version ?? 'nothing'} instead of ${desired ?? 'the desired version'}`,

@@ -1,48 +1,52 @@
+import { Fragment } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
-import type { App } from '../../api/schemas.js';
-import { apps, isComplete } from '../agent/state.js';
+import type { Resource } from '../../api/schemas.js';
+import { isComplete, kinds, resources } from '../agent/state.js';
 import { parameter } from '../browser/route.js';
+import { kindCommand } from '../format/commands.js';
 import { count, pairs } from '../format/words.js';
 import {
   activityText,
   brokenRollout,
   failuresOf,
+  keyOf,
   progressText,
   releaseName,
   resultWords,
   runningRollout,
 } from '../model/rollouts.js';
-import { Ago, Command, Headline, Output } from '../parts/text.js';
+import { Ago, Command, Headline } from '../parts/text.js';
 import { Actions } from './actions.js';
 import { Failures, troubledNodes } from './failures.js';
 import { Progress } from './progress.js';
 
 /** What should run, what does run where, and how far is the rollout? */
 export function Releases() {
-  const sorted = apps.value.toSorted((a, b) => rank(a) - rank(b));
-  if (!sorted[0]) return isComplete.value ? <NoApps /> : <Headline>Asking the nodes…</Headline>;
+  const sorted = resources.value.toSorted((a, b) => rank(a) - rank(b));
+  if (!sorted[0])
+    return isComplete.value ? <NoResources /> : <Headline>Asking the nodes…</Headline>;
   return (
     <>
       <Headline>
-        <Summary app={sorted[0]} />
+        <Summary resource={sorted[0]} />
       </Headline>
-      {sorted.map((app) => (
-        <AppSection key={app.name} app={app} />
+      {sorted.map((resource) => (
+        <ResourceSection key={keyOf(resource)} resource={resource} />
       ))}
     </>
   );
 }
 
-function rank(app: App): number {
-  if (runningRollout(app)) return 0;
-  if (brokenRollout(app)) return 1;
-  return troubledNodes(app).length > 0 ? 2 : 3;
+function rank(resource: Resource): number {
+  if (runningRollout(resource)) return 0;
+  if (brokenRollout(resource)) return 1;
+  return troubledNodes(resource).length > 0 ? 2 : 3;
 }
 
-/** `app` is the one that needs a look most. */
-function Summary({ app }: { app: App }) {
-  const release = releaseName(app.name, app.rollout?.version);
-  const running = runningRollout(app);
+/** `resource` is the one that needs a look most. */
+function Summary({ resource }: { resource: Resource }) {
+  const release = releaseName(resource.name, resource.rollout?.version);
+  const running = runningRollout(resource);
   if (running) {
     const failures = failuresOf(running).length;
     return (
@@ -52,7 +56,7 @@ function Summary({ app }: { app: App }) {
       </>
     );
   }
-  const end = brokenRollout(app)?.end;
+  const end = brokenRollout(resource)?.end;
   if (end)
     return (
       <>
@@ -63,62 +67,67 @@ function Summary({ app }: { app: App }) {
         </span>
       </>
     );
-  const troubled = troubledNodes(app).length;
+  const troubled = troubledNodes(resource).length;
   if (troubled > 0)
     return (
       <>
-        {app.name} is <span class="problem">out of sync on {count(troubled)}.</span>
+        {resource.name} is <span class="problem">out of sync on {count(troubled)}.</span>
       </>
     );
-  const isKnown = apps.value.every(({ nodes }) => nodes.every(({ state }) => state !== 'unknown'));
+  const isKnown = resources.value.every(({ nodes }) =>
+    nodes.every(({ state }) => state !== 'unknown'),
+  );
   return <>Every node {!isKnown && 'that answers '}runs what it should.</>;
 }
 
-function AppSection({ app }: { app: App }) {
-  const { name, kind, spec } = app;
-  const rollout = runningRollout(app) ?? brokenRollout(app);
+function ResourceSection({ resource }: { resource: Resource }) {
+  const { name, kind, spec } = resource;
+  const rollout = runningRollout(resource) ?? brokenRollout(resource);
   const section = useRef<HTMLElement>(null);
-  const isLinked = parameter('app') === name;
+  const isLinked = parameter('resource') === name;
   useEffect(() => {
-    if (isLinked && section.current?.matches('.app + .app')) section.current.scrollIntoView();
+    if (isLinked && section.current?.matches('.resource + .resource'))
+      section.current.scrollIntoView();
   }, [isLinked]);
   return (
-    <section ref={section} class="app" aria-label={name}>
+    <section ref={section} class="resource" aria-label={name}>
       <header>
-        <h2>{name}</h2>
+        <h2>
+          {name} <small class="hint">{kind.noun}</small>
+        </h2>
         {spec ? (
           <p class="quiet">
             should be <b>{spec.version}</b> on{' '}
-            {pairs(spec.to).join(' ') || 'all nodes that accept it'}.{' '}
-            {kind === 'app' ? 'Deployed' : 'Pushed'} by {spec.by}
+            {pairs(spec.to).join(' ') || 'all nodes that accept it'}. Rolled out by {spec.by}
             <Ago at={spec.at} />
           </p>
         ) : (
           <p class="quiet">No rollout has succeeded yet.</p>
         )}
-        <Actions app={app} />
+        <Actions resource={resource} />
       </header>
       <div class="columns">
         <div>
-          <Versions app={app} />
+          <Versions resource={resource} />
           {rollout && <Progress rollout={rollout} />}
         </div>
-        <Failures app={app} />
+        <Failures resource={resource} />
       </div>
     </section>
   );
 }
 
-function Versions({ app }: { app: App }) {
-  const byVersion = Map.groupBy(app.nodes, ({ state, version }) =>
+function Versions({ resource }: { resource: Resource }) {
+  const byVersion = Map.groupBy(resource.nodes, ({ state, version }) =>
     state === 'unknown' ? 'No answer' : (version ?? 'Nothing'),
   );
   const versions = [...byVersion]
     .sort(([, a], [, b]) => b.length - a.length)
     .map(([version, nodes]) => {
       const row = { version, size: nodes.length };
-      if (version === app.spec?.version) return { ...row, look: 'desired', note: '' };
-      if (version === runningRollout(app)?.version) return { ...row, look: 'new', note: ', new' };
+      if (version === resource.spec?.version) return { ...row, look: 'desired', note: '' };
+      if (version === runningRollout(resource)?.version)
+        return { ...row, look: 'new', note: ', new' };
       return {
         ...row,
         look: 'other',
@@ -144,25 +153,26 @@ function Versions({ app }: { app: App }) {
   );
 }
 
-const example = `handlers:
-  - use: "@tserf/handlers/deploy"
-    with:
-      root: /srv/shop
-      after: systemctl restart shop
-      health: http://127.0.0.1:8080/`;
-
-function NoApps() {
+function NoResources() {
   return (
     <div class="advice">
-      <Headline>Nothing has been deployed yet.</Headline>
+      <Headline>Nothing has been rolled out yet.</Headline>
       <p class="lead">
-        tserf installs releases on your nodes, a few at a time, and rolls back by itself when one
-        does not work.
+        tserf rolls out releases to your nodes, a few at a time, and rolls back automatically when
+        one does not work.
       </p>
-      <h2>Say in the configuration of a node which app it accepts</h2>
-      <Output>{example}</Output>
-      <h2>Then install a release</h2>
-      <Command>tserf deploy shop 1.0 -artifact=shop.tar.gz</Command>
+      {kinds.value.length === 0 && (
+        <p>
+          No node runs a rollout plugin. Add one to <code>handlers</code> in the configuration of
+          the nodes.
+        </p>
+      )}
+      {kinds.value.map(({ plugin, command, noun }) => (
+        <Fragment key={plugin}>
+          <h2>Roll out your first {noun}</h2>
+          <Command>{kindCommand(command, ['-help'])}</Command>
+        </Fragment>
+      ))}
     </div>
   );
 }

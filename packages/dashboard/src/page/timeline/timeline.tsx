@@ -18,6 +18,7 @@ const kinds = Object.entries({
   release: 'Releases',
   event: 'Events',
   query: 'Queries',
+  plugin: 'Plugins',
 });
 
 const periods = [
@@ -70,7 +71,7 @@ export function Timeline() {
         onOpen={({ id }) => setParameter('open', id)}
       />
       <div class="toolbar">
-        <FilterField label="Filter the timeline" examples="web-7, deploy, ada" />
+        <FilterField label="Filter the timeline" examples="web-7, rollout, ada" />
         <div class="toggles">
           {kinds.map(([kind, title]) => (
             <Button
@@ -138,6 +139,12 @@ function Summary({ all, period }: { all: readonly Entry[]; period: string }) {
       'problem',
     ),
     ...part(having('release', 'failed').length, 'rollout', 'failed', 'problem'),
+    ...part(
+      new Set(having('plugin', 'error').map(({ name }) => name)).size,
+      'plugin',
+      'reported an error',
+      'failed',
+    ),
   ];
   return parts.length > 0 ? (
     <>

@@ -2,7 +2,6 @@ import type { HttpClient } from '@tserf/agent/http';
 import { closed, HttpError } from '@tserf/agent/http';
 import { readJson } from '@tserf/core/internal';
 import {
-  type App,
   changeSchema,
   detailSchema,
   type Entry,
@@ -10,12 +9,12 @@ import {
   historyRequestSchema,
   historySchema,
   nodeSchema,
+  type Resource,
   type State,
   stateSchema,
 } from '../../api/schemas.js';
 import { searchHistory } from '../timeline/search.js';
 import { nodeDetail } from '../view/node-detail.js';
-import { rolloutPlugins } from '../view/questions.js';
 import { sendEvent } from './bodies.js';
 import { refusalsOf } from './refusals.js';
 import { type Call, defineRoute } from './route.js';
@@ -24,7 +23,8 @@ export const readRoutes = {
   state: defineRoute({
     method: 'GET',
     path: '/api/state',
-    summary: 'All nodes and apps. The first request takes a second, because the nodes are asked.',
+    summary:
+      'All nodes and resources. The first request can take two seconds, because the nodes are queried.',
     output: stateSchema,
     async run(call) {
       await call.viewers.completeView();
@@ -43,8 +43,8 @@ export const readRoutes = {
       const stop = viewers.listen((change) => {
         if (!client.hasPermission('read')) return void response.destroy();
         const entries = change.entries && visible(change.entries, client);
-        const apps = change.apps?.map((app) => visibleApp(app, client));
-        sendEvent(response, 'change', { ...change, entries, apps });
+        const resources = change.resources?.map((resource) => visibleResource(resource, client));
+        sendEvent(response, 'change', { ...change, entries, resources });
       });
       sendEvent(response, 'state', stateFor(call, refusals));
       await closed(response);
@@ -59,14 +59,16 @@ export const readRoutes = {
     input: historyRequestSchema,
     output: historySchema,
     async run({ viewers, recorder, client }, request) {
-      const hasReleases = !request.kind || request.kind.includes('release');
-      const releases = hasReleases ? (await viewers.completeView()).entries : [];
+      const kinds = request.kind?.split(',');
+      const needsView =
+        !request.kind || kinds?.some((kind) => kind === 'release' || kind === 'plugin');
+      const fetched = needsView ? (await viewers.completeView()).entries : [];
       // Reading a full history takes a fifth of a second.
       return client.withinBudget(async () => {
         const recorded = (await recorder.lines()).flatMap(
           (line) => readJson(entrySchema, line) ?? [],
         );
-        return searchHistory(visible([...recorded, ...releases], client), request);
+        return searchHistory(visible([...recorded, ...fetched], client), request);
       });
     },
   }),
@@ -74,7 +76,7 @@ export const readRoutes = {
   node: defineRoute({
     method: 'GET',
     path: '/api/nodes/{name}',
-    summary: 'The checks, handlers and log of any node. The log needs the permission `monitor`.',
+    summary: 'The services, handlers and log of any node. The log needs the permission `monitor`.',
     input: nodeSchema.pick({ name: true }),
     output: detailSchema,
     async run({ host, client }, { name }) {
@@ -87,21 +89,21 @@ export const readRoutes = {
 
 function stateFor({ viewers, client }: Call, refusals: State['refusals']): State {
   const state = viewers.state();
-  return { ...state, apps: state.apps.map((app) => visibleApp(app, client)), refusals };
+  return {
+    ...state,
+    resources: state.resources.map((resource) => visibleResource(resource, client)),
+    refusals,
+  };
 }
 
 /** A failed step may quote a file that the client cannot read. */
-function visibleApp(app: App, client: HttpClient): App {
-  const { rollout, kind } = app;
-  if (
-    !rollout ||
-    client.hasPermission('monitor') ||
-    client.hasPermission(`plugin:${rolloutPlugins[kind]}`)
-  )
-    return app;
+function visibleResource(resource: Resource, client: HttpClient): Resource {
+  const { rollout, kind } = resource;
+  if (!rollout || client.hasPermission('monitor') || client.hasPermission(`plugin:${kind.plugin}`))
+    return resource;
   const hidden = `The output is hidden: ${client.name} lacks the permission 'monitor'.`;
   const nodes = rollout.nodes.map((node) => (node.output ? { ...node, output: hidden } : node));
-  return { ...app, rollout: { ...rollout, nodes } };
+  return { ...resource, rollout: { ...rollout, nodes } };
 }
 
 /** Payloads can be secrets. */

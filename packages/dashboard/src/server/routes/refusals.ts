@@ -1,7 +1,7 @@
 import type { HttpHost } from '@tserf/agent/http';
 import { within } from '@tserf/core/internal';
+import { rolloutProtocol, rolloutTrait } from '@tserf/rollout/protocol';
 import type { State } from '../../api/schemas.js';
-import { rolloutPlugins } from '../view/questions.js';
 import type { Call } from './route.js';
 
 const needs = {
@@ -28,16 +28,15 @@ export async function refusalsOf({ host, client }: Call): Promise<State['refusal
 }
 
 async function rolloutRefusals(host: HttpHost): Promise<State['refusals']> {
-  const request = Buffer.from(JSON.stringify({ type: 'signing', resource: 'any' }));
-  const asking = Object.values(rolloutPlugins).map(async (plugin) => {
-    const rule = JSON.parse(new TextDecoder().decode(await host.request(plugin, request)));
-    return rule?.signatures === 'require';
+  const rules = host.handlers().flatMap(({ name: handler, plugin, traits }) => {
+    if (plugin === undefined || !traits.includes(rolloutTrait)) return [];
+    return host.call(rolloutProtocol(plugin).requests.signing, { resource: 'any' }, { handler });
   });
-  const answers = (await Promise.allSettled(asking)).filter((each) => each.status === 'fulfilled');
-  const lack = 'This agent runs neither deploy nor config-push';
-  if (answers.length === 0) return { rollouts: lack, stop: lack };
-  // Stopping a rollout is no order.
-  return answers.every(({ value }) => value)
+  const replies = (await Promise.allSettled(rules)).filter((each) => each.status === 'fulfilled');
+  const noPlugin = 'This agent runs no rollout plugin';
+  if (replies.length === 0) return { rollouts: noPlugin, stop: noPlugin };
+  // Stopping a rollout needs no signature.
+  return replies.every(({ value }) => value?.signatures === 'require')
     ? { rollouts: 'This needs the signature of an operator' }
     : {};
 }

@@ -1,21 +1,22 @@
 import { HttpError } from '@tserf/agent/http';
-import { errorText } from '@tserf/core/internal';
+import { errorCode, errorText } from '@tserf/core/internal';
+import { type RolloutProtocol, rollbackPlan, rolloutProtocol } from '@tserf/rollout/protocol';
 import {
-  type App,
   type Outcome,
   outcomeSchema,
+  type Resource,
+  type RolloutRequest,
   rollbackRequestSchema,
   rolloutRequestSchema,
 } from '../../api/schemas.js';
-import { rolloutPlugins } from '../view/questions.js';
 import { type Call, defineRoute } from './route.js';
 
 const action = { method: 'POST', output: outcomeSchema } as const;
 
-/** That of `tserf deploy rollback`. It goes on in any case: the version that it leaves is worse. */
-const rollbackPlan = { canary: 0, batch: '25%', maxFailures: 1_000_000 };
+/** Sends a request to the rollout plugin of this agent. */
+type PluginCall = (requests: RolloutProtocol['requests']) => Promise<unknown>;
 
-/** Each request names what the client has seen. So a second one changes nothing, and an outdated one is refused. */
+/** Each request names what the client has seen. That makes it idempotent, and an outdated one is rejected. */
 export const rolloutRoutes = {
   rollback: defineRoute({
     ...action,
@@ -23,12 +24,13 @@ export const rolloutRoutes = {
     summary: 'Starts a rollback to the version before a spec.',
     input: rollbackRequestSchema,
     run: (call, request) =>
-      change(call, request.app, ({ name, spec, rollout }) => {
+      change(call, request, ({ name, spec, rollout }) => {
         const isUndone =
           rollout?.action === 'rollback' && (rollout.end?.result ?? 'succeeded') === 'succeeded';
         if (isUndone) return undefined;
         if (spec?.id !== request.spec) throw outdated(name);
-        return { type: 'rollback', plan: rollbackPlan };
+        return ({ rollback }) =>
+          call.host.call(rollback, { resource: name, by: call.by, plan: rollbackPlan() });
       }),
   }),
 
@@ -38,10 +40,16 @@ export const rolloutRoutes = {
     summary: 'Restarts a failed or interrupted rollout.',
     input: rolloutRequestSchema,
     run: (call, request) =>
-      change(call, request.app, ({ name, rollout }) => {
+      change(call, request, ({ name, rollout }) => {
         if (rollout?.id !== request.rollout) throw outdated(name);
         if (rollout.end === undefined || rollout.end.result === 'succeeded') return undefined;
-        return { type: 'restart', rollout: rollout.id, coordinator: rollout.coordinator };
+        const input = {
+          resource: name,
+          by: call.by,
+          rollout: rollout.id,
+          coordinator: rollout.coordinator,
+        };
+        return ({ restart }) => call.host.call(restart, input);
       }),
   }),
 
@@ -51,21 +59,22 @@ export const rolloutRoutes = {
     summary: 'Stops a rollout. Its nodes then return to the desired version.',
     input: rolloutRequestSchema,
     run: (call, request) =>
-      change(call, request.app, ({ name, rollout }) => {
+      change(call, request, ({ name, rollout }) => {
         if (rollout?.id !== request.rollout) throw outdated(name);
-        return rollout.end === undefined ? { type: 'unlock' } : undefined;
+        if (rollout.end !== undefined) return undefined;
+        return ({ unlock }) => call.host.call(unlock, { resource: name });
       }),
   }),
 };
 
-const outdated = (app: string) =>
-  new HttpError(409, `${app} has changed in the meantime: look at its new state first`);
+const outdated = (resource: string) =>
+  new HttpError(409, `${resource} has changed in the meantime: look at its new state first`);
 
-/** Gives the command that `decide` returns to the plugin of this agent, as the command line does. */
+/** Refreshes a resource, and sends the request that `decide` returns for it. Without a request, nothing has to change. */
 async function change(
-  { host, viewers, client, by, inTurn, response }: Call,
-  resource: string,
-  decide: (app: App) => object | undefined,
+  { viewers, client, inTurn, response }: Call,
+  target: Pick<RolloutRequest, 'kind' | 'resource'>,
+  decide: (resource: Resource) => PluginCall | undefined,
 ): Promise<Outcome> {
   client.requirePermission('read');
   return inTurn(async () => {
@@ -73,20 +82,23 @@ async function change(
     if (response.destroyed) return { hasChanged: false };
     const view = await viewers.completeView();
     const current = () => {
-      const app = view.apps.find(({ name }) => name === resource);
-      if (app === undefined) throw new HttpError(404, `there is no app or file "${resource}"`);
-      return app;
+      const resource = view.resources.find(
+        ({ kind, name }) => kind.plugin === target.kind && name === target.resource,
+      );
+      if (resource !== undefined) return resource;
+      throw new HttpError(
+        404,
+        `there is no resource "${target.resource}" of the kind "${target.kind}"`,
+      );
     };
-    const plugin = rolloutPlugins[current().kind];
+    const { plugin } = current().kind;
     client.requirePermission(`plugin:${plugin}`);
     await view.refresh(current());
-    const command = decide(current());
-    if (command === undefined) return { hasChanged: false };
-    const request = Buffer.from(`${JSON.stringify({ ...command, resource, by })}\n`);
-    await host.request(plugin, request).catch((error) => {
-      const problem = errorText(error);
-      const remedy = problem.startsWith('no handler') ? ': use an agent that has this plugin' : '';
-      throw new HttpError(409, problem + remedy);
+    const send = decide(current());
+    if (send === undefined) return { hasChanged: false };
+    await send(rolloutProtocol(plugin).requests).catch((error) => {
+      const remedy = errorCode(error) === 'NO_PLUGIN' ? ': use an agent that has this plugin' : '';
+      throw new HttpError(409, errorText(error) + remedy);
     });
     await view.refresh(current());
     return { hasChanged: true };

@@ -1,6 +1,5 @@
 import { join } from 'node:path';
-import type { HttpHost } from '@tserf/agent/http';
-import { downServices, downTag } from '@tserf/agent/plugin';
+import { downServices, downTag, type HttpHost } from '@tserf/agent/http';
 import type { MemberEvent, QueryEvent, SerfMember, Tags, UserEvent } from '@tserf/core';
 import { after, joinHostPort, type Timer, within } from '@tserf/core/internal';
 import type { Entry } from '../../api/schemas.js';

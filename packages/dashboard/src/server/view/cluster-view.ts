@@ -1,138 +1,171 @@
-import type { HttpHost } from '@tserf/agent/http';
-import { downServices } from '@tserf/agent/plugin';
+import { downServices, type HttpHost } from '@tserf/agent/http';
+import { type NodeReport, nodeReportQuery, servicesQuery } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import { pause, within } from '@tserf/core/internal';
-import type { App, Entry, Node, Problem } from '../../api/schemas.js';
+import type { Entry, Kind, Node, Problem, Resource } from '../../api/schemas.js';
 import type { Recorder } from '../timeline/recorder.js';
-import { Apps } from './apps.js';
-import { questions } from './questions.js';
+import { KindView } from './kind-view.js';
+import { PluginEntries } from './plugin-entries.js';
+import { rolloutPlugins } from './rollout-plugins.js';
 import { Survey } from './survey.js';
 
 const tickMs = 500;
 
-/** Between two questions for loads and problems. */
-const slowMs = 15_000;
+/** Interval of the queries to all nodes: 2 seconds, and longer in a large cluster, where each query brings many replies. */
+const roundMs = (members: number) => Math.max(2_000, members * 15);
 
-/** Between two questions for apps: 2 seconds, and longer in a large cluster, where each question brings many answers. */
-const quickMs = (members: number) => Math.max(2_000, members * 15);
+/** Interval of the queries for the reasons why services are down. */
+const servicesMs = 15_000;
 
-/** How long the first answers may take. Nodes without a plugin never answer its question. */
-const firstAnswersMs = 700;
+/** How long each of the first three rounds of queries waits for slow nodes. */
+const firstRepliesMs = 700;
 
-/** How many nodes are asked directly at the same time. */
+/** Maximum number of nodes that are queried directly at the same time. */
 const directLimit = 100;
 
-/** The whole cluster as this agent sees it. It asks the other nodes again and again, so it exists only while clients read it. */
+/** A problem that a node has with a resource. */
+interface ResourceProblem {
+  readonly resource: Resource;
+  readonly reason: string;
+}
+
+/** The whole cluster as this agent sees it. It polls the other nodes, so it exists only while clients read it. */
 export class ClusterView {
-  /** Resolves when the first answers are there. */
+  /** Resolves when the first replies have arrived. */
   readonly complete: Promise<void>;
   isComplete = false;
   readonly #host: HttpHost;
   readonly #recorder: Recorder;
-  readonly #kinds: readonly Apps[];
-  readonly #machines;
-  readonly #checks;
   readonly #reports;
+  readonly #services;
+  readonly #pluginEntries: PluginEntries;
+  /** By the name of the plugin. */
+  #kindViews = new Map<string, KindView>();
   #coordinates = new Map<string, Node['coordinate']>();
-  /** For each living member: the services that were down when it was asked last. */
-  #asked = new Map<string, string>();
-  readonly #dueMs = { quick: 0, slow: 0 };
+  /** For each live member: the services that were down at the last tick. */
+  #down = new Map<string, string>();
+  readonly #dueMs = { nodes: 0, kinds: 0, services: 0 };
 
   /** Calls `onUpdate` twice a second, until `signal` is aborted. */
   constructor(host: HttpHost, recorder: Recorder, onUpdate: () => void, signal: AbortSignal) {
     this.#host = host;
     this.#recorder = recorder;
-    this.#kinds = [new Apps(host, 'app'), new Apps(host, 'file')];
-    this.#machines = new Survey(host, questions.machine);
-    this.#checks = new Survey(host, questions.checks);
-    this.#reports = new Survey(host, questions.node);
-    this.complete = this.#begin(signal);
+    this.#reports = new Survey(host, nodeReportQuery, {});
+    this.#services = new Survey(host, servicesQuery, {});
+    this.#pluginEntries = new PluginEntries(host);
+    this.complete = this.#start();
     void this.complete.then(async () => {
       for (; !signal.aborted; await pause(tickMs, signal)) {
-        this.#ask();
+        void this.#pollNodes();
+        void this.#pollKinds();
+        void this.#fetchEntries();
         await this.#update();
         onUpdate();
       }
     });
   }
 
-  get apps(): App[] {
-    return this.#kinds.flatMap(({ list }) => list);
+  get kinds(): Kind[] {
+    return [...this.#kindViews.values()].flatMap(({ kind }) => kind ?? []);
   }
 
-  /** The history of the releases, which the nodes keep themselves. */
+  get resources(): Resource[] {
+    return [...this.#kindViews.values()].flatMap(({ resources }) => resources);
+  }
+
+  /** The timeline entries that the nodes keep themselves: those of rollouts and those of plugins. */
   get entries(): Entry[] {
-    return this.#kinds.flatMap(({ entries }) => entries);
+    const ofRollouts = [...this.#kindViews.values()].flatMap(({ entries }) => entries);
+    return [...ofRollouts, ...this.#pluginEntries.entries];
   }
 
   get nodes(): Node[] {
-    const problems = new Map<string, Problem[]>();
-    for (const { name, nodes } of this.apps)
-      for (const { name: node, problem: reason } of nodes)
-        if (reason)
-          problems.set(node, [...(problems.get(node) ?? []), { kind: 'app', name, reason }]);
+    const problems = new Map<string, ResourceProblem[]>();
+    for (const resource of this.resources)
+      for (const { name, problem: reason } of resource.nodes)
+        if (reason) problems.set(name, [...(problems.get(name) ?? []), { resource, reason }]);
     return this.#host.members().map((member) => this.#nodeOf(member, problems.get(member.name)));
   }
 
-  /** Reads again what this node and the coordinators know of apps of one kind. */
-  async refresh({ kind, rollout }: App): Promise<void> {
+  /** Reads a resource again from this node and from the coordinator of its rollout. */
+  async refresh({ kind, rollout }: Resource): Promise<void> {
     const nodes = new Set([this.#host.local.name, ...(rollout ? [rollout.coordinator] : [])]);
-    const reports = this.#kinds[kind === 'app' ? 0 : 1]?.reports;
-    await reports?.ask([...nodes].filter((node) => this.#asked.has(node) && reports.of(node)));
+    const reports = this.#kindViews.get(kind.plugin)?.reports;
+    await reports?.ask([...nodes].filter((node) => this.#down.has(node) && reports.of(node)));
     await this.#update();
   }
 
-  async #begin(signal: AbortSignal): Promise<void> {
-    this.#ask();
-    await pause(firstAnswersMs, signal);
-    await within(firstAnswersMs, Promise.all(this.#kinds.map((apps) => apps.fetchHistories())), []);
+  /** Each round needs the replies to the one before: node reports name the kinds, and both name the entries to fetch. */
+  async #start(): Promise<void> {
+    await within(firstRepliesMs, this.#pollNodes(), undefined);
+    await within(firstRepliesMs, this.#pollKinds(), undefined);
+    await within(firstRepliesMs, this.#fetchEntries(), undefined);
     await this.#update();
     this.isComplete = true;
   }
 
   async #update(): Promise<void> {
-    for (const apps of this.#kinds) await apps.update();
+    for (const view of this.#kindViews.values()) await view.update();
   }
 
-  /** Sends the questions that are due, and does not wait for answers. */
-  #ask(): void {
-    const living = this.#host.members().filter(({ status }) => status === 'alive');
-    const everyMs = quickMs(living.length);
-    const isQuickDue = this.#isDue('quick', everyMs);
-    for (const apps of this.#kinds) {
-      apps.reports.forgetOlder(3 * everyMs + slowMs);
-      void (isQuickDue ? apps.reports.ask() : apps.follow());
-      void apps.fetchHistories();
-    }
-    if (isQuickDue) void this.#readCoordinates();
-    this.#askNodes(living, Math.max(slowMs, everyMs));
+  /** Queries all nodes periodically, and at once those that have joined or whose services have changed. */
+  async #pollNodes(): Promise<void> {
+    const live = this.#host.members().filter(({ status }) => status === 'alive');
+    const down = new Map(live.map(({ name, tags }) => [name, downServices(tags).join()]));
+    const changed = [...down.keys()].filter((name) => this.#down.get(name) !== down.get(name));
+    this.#down = down;
+    const intervalMs = roundMs(live.length);
+    const isRoundDue = this.#isDue('nodes', intervalMs);
+    const servicesIntervalMs = Math.max(servicesMs, intervalMs);
+    const candidates = this.#isDue('services', servicesIntervalMs) ? [...down.keys()] : changed;
+    this.#reports.forgetOlderThan(3 * servicesIntervalMs);
+    this.#services.forgetOlderThan(3 * servicesIntervalMs);
+    await Promise.all([
+      this.#reports.ask(isRoundDue ? undefined : changed.slice(0, directLimit)),
+      this.#services.ask(candidates.filter((name) => down.get(name) !== '').slice(0, directLimit)),
+      isRoundDue && this.#readCoordinates(),
+    ]);
   }
 
-  /** Asks all nodes from time to time, and at once those that have joined or whose services have changed. */
-  #askNodes(living: readonly SerfMember[], everyMs: number): void {
-    const isDue = this.#isDue('slow', everyMs);
-    const now = new Map(living.map(({ name, tags }) => [name, downServices(tags).join()]));
-    const names = [...now.keys()].filter(
-      (name) => isDue || this.#asked.get(name) !== now.get(name),
+  /** Queries all nodes for their resources periodically, and at once for a new kind. In between, it follows running rollouts. */
+  async #pollKinds(): Promise<void> {
+    const self = this.#host.local.name;
+    const known = this.#kindViews;
+    this.#kindViews = new Map(
+      rolloutPlugins(this.#reports.live(), self).map((plugin) => [
+        plugin,
+        known.get(plugin) ?? new KindView(this.#host, self, plugin),
+      ]),
     );
-    this.#asked = now;
-    for (const survey of [this.#machines, this.#reports, this.#checks])
-      survey.forgetOlder(3 * everyMs);
-    for (const survey of [this.#machines, this.#reports])
-      void survey.ask(isDue ? undefined : names.slice(0, directLimit));
-    void this.#checks.ask(names.filter((name) => now.get(name) !== '').slice(0, directLimit));
+    const intervalMs = roundMs(this.#down.size);
+    const isRoundDue = this.#isDue('kinds', intervalMs);
+    const polls = [...this.#kindViews].map(([plugin, view]) => {
+      view.reports.forgetOlderThan(3 * intervalMs + servicesMs);
+      return isRoundDue || !known.has(plugin) ? view.reports.ask() : view.pollCoordinators();
+    });
+    await Promise.all(polls);
   }
 
-  #isDue(round: 'quick' | 'slow', everyMs: number): boolean {
+  async #fetchEntries(): Promise<void> {
+    const newestIds = new Map<string, string>();
+    for (const [node, { newestTimelineId }] of this.#reports.live())
+      if (newestTimelineId !== undefined) newestIds.set(node, newestTimelineId);
+    await Promise.all([
+      this.#pluginEntries.fetch(newestIds),
+      ...[...this.#kindViews.values()].map((view) => view.fetchHistories()),
+    ]);
+  }
+
+  #isDue(round: 'nodes' | 'kinds' | 'services', intervalMs: number): boolean {
     const isDue = performance.now() >= this.#dueMs[round];
-    if (isDue) this.#dueMs[round] = performance.now() + everyMs;
+    if (isDue) this.#dueMs[round] = performance.now() + intervalMs;
     return isDue;
   }
 
   async #readCoordinates(): Promise<void> {
     const microseconds = (seconds: number) => Number(seconds.toFixed(6));
     const reading = this.#host.members().map(async ({ name }) => {
-      // It fails when coordinates are turned off.
+      // It rejects if coordinates are disabled.
       const exact = await this.#host.coordinate(name).catch(() => undefined);
       const coordinate = exact && {
         vec: exact.vec.map(microseconds),
@@ -144,7 +177,7 @@ export class ClusterView {
     this.#coordinates = new Map(await Promise.all(reading));
   }
 
-  #nodeOf(member: SerfMember, ofApps: readonly Problem[] = []): Node {
+  #nodeOf(member: SerfMember, ofResources: readonly ResourceProblem[] = []): Node {
     const { name, address, port, tags } = member;
     const status = member.status === 'none' ? 'left' : member.status;
     const node = { name, address, port, status, tags, coordinate: this.#coordinates.get(name) };
@@ -152,21 +185,50 @@ export class ClusterView {
     if (status !== 'alive') return { ...node, since, problems: [] };
     const report = this.#reports.of(name);
     const down = downServices(tags);
-    const ofServices = down.map((service): Problem => {
-      const check = this.#checks.of(name)?.find((each) => each.name === service);
-      const { reason, since } = check?.state === 'down' ? check : ({} as Partial<Problem>);
-      return { kind: 'service', name: service, reason, since };
-    });
-    const others = ofApps.filter((app) => !down.includes(app.name));
-    // A plugin repeats the problems of its apps.
-    const ofHandlers = (report?.problems ?? []).filter(
-      ({ reason }) => !ofApps.some((app) => reason?.includes(app.name)),
-    );
     return {
       ...node,
-      since: Math.max(since ?? 0, report?.startedAt ?? 0) || undefined,
-      ...this.#machines.of(name),
-      problems: [...ofServices, ...others, ...ofHandlers],
+      since: Math.max(since ?? 0, report?.startedAtMs ?? 0) || undefined,
+      load: report?.load,
+      cores: report?.cores,
+      queries: report?.queries,
+      problems: [
+        ...down.map((service) => this.#serviceProblem(name, service)),
+        ...ofResources
+          .filter(({ resource }) => !down.includes(resource.name))
+          .map(
+            ({ resource, reason }): Problem => ({ kind: 'resource', name: resource.name, reason }),
+          ),
+        ...handlerProblems(report, ofResources),
+      ],
     };
   }
+
+  #serviceProblem(node: string, name: string): Problem {
+    const service = this.#services.of(node)?.find((each) => each.name === name);
+    if (service?.state !== 'down') return { kind: 'service', name };
+    const { reason, forMs } = service;
+    const receivedAt = this.#services.receivedAt(node);
+    const since = forMs === undefined || receivedAt === undefined ? undefined : receivedAt - forMs;
+    return { kind: 'service', name, reason, since };
+  }
+}
+
+/** Leaves out the problems in which a rollout plugin only repeats those of its own resources. */
+function handlerProblems(
+  report: NodeReport | undefined,
+  ofResources: readonly ResourceProblem[],
+): Problem[] {
+  return (report?.problems ?? [])
+    .filter(
+      ({ plugin, reason }) =>
+        !ofResources.some(
+          ({ resource }) => resource.kind.plugin === plugin && reason.includes(resource.name),
+        ),
+    )
+    .map(({ handler, reason, sinceMs }) => ({
+      kind: 'handler',
+      name: handler,
+      reason,
+      since: sinceMs,
+    }));
 }

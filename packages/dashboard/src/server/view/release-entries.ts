@@ -1,10 +1,10 @@
+import type { HistoryEntry } from '@tserf/rollout/protocol';
 import type { Entry } from '../../api/schemas.js';
 import { entryId } from '../timeline/timeline-file.js';
-import type { EndedRollout } from './questions.js';
 
-type Begun = Omit<EndedRollout, 'endedMs' | 'result' | 'nodes'>;
+type StartedRollout = Omit<HistoryEntry, 'endedMs' | 'result' | 'nodes'>;
 
-export function startEntry(rollout: Begun): Entry {
+export function startEntry(rollout: StartedRollout, plugin: string): Entry {
   const { id, resource: name, version, action, by, beganMs: at, coordinator } = rollout;
   return {
     id: entryId(at, id),
@@ -16,13 +16,13 @@ export function startEntry(rollout: Begun): Entry {
     action,
     by,
     nodes: [],
-    facts: { Coordinator: coordinator },
+    facts: { Plugin: plugin, Coordinator: coordinator },
   };
 }
 
-export function endEntry(rollout: EndedRollout): Entry {
+export function endEntry(rollout: HistoryEntry, plugin: string): Entry {
   const { id, beganMs, endedMs: at, result: type, reason, nodes } = rollout;
-  const start = startEntry(rollout);
+  const start = startEntry(rollout, plugin);
   const took = `${Math.round((at - beganMs) / 1_000)} s`;
   const facts = { ...(reason && { Reason: reason }), Took: took, ...start.facts };
   return { ...start, id: entryId(at, `${id}-end`), at, type, nodes, facts };

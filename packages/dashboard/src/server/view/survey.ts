@@ -1,83 +1,112 @@
 import type { HttpHost } from '@tserf/agent/http';
-import { errorText, onlyTserf, readJson } from '@tserf/core/internal';
-import type { Question } from './questions.js';
+import type { InputOf, OutputOf, TwoWayQuery } from '@tserf/client';
+import { errorText } from '@tserf/core/internal';
 
-/** How long a node that is asked directly may take. One without the plugin never answers. */
-const directMs = 3_000;
+/** How long a node that is queried directly may take. */
+const directTimeoutMs = 3_000;
 
-/** The size of all answers together. A member can make up further members, and answer for each. */
-const charactersLimit = 16_000_000;
+/** Maximum size of all replies of one survey, as JSON. A member can invent further members, and reply for each of them. */
+const limitCharacters = 8_000_000;
 
-interface Heard<Answer> {
-  readonly answer: Answer;
-  readonly heardMs: number;
+export type QueryHost = Pick<HttpHost, 'ask' | 'leaving' | 'log' | 'members'>;
+
+interface StoredReply<Output> {
+  readonly output: Output;
+  /** By the monotonic clock. */
+  readonly receivedMs: number;
+  /** Milliseconds since the epoch. */
+  readonly receivedAt: number;
   readonly characters: number;
 }
 
-/** The newest answer of each node to one question. */
-export class Survey<Answer> {
-  readonly #host: HttpHost;
-  readonly #question: Question<Answer>;
-  readonly #answers = new Map<string, Heard<Answer>>();
+/** The latest reply of each node to one query. Replies that would exceed the size limit are dropped. */
+export class Survey<Query extends TwoWayQuery> {
+  readonly #host: QueryHost;
+  readonly #query: Query;
+  readonly #input: InputOf<Query>;
+  readonly #replies = new Map<string, StoredReply<OutputOf<Query>>>();
   #characters = 0;
 
-  constructor(host: HttpHost, question: Question<Answer>) {
+  constructor(host: QueryHost, query: Query, input: InputOf<Query>) {
     this.#host = host;
-    this.#question = question;
+    this.#query = query;
+    this.#input = input;
   }
 
-  of(node: string): Answer | undefined {
-    return this.#answers.get(node)?.answer;
+  of(node: string): OutputOf<Query> | undefined {
+    return this.#replies.get(node)?.output;
   }
 
-  /** Asks some nodes, or all. Answers count as soon as they arrive. Never rejects. */
-  async ask(filterNodes?: readonly string[]): Promise<void> {
-    if (filterNodes?.length === 0 || this.#host.leaving.aborted) return;
-    const { name, payload, declared } = this.#question;
-    const asked = new Set(filterNodes ?? this.#host.members().map((member) => member.name));
-    try {
-      if (declared !== undefined) {
-        const options = filterNodes && { nodes: filterNodes, timeoutMs: directMs };
-        for await (const reply of this.#host.ask(declared, {}, options))
-          if (reply.status === 'ok' && asked.has(reply.from))
-            this.#hear(reply.from, JSON.stringify(reply.output));
-        return;
-      }
-      const query = await this.#host.askAgents(name, payload, {
-        filterTags: onlyTserf,
-        ...(filterNodes && { filterNodes, isDirect: true, timeoutMs: directMs }),
-      });
-      for await (const { from, text } of query.responses())
-        if (asked.has(from)) this.#hear(from, text);
-    } catch (error) {
-      this.#host.log('DEBUG', `agent: Cannot ask the members for ${name}: ${errorText(error)}`);
+  /** When a node's reply arrived, in milliseconds since the epoch. */
+  receivedAt(node: string): number | undefined {
+    return this.#replies.get(node)?.receivedAt;
+  }
+
+  /** The replies of the members that are alive. */
+  *live(): Generator<[node: string, output: OutputOf<Query>]> {
+    for (const { name, status } of this.#host.members()) {
+      const output = status === 'alive' ? this.of(name) : undefined;
+      if (output !== undefined) yield [name, output];
     }
   }
 
-  forgetOlder(ageMs: number): void {
-    for (const [node, { heardMs, characters }] of this.#answers) {
-      if (performance.now() - heardMs <= ageMs) continue;
-      this.#answers.delete(node);
+  /** Queries some nodes directly, or all by gossip. Replies count as soon as they arrive. Never rejects. */
+  async ask(nodes?: readonly string[]): Promise<void> {
+    for await (const { from, output } of replies(this.#host, this.#query, this.#input, nodes))
+      this.#store(from, output);
+  }
+
+  forgetOlderThan(ageMs: number): void {
+    for (const [node, { receivedMs, characters }] of this.#replies) {
+      if (performance.now() - receivedMs <= ageMs) continue;
+      this.#replies.delete(node);
       this.#characters -= characters;
     }
   }
 
-  #hear(node: string, text: string): void {
-    const total = this.#characters - (this.#answers.get(node)?.characters ?? 0) + text.length;
-    const answer = total <= charactersLimit ? readJson(this.#question.schema, text) : undefined;
-    if (answer === undefined) return;
-    this.#answers.set(node, { answer, heardMs: performance.now(), characters: text.length });
+  #store(node: string, output: OutputOf<Query>): void {
+    const characters = JSON.stringify(output).length;
+    const total = this.#characters - (this.#replies.get(node)?.characters ?? 0) + characters;
+    if (total > limitCharacters) return;
+    this.#replies.set(node, {
+      output,
+      receivedMs: performance.now(),
+      receivedAt: Date.now(),
+      characters,
+    });
     this.#characters = total;
   }
 }
 
-/** The answer of one node; undefined if it gives none that can be read. */
-export async function askNode<Answer>(
-  host: HttpHost,
-  question: Question<Answer>,
+/** The reply of one node, or undefined if it sends no valid one in time. Never rejects. */
+export async function askNode<Query extends TwoWayQuery>(
+  host: QueryHost,
+  query: Query,
+  input: InputOf<Query>,
   node: string,
-): Promise<Answer | undefined> {
-  const survey = new Survey(host, question);
-  await survey.ask([node]);
-  return survey.of(node);
+): Promise<OutputOf<Query> | undefined> {
+  for await (const { output } of replies(host, query, input, [node])) return output;
+  return undefined;
+}
+
+/** The valid replies of known members. */
+async function* replies<Query extends TwoWayQuery>(
+  host: QueryHost,
+  query: Query,
+  input: InputOf<Query>,
+  nodes: readonly string[] | undefined,
+): AsyncGenerator<{ readonly from: string; readonly output: OutputOf<Query> }> {
+  if (nodes?.length === 0 || host.leaving.aborted) return;
+  const queried = new Set(nodes ?? host.members().map(({ name }) => name));
+  try {
+    for await (const reply of host.ask(
+      query,
+      input,
+      nodes && { nodes, timeoutMs: directTimeoutMs },
+    ))
+      if (reply.status === 'ok' && queried.has(reply.from)) yield reply;
+  } catch (error) {
+    const name = `${query.plugin}/${query.name}`;
+    host.log('DEBUG', `agent: Cannot send the query ${name}: ${errorText(error)}`);
+  }
 }

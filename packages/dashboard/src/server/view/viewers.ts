@@ -17,11 +17,12 @@ const entriesLimit = 200;
 /** What the listeners know, as JSON, and the entries that they lack. */
 function nothingSent() {
   const nodes = new Map<string, string>();
-  const releases = new Set<string>();
+  const fetched = new Set<string>();
   return {
     nodes,
-    releases,
-    apps: '',
+    fetched,
+    kinds: '',
+    resources: '',
     runs: '',
     entries: [] as Entry[],
     atMs: 0,
@@ -35,7 +36,7 @@ export class Viewers {
   readonly #recorder: Recorder;
   readonly #runs: Runs;
   readonly #listeners = new Set<(change: Change) => void>();
-  #open: { readonly view: ClusterView; readonly ending: AbortController } | undefined;
+  #open: { readonly view: ClusterView; readonly closing: AbortController } | undefined;
   #usedMs = 0;
   #sent = nothingSent();
 
@@ -53,10 +54,10 @@ export class Viewers {
   }
 
   state(): Omit<State, 'refusals'> {
-    const { isComplete, nodes, apps } = this.#view();
+    const { isComplete, nodes, kinds, resources } = this.#view();
     const self = this.#host.local.name;
     const runs = this.#runs.latest;
-    return { self, at: Date.now(), isComplete, nodes, apps, runs };
+    return { self, at: Date.now(), isComplete, nodes, kinds, resources, runs };
   }
 
   /** Calls `listener` with all changes from the present `state()` on, until the returned function is called. */
@@ -67,7 +68,7 @@ export class Viewers {
   }
 
   close(): void {
-    this.#open?.ending.abort();
+    this.#open?.closing.abort();
     this.#open = undefined;
     this.#recorder.onEntry = undefined;
     this.#sent = nothingSent();
@@ -76,43 +77,45 @@ export class Viewers {
   #view(): ClusterView {
     this.#usedMs = performance.now();
     if (this.#open !== undefined) return this.#open.view;
-    const ending = new AbortController();
+    const closing = new AbortController();
     const onUpdate = () => {
-      if (ending.signal.aborted) return;
+      if (closing.signal.aborted) return;
       if (this.#listeners.size > 0) this.#publish();
       else if (performance.now() - this.#usedMs > lingerMs) this.close();
     };
-    const view = new ClusterView(this.#host, this.#recorder, onUpdate, ending.signal);
+    const view = new ClusterView(this.#host, this.#recorder, onUpdate, closing.signal);
     this.#recorder.onEntry = (entry) => {
       if (this.#sent.entries.push(entry) > entriesLimit) this.#sent.entries.shift();
     };
-    this.#open = { view, ending };
+    this.#open = { view, closing };
     return view;
   }
 
   #publish(): void {
-    const { at, isComplete, nodes, apps, runs } = this.state();
-    const releases = this.#view().entries;
+    const { at, isComplete, nodes, kinds, resources, runs } = this.state();
+    const fetched = this.#view().entries;
     const old = this.#sent;
     const now = {
       nodes: new Map(nodes.map((node) => [node.name, JSON.stringify(node)])),
-      releases: new Set(releases.map(({ id }) => id)),
-      apps: JSON.stringify(apps),
+      fetched: new Set(fetched.map(({ id }) => id)),
+      kinds: JSON.stringify(kinds),
+      resources: JSON.stringify(resources),
       runs: JSON.stringify(runs),
       entries: [],
       atMs: performance.now(),
       isComplete,
     };
-    const entries = [...old.entries, ...releases.filter(({ id }) => !old.releases.has(id))];
+    const entries = [...old.entries, ...fetched.filter(({ id }) => !old.fetched.has(id))];
     const parts = {
       nodes: ifAny(nodes.filter(({ name }) => old.nodes.get(name) !== now.nodes.get(name))),
       removed: ifAny([...old.nodes.keys()].filter((name) => !now.nodes.has(name))),
-      apps: old.apps === now.apps ? undefined : apps,
+      kinds: old.kinds === now.kinds ? undefined : kinds,
+      resources: old.resources === now.resources ? undefined : resources,
       runs: old.runs === now.runs ? undefined : runs,
       entries: ifAny(newestFirst(entries).slice(0, entriesLimit)),
     };
-    const isNews = isComplete !== old.isComplete || Object.values(parts).some(Boolean);
-    if (!isNews && now.atMs - old.atMs < heartbeatMs) return;
+    const hasChanged = isComplete !== old.isComplete || Object.values(parts).some(Boolean);
+    if (!hasChanged && now.atMs - old.atMs < heartbeatMs) return;
     this.#sent = now;
     for (const listener of this.#listeners) listener({ at, isComplete, ...parts });
   }
