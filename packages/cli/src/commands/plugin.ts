@@ -1,6 +1,6 @@
-import { existsSync, mkdirSync, realpathSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { basename, dirname, join, resolve } from 'node:path';
+import { basename, dirname, isAbsolute, join, sep } from 'node:path';
 import {
   bool,
   commandTable,
@@ -9,169 +9,98 @@ import {
   printLine,
   showText,
 } from '@tserf/command';
+import { errorText } from '@tserf/core/internal';
+import type { Catalog } from '../discovery/catalog.js';
+import { commandName } from '../discovery/manifest.js';
+import { pluginPackage, type Scaffold } from '../scaffold/plugin-package.js';
 
-const pluginNew = defineCommand({
-  usage: 'plugin new [options] name',
-  description:
-    'Writes a handler plugin that works, and a test for it, and says how to run both. Existing files are not replaced. The name may include a directory.',
-  flags: {
-    typescript: bool(
-      'Write TypeScript, which Node.js runs from version 22.18 on, and a tsconfig.json if there is none.',
-      false,
-    ),
-  },
-  examples: [['tserf plugin new greeter', 'Writes greeter.mjs and greeter.test.mjs.']],
-  async run({ flags, args, io }) {
-    const refuse = (problem: string) => {
-      printLine(io.stderr, `Error: ${showText(problem)}`);
-      return 1;
-    };
-    const [path = ''] = args;
-    const name = basename(path);
-    if (!/^[a-z][a-z0-9-]*$/.test(name))
-      return refuse(`invalid name '${name}' (use small letters, digits and "-", as in my-handler)`);
-
-    const folder = dirname(path);
-    const extension = flags.typescript ? 'mts' : 'mjs';
-    const module = `${name}.${extension}`;
-    const test = `${name}.test.${extension}`;
-    const texts = new Map([
-      [join(folder, module), pluginText(name)],
-      [join(folder, test), testText(name, module)],
-    ]);
-    const existing = [...texts.keys()].find((file) => existsSync(file));
-    if (existing !== undefined) return refuse(`${existing} exists already`);
-    try {
-      mkdirSync(folder, { recursive: true });
-      for (const [file, text] of texts) writeFileSync(file, text);
-      const settings = join(folder, 'tsconfig.json');
-      if (flags.typescript && !existsSync(settings)) writeFileSync(settings, tsconfig);
-    } catch (error) {
-      return refuse((error as Error).message);
-    }
-
-    const install = await installCommand(folder, [
-      '@tserf/agent',
-      'zod',
-      ...(flags.typescript ? ['typescript', '@types/node'] : []),
-    ]);
-    const steps = [
-      `Wrote ${join(folder, module)} and ${join(folder, test)}. Next:`,
-      '',
-      ...(install === undefined ? [] : [`  ${install}`]),
-      ...(flags.typescript ? [`  npx tsc --noEmit -p ${folder}`] : []),
-      `  node --test ${join(folder, test)}`,
-      '',
-      'To use it, add it to the configuration of an agent, and start or reload the agent:',
-      '',
-      '  handlers:',
-      `    - use: ./${module}`,
-      '      with: { greeting: Hi }',
-    ];
-    const { typescript } = process.features as { typescript?: string | false };
-    if (flags.typescript && !typescript)
-      steps.push('', `Node.js ${process.version} does not run TypeScript: use 22.18 or later.`);
-    printLine(io.stdout, steps.join('\n'));
-    return 0;
-  },
-});
-
-export const command = defineCommandGroup({
-  name: 'plugin',
-  description:
-    'Helps to write plugins, which handle events. "tserf handlers" shows those of an agent.',
-  commands: commandTable({
-    new: ['Writes a plugin to start from, and its test', async () => pluginNew],
-  }),
-});
-
-/** The command that installs those of `packages` that the folder lacks; undefined when it has them all. */
-async function installCommand(
-  folder: string,
-  packages: readonly string[],
-): Promise<string | undefined> {
-  const from = createRequire(resolve(folder, 'package.json'));
-  const missing = packages.filter((name) => {
-    try {
-      from.resolve(`${name}/package.json`);
-      return false;
-    } catch {
-      return true;
-    }
+export const pluginCommand = (catalog: Catalog) =>
+  defineCommandGroup({
+    name: 'plugin',
+    description: 'Helps to write plugins. "tserf handlers" shows those that an agent runs.',
+    commands: commandTable({
+      new: ['Creates a plugin package to start from', async () => newCommand(catalog)],
+    }),
   });
-  if (missing.length === 0) return undefined;
-  // In a clone of the repository, the packages are folders outside of node_modules.
-  const own = dirname(
-    realpathSync(createRequire(import.meta.url).resolve('@tserf/agent/package.json')),
-  );
-  const isClone = !own.includes('node_modules');
-  const sources = missing.map((name) => (isClone && name === '@tserf/agent' ? own : name));
-  return `npm install ${sources.join(' ')}`;
+
+const newCommand = (catalog: Catalog) =>
+  defineCommand({
+    usage: 'plugin new [options] name',
+    description:
+      'Creates a directory with a working plugin package and its tests, and prints the next steps. The name may be a path. Existing files are never replaced.',
+    flags: {
+      command: bool('Add a command to the package: "tserf NAME".', false),
+      typescript: bool('Write TypeScript instead of JavaScript.', false),
+    },
+    examples: [
+      ['tserf plugin new greeter', 'Create the package in ./greeter.'],
+      ['tserf plugin new -command -typescript plugins/backup', 'The same with a command of its own.'],
+    ],
+    async run({ flags, args: [dir = ''], io }) {
+      const refuse = (problem: string) => {
+        printLine(io.stderr, `Error: ${showText(problem)}`);
+        return 1;
+      };
+      const name = basename(dir);
+      if (!commandName.test(name))
+        return refuse(`invalid name '${name}' (use up to 32 lowercase letters, digits and "-", as in my-plugin)`);
+      if (flags.command && (name === 'help' || catalog.find(name) !== undefined))
+        return refuse(`the command "tserf ${name}" exists already (choose another name)`);
+
+      const scaffold: Scaffold = {
+        name,
+        hasCommand: flags.command,
+        isTypeScript: flags.typescript,
+        ...ownPackages(),
+      };
+      const files = pluginPackage(scaffold);
+      try {
+        if (existsSync(dir) && readdirSync(dir).length > 0) return refuse(`${dir} exists already`);
+        mkdirSync(dir, { recursive: true });
+        for (const [file, text] of files) writeFileSync(join(dir, file), text, { flag: 'wx' });
+      } catch (error) {
+        return refuse(errorText(error));
+      }
+      printLine(io.stdout, `Created ${dir} with ${[...files.keys()].join(', ')}.`);
+      printLine(io.stdout, nextSteps(dir, scaffold));
+      return 0;
+    },
+  });
+
+function nextSteps(dir: string, { name, hasCommand, isTypeScript }: Scaffold): string {
+  const path = isAbsolute(dir) ? join(dir) : `./${join(dir)}`;
+  const module = `${path}/${isTypeScript ? 'dist/' : ''}index.js`;
+  const lines = [
+    '',
+    isTypeScript ? 'Build it and run its tests:' : 'Run its tests:',
+    '',
+    `  (cd ${path} && npm install && npm test)`,
+    '',
+    'Try it in a small cluster:',
+    '',
+    `  tserf dev -use=${module}`,
+    '',
+    'Or add it to the configuration of an agent, and start or reload the agent:',
+    '',
+    '  handlers:',
+    `    - use: ${module}`,
+    '      with: { greeting: Hi }',
+  ];
+  if (hasCommand)
+    lines.push('', `To get "tserf ${name}", install the package beside tserf. For a global installation:`, '', `  npm install -g ${path}`);
+  return lines.join('\n');
 }
 
-function pluginText(name: string): string {
-  return `import { defineHandler } from '@tserf/agent/plugin';
-import { z } from 'zod';
-
-export default defineHandler({
-  name: '${name}',
-  // The events that it gets, unless the configuration has others.
-  on: ['member-join', 'user:${name}', 'query:${name}'],
-  // What the configuration may contain under \`with:\`.
-  options: z.strictObject({
-    greeting: z.string().default('Hello'),
-  }),
-  // Runs when the agent starts. The functions below share its variables.
-  setup({ options, log }) {
-    let greeted = 0;
-    return {
-      onMembers({ members }) {
-        for (const { name } of members) log.info(\`\${options.greeting}, \${name}!\`);
-        greeted += members.length;
-      },
-      onUser({ text }) {
-        log.info(\`received: \${text}\`);
-      },
-      // What it returns is the answer of this node.
-      onQuery: () => \`greeted: \${greeted}\`,
-      // Close here what setup has opened.
-      stop() {},
-    };
-  },
-});
-`;
+/** The version of this installation's packages, and where npm finds them. */
+function ownPackages(): Pick<Scaffold, 'version' | 'sourceOf'> {
+  const manifestOf = (name: string) => createRequire(import.meta.url).resolve(`${name}/package.json`);
+  const { version } = JSON.parse(readFileSync(manifestOf('@tserf/agent'), 'utf8'));
+  return {
+    version,
+    sourceOf(name) {
+      const dir = dirname(manifestOf(name));
+      // In a clone of the repository, the packages are outside of node_modules and may not be published.
+      return dir.split(sep).includes('node_modules') ? `^${version}` : `file:${dir}`;
+    },
+  };
 }
-
-function testText(name: string, module: string): string {
-  return `import assert from 'node:assert/strict';
-import test from 'node:test';
-import { TestHandler, testMember } from '@tserf/agent/testing';
-import plugin from './${module}';
-
-test('greets members that join, and counts them', async (t) => {
-  const handler = await TestHandler.start(plugin, { options: { greeting: 'Hi' } });
-  t.after(() => handler.stop());
-
-  await handler.join(testMember({ name: 'web-1' }));
-
-  assert.deepEqual(handler.log, ['INFO Hi, web-1!']);
-  assert.equal(await handler.query('${name}'), 'greeted: 1');
-});
-`;
-}
-
-/** Checks with `npx tsc --noEmit`; `npx tsc` writes JavaScript to publish. */
-const tsconfig = `{
-  "compilerOptions": {
-    "target": "es2023",
-    "module": "nodenext",
-    "types": ["node"],
-    "strict": true,
-    "skipLibCheck": true,
-    "erasableSyntaxOnly": true,
-    "rewriteRelativeImportExtensions": true,
-    "declaration": true,
-    "outDir": "dist"
-  }
-}
-`;

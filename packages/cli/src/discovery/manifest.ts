@@ -4,6 +4,9 @@ import { showValue } from '@tserf/command';
 import { errorText } from '@tserf/core/internal';
 import type { PackageLocation } from './locations.js';
 
+/** What the name of a command may look like. */
+export const commandName = /^[a-z][a-z0-9-]{0,31}$/;
+
 /** An entry of `tserf.commands` in a package.json. See docs/commands.md. */
 export interface Declaration {
   readonly name: string;
@@ -46,7 +49,7 @@ export function readDeclarations(
       name,
       problem: `${file}: command ${JSON.stringify(name)}: ${reason}`,
     });
-    if (!/^[a-z][a-z0-9-]{0,31}$/.test(name))
+    if (!commandName.test(name))
       return invalid(
         'the name must be up to 32 lowercase letters, digits and "-", starting with a letter',
       );

@@ -1,67 +1,74 @@
 import { execFile } from 'node:child_process';
-import {
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { readDeclarations } from '../../src/discovery/manifest.js';
 import { run } from '../support/terminal.js';
 
-let folder: string;
+const modules = fileURLToPath(new URL('../../../../node_modules', import.meta.url));
+let home: string;
+let dir: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tserf-new-'));
+  home = mkdtempSync(join(tmpdir(), 'tserf-new-'));
+  dir = join(home, 'plugins', 'greeter');
+  symlinkSync(modules, join(home, 'node_modules'));
 });
-afterEach(() => rmSync(folder, { recursive: true }));
+afterEach(() => rmSync(home, { recursive: true }));
 
-test('it writes a plugin that an agent accepts, with a test that succeeds', async () => {
-  const modules = fileURLToPath(new URL('../../../../node_modules', import.meta.url));
-  symlinkSync(modules, join(folder, 'node_modules'));
+function runTests(...files: readonly string[]) {
+  const args = ['--conditions=@tserf/source', ...process.execArgv, '--test', ...files];
+  return promisify(execFile)(process.execPath, args, { cwd: dir });
+}
 
-  const { code, stdout, stderr } = await run(['plugin', 'new', join(folder, 'greeter')]);
+test('it creates a plugin that an agent accepts, with a test that can pass and fail', async () => {
+  const { code, stdout, stderr } = await run(['plugin', 'new', dir]);
 
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
-  expect(stdout).toContain(`node --test ${join(folder, 'greeter.test.mjs')}`);
-  expect(stdout).not.toContain('npm install');
-  writeFileSync(
-    join(folder, 'agent.yaml'),
-    'handlers: [{ use: ./greeter.mjs, with: { greeting: Hi } }]',
-  );
-  expect(await run(['config', 'check', join(folder, 'agent.yaml')])).toMatchObject({ code: 0 });
-  const args = ['--conditions=@tserf/source', ...process.execArgv, '--test', 'greeter.test.mjs'];
-  const runTest = () => promisify(execFile)(process.execPath, args, { cwd: folder });
-  await runTest();
+  const config = join(home, 'agent.yaml');
+  writeFileSync(config, / {2}handlers:.*/s.exec(stdout)?.[0] ?? 'no configuration');
+  expect(await run(['config', 'check', config])).toMatchObject({ code: 0 });
+  await runTests('index.test.js');
 
-  // A test that fails must end, too, although the plugin keeps the process alive.
-  const module = join(folder, 'greeter.mjs');
+  // A test that fails must finish, too, although the plugin keeps the process alive.
+  const module = join(dir, 'index.js');
   const source = readFileSync(module, 'utf8')
-    .replace('let greeted = 0', 'let greeted = 5; const timer = setInterval(() => {}, 1_000)')
+    .replace('options.greeting', '0')
+    .replace('let greeted = 0', 'let greeted = 0; const timer = setInterval(() => {}, 1_000)')
     .replace('stop() {}', 'stop: () => clearInterval(timer)');
   writeFileSync(module, source);
-  await expect(runTest()).rejects.toMatchObject({ code: 1 });
+  await expect(runTests('index.test.js')).rejects.toMatchObject({ code: 1 });
 });
 
-test('it replaces no files, and says what to install', async () => {
-  const path = join(folder, 'plugins', 'greeter');
+test('with -command, the package declares a command, and installs no second agent', async () => {
+  await run(['plugin', 'new', '-command', dir]);
 
-  const first = await run(['plugin', 'new', path, '-typescript']);
-  const module = readFileSync(`${path}.mts`, 'utf8');
-  const second = await run(['plugin', 'new', '-typescript', path]);
-
-  expect(first.stdout).toMatch(/npm install \S+ zod typescript @types\/node\n/);
-  expect(second).toEqual({ code: 1, stdout: '', stderr: `Error: ${path}.mts exists already\n` });
-  expect(readFileSync(`${path}.mts`, 'utf8')).toBe(module);
-  expect(readdirSync(join(folder, 'plugins'))).toEqual([
-    'greeter.mts',
-    'greeter.test.mts',
-    'tsconfig.json',
+  expect(readDeclarations({ name: 'tserf-greeter', dir })).toMatchObject([
+    { name: 'greeter', specifier: 'tserf-greeter/commands' },
   ]);
+  const manifest = JSON.parse(readFileSync(join(dir, 'package.json'), 'utf8'));
+  expect(manifest).not.toHaveProperty('dependencies');
+  for (const peer of Object.keys(manifest.peerDependencies))
+    expect(manifest.peerDependenciesMeta[peer]).toEqual({ optional: true });
+  await runTests('commands.test.js');
+});
+
+test('it replaces no files', async () => {
+  await run(['plugin', 'new', dir, '-typescript']);
+
+  const second = await run(['plugin', 'new', dir]);
+
+  expect(second).toEqual({ code: 1, stdout: '', stderr: `Error: ${dir} exists already\n` });
+  expect(readdirSync(dir)).toEqual(['index.test.ts', 'index.ts', 'package.json', 'protocol.ts', 'tsconfig.json']);
+});
+
+test('it creates no command that tserf would ignore', async () => {
+  const { code, stderr } = await run(['plugin', 'new', '-command', join(home, 'deploy')]);
+
+  expect(code).toBe(1);
+  expect(stderr).toContain('"tserf deploy" exists already');
 });
 
 test.each([[[]], [['Greeter']], [['../']], [["x'y"]], [['a', 'b']]])(

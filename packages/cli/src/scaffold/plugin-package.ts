@@ -1,0 +1,170 @@
+/** What `tserf plugin new` generates. */
+export interface Scaffold {
+  /** Of the plugin, and of its command. */
+  readonly name: string;
+  readonly hasCommand: boolean;
+  readonly isTypeScript: boolean;
+  /** The version of tserf. */
+  readonly version: string;
+  /** What npm installs for a tserf package in development: a version range, or a `file:` path. */
+  sourceOf(packageName: string): string;
+}
+
+/** The contents of a plugin package, by file name. */
+export function pluginPackage(scaffold: Scaffold): ReadonlyMap<string, string> {
+  const { name, hasCommand, isTypeScript } = scaffold;
+  const extension = isTypeScript ? 'ts' : 'js';
+  const files = new Map([
+    ['package.json', `${JSON.stringify(manifest(scaffold), undefined, 2)}\n`],
+    [`protocol.${extension}`, protocolText(name)],
+    [`index.${extension}`, pluginText(name)],
+    [`index.test.${extension}`, pluginTestText()],
+  ]);
+  if (hasCommand) {
+    files.set(`commands.${extension}`, commandText(name));
+    files.set(`commands.test.${extension}`, commandTestText());
+  }
+  if (isTypeScript) files.set('tsconfig.json', tsconfig);
+  return files;
+}
+
+function manifest({ name, hasCommand, isTypeScript, version, sourceOf }: Scaffold): object {
+  const out = isTypeScript ? './dist' : '.';
+  const peers = hasCommand ? ['@tserf/agent', '@tserf/command'] : ['@tserf/agent'];
+  const forPeers = (valueFor: (peer: string) => unknown) =>
+    Object.fromEntries(peers.map((peer) => [peer, valueFor(peer)]));
+  const command = { summary: 'Shows how many members each node has greeted', export: './commands' };
+  return {
+    name: `tserf-${name}`,
+    version: '0.1.0',
+    type: 'module',
+    exports: { '.': `${out}/index.js`, ...(hasCommand && { './commands': `${out}/commands.js` }) },
+    files: [isTypeScript ? 'dist' : '*.js', '!**/*.test.*'],
+    ...(hasCommand && { tserf: { commands: { [name]: command } } }),
+    scripts: isTypeScript
+      ? { build: 'tsc', prepack: 'tsc', test: 'tsc && cd dist && node --test' }
+      : { test: 'node --test' },
+    // Optional, so that npm installs no second agent with the plugin: the running tserf provides these packages.
+    peerDependencies: forPeers(() => `^${version}`),
+    peerDependenciesMeta: forPeers(() => ({ optional: true })),
+    devDependencies: {
+      ...forPeers(sourceOf),
+      ...(isTypeScript && { '@types/node': '>=20.19', typescript: '>=5.8' }),
+    },
+  };
+}
+
+function protocolText(name: string): string {
+  return `import { defineProtocol, z } from '@tserf/agent/plugin';
+
+// What the plugin can be asked. The plugin and its clients import the same schemas.
+export const protocol = defineProtocol({
+  plugin: '${name}',
+  queries: {
+    count: { permission: 'read', input: z.object({}), output: z.object({ greeted: z.number() }) },
+  },
+});
+`;
+}
+
+function pluginText(name: string): string {
+  return `import { defineHandler, z } from '@tserf/agent/plugin';
+import { protocol } from './protocol.js';
+
+export default defineHandler({
+  name: '${name}',
+  protocol,
+  // The events that it gets, unless the configuration selects others.
+  on: ['member-join', 'user:${name}'],
+  // What the configuration may contain under \`with:\`.
+  options: z.strictObject({
+    greeting: z.string().default('Hello'),
+  }),
+  // Runs when the agent starts. The functions below share its variables.
+  setup({ options, log }) {
+    let greeted = 0;
+    return {
+      onMembers({ members }) {
+        for (const { name } of members) log.info(\`\${options.greeting}, \${name}!\`);
+        greeted += members.length;
+      },
+      onUser({ text }) {
+        log.info(\`received: \${text}\`);
+      },
+      queries: { count: () => ({ greeted }) },
+      // Close here what setup has opened.
+      stop() {},
+    };
+  },
+});
+`;
+}
+
+function pluginTestText(): string {
+  return `import assert from 'node:assert/strict';
+import test from 'node:test';
+import { TestHandler, testMember } from '@tserf/agent/testing';
+import plugin from './index.js';
+
+test('greets members that join', async (t) => {
+  const handler = await TestHandler.start(plugin, { options: { greeting: 'Hi' } });
+  t.after(() => handler.stop());
+
+  await handler.join(testMember({ name: 'web-1' }));
+
+  assert.deepEqual(handler.log, ['INFO Hi, web-1!']);
+});
+`;
+}
+
+function commandText(name: string): string {
+  return `import { askTargets, defineAgentCommand, signerFlags, summarizeTargets, toFlag } from '@tserf/command';
+import { protocol } from './protocol.js';
+
+export const command = defineAgentCommand({
+  usage: '${name} [options]',
+  description: 'Shows how many members each node has greeted.',
+  flags: { ...toFlag, ...signerFlags },
+  examples: [['tserf ${name} -to=role=web', 'Ask the web servers only.']],
+  failure: 'Error asking the nodes',
+  async run(context, client) {
+    // This also signs the query, if the protocol declares it as \`signed\`.
+    const results = await askTargets(context, client, protocol.queries.count, {});
+    return summarizeTargets(results, ({ greeted }) => \`greeted \${greeted}\`);
+  },
+});
+`;
+}
+
+function commandTestText(): string {
+  return `import assert from 'node:assert/strict';
+import test from 'node:test';
+import { fakeAgent, fakeMember, invokeCommand } from '@tserf/command/testing';
+import { command } from './commands.js';
+
+test('prints the count of each node', async () => {
+  const { connect } = fakeAgent({
+    members: [fakeMember({ name: 'web-1' })],
+    ask: () => ({ 'web-1': { greeted: 2 } }),
+  });
+
+  const { code, stdout } = await invokeCommand(command, [], { connect });
+
+  assert.equal(stdout, 'web-1: greeted 2\\n');
+  assert.equal(code, 0);
+});
+`;
+}
+
+const tsconfig = `{
+  "compilerOptions": {
+    "target": "es2023",
+    "module": "nodenext",
+    "types": ["node"],
+    "strict": true,
+    "skipLibCheck": true,
+    "rootDir": ".",
+    "outDir": "dist"
+  }
+}
+`;
