@@ -9,6 +9,7 @@ import { root } from '../../tools/setup.mjs';
 import { Agent, type CommandLine } from '../harness/agents.ts';
 import { countCopies, listingModules, loadedModules } from '../harness/loaded-modules.ts';
 import { npm, pack, withDependencies } from '../harness/pack.ts';
+import { blocksOf } from '../harness/pages.ts';
 import { freePort } from '../harness/ports.ts';
 import { endAll, Running, run } from '../harness/processes.ts';
 
@@ -116,6 +117,26 @@ test('a plugin package installs no agent of its own', async () => {
 
   expect(existsSync(join(home, 'node_modules/greet'))).toBe(true);
   expect(existsSync(join(home, 'node_modules/@tserf'))).toBe(false);
+});
+
+test('the package of docs/commands.md adds a signed command', async () => {
+  const blocks = blocksOf('docs/commands.md');
+  const textOf = (wanted: string) =>
+    blocks.flatMap(({ language, text }) => (language === wanted ? text : [])).join('');
+  const rpcAddress = `127.0.0.1:${await freePort()}`;
+  const addresses = `-bind=127.0.0.1:${await freePort()} -rpc-addr=${rpcAddress}`;
+  const script = textOf('sh').replace('-bind=127.0.0.1', addresses);
+  const home = mkdtempSync(join(workshop, 'page-'));
+
+  const { code, stdout, stderr } = await run('bash', ['-ec', `cd '${home}'\n${script}`], {
+    PATH: [join(prefix, 'bin'), dirname(process.execPath), process.env['PATH']].join(':'),
+    npm_config_prefix: prefix,
+    TSERF_RPC_ADDR: rpcAddress,
+  });
+
+  expect(stdout, stderr).toContain(textOf(''));
+  expect(stderr).toContain('Signing backup.orders@tserf');
+  expect(code).toBe(0);
 });
 
 // Node.js 20 has another API for hooks than newer versions.

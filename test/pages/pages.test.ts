@@ -151,6 +151,8 @@ const readElsewhere = {
   'packages/aws-tools/README.md': 'test/aws/page.test.ts',
   'docs/docker.md': 'test/docker/commands.test.ts',
   'packages/docker-tools/README.md': 'test/docker/commands.test.ts',
+  'docs/commands.md': 'test/packages/global.test.ts',
+  'packages/command/README.md': 'test/packages/install.test.ts',
   'docs/embedding.md': 'test/quick/embedding.test.ts',
   'docs/dashboard.md': 'test/browser/real-agent.test.ts',
   'packages/dashboard/README.md': 'test/packages/install.test.ts',

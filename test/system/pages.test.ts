@@ -35,6 +35,8 @@ test('every command line in the documentation uses existing commands and flags',
   const wrong: string[] = [];
   // `COMMAND` is a placeholder.
   for (const { page, line } of lines) {
+    // The page about third-party commands defines `backup` itself.
+    if (page === 'docs/commands.md' && /^backup\b/.test(line)) continue;
     const problem = line.startsWith('COMMAND ') ? undefined : await problemOf(line);
     if (problem !== undefined) wrong.push(`${page}: ${line}: ${problem}`);
   }

@@ -59,8 +59,7 @@ export {
 } from './output/output.js';
 export { formatTags } from './output/tags.js';
 export { isoTime, showDuration } from './output/time.js';
-export { type AskMember, type AskNode, memberAsker, nodeAsker } from './rpc/ask-node.js';
-export { askPlugin, readAnswer, readLike } from './rpc/plugin-answer.js';
+export { type AskMember, memberAsker } from './rpc/ask-node.js';
 export {
   type AgentContext,
   agentFlags,
@@ -71,8 +70,6 @@ export {
 } from './rpc/rpc.js';
 export { findTargets, toFlag } from './rpc/targets.js';
 export { configDir, systemConfigDir } from './signing/config-dir.js';
-export { findIdentities } from './signing/identities.js';
-export { askAllOperators, type NodeReport } from './signing/operator-reports.js';
 export { type SignerContext, signerFlags } from './signing/sign-flags.js';
 export {
   type AskTargetsOptions,
@@ -81,11 +78,4 @@ export {
   summarizeTargets,
   type TargetResult,
 } from './signing/signed-calls.js';
-export {
-  findSigner,
-  NoKeyError,
-  signCommand,
-  trustWarnings,
-  type Unsigned,
-} from './signing/signer.js';
 export { isConfirmed, yesFlag } from './terminal/confirm.js';

@@ -1,13 +1,12 @@
 import {
-  askAllOperators,
   defineAgentCommand,
   formatTable,
   groupNodes,
   isoTime,
-  type NodeReport,
   showValue,
   toJson,
 } from '@tserf/command';
+import { askAllOperators, type NodeReport } from '@tserf/command/signing';
 import { errorText } from '@tserf/core/internal';
 import { fingerprintOf, parseTrust, roleMistakes } from '@tserf/signing';
 

@@ -34,7 +34,10 @@ const newCommand = (catalog: Catalog) =>
     },
     examples: [
       ['tserf plugin new greeter', 'Create the package in ./greeter.'],
-      ['tserf plugin new -command -typescript plugins/backup', 'The same with a command of its own.'],
+      [
+        'tserf plugin new -command -typescript plugins/backup',
+        'The same with a command of its own.',
+      ],
     ],
     async run({ flags, args: [dir = ''], io }) {
       const refuse = (problem: string) => {
@@ -43,7 +46,9 @@ const newCommand = (catalog: Catalog) =>
       };
       const name = basename(dir);
       if (!commandName.test(name))
-        return refuse(`invalid name '${name}' (use up to 32 lowercase letters, digits and "-", as in my-plugin)`);
+        return refuse(
+          `invalid name '${name}' (use up to 32 lowercase letters, digits and "-", as in my-plugin)`,
+        );
       if (flags.command && (name === 'help' || catalog.find(name) !== undefined))
         return refuse(`the command "tserf ${name}" exists already (choose another name)`);
 
@@ -87,13 +92,19 @@ function nextSteps(dir: string, { name, hasCommand, isTypeScript }: Scaffold): s
     '      with: { greeting: Hi }',
   ];
   if (hasCommand)
-    lines.push('', `To get "tserf ${name}", install the package beside tserf. For a global installation:`, '', `  npm install -g ${path}`);
+    lines.push(
+      '',
+      `To get "tserf ${name}", install the package beside tserf. For a global installation:`,
+      '',
+      `  npm install -g ${path}`,
+    );
   return lines.join('\n');
 }
 
 /** The version of this installation's packages, and where npm finds them. */
 function ownPackages(): Pick<Scaffold, 'version' | 'sourceOf'> {
-  const manifestOf = (name: string) => createRequire(import.meta.url).resolve(`${name}/package.json`);
+  const manifestOf = (name: string) =>
+    createRequire(import.meta.url).resolve(`${name}/package.json`);
   const { version } = JSON.parse(readFileSync(manifestOf('@tserf/agent'), 'utf8'));
   return {
     version,

@@ -4,10 +4,9 @@ import {
   type FlagValues,
   type RpcClient,
   type SignerContext,
-  signCommand,
   signerFlags,
-  type Unsigned,
 } from '@tserf/command';
+import type { Unsigned } from '@tserf/command/signing';
 
 /** The flags of commands that sign only on request. */
 export const signFlags = {
@@ -30,6 +29,7 @@ export async function signPayload(
   fields: Unsigned,
   payload: Uint8Array | undefined,
 ): Promise<Uint8Array> {
+  const { signCommand } = await import('@tserf/command/signing');
   const { payloadHash, wrapPayload } = await import('@tserf/signing');
   const command = await signCommand(context, client, { ...fields, sha256: payloadHash(payload) });
   return wrapPayload(command, payload);

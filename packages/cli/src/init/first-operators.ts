@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import type { Io } from '@tserf/command';
-import { CommandError, findIdentities } from '@tserf/command';
+import { CommandError } from '@tserf/command';
+import { findIdentities } from '@tserf/command/signing';
 import { systemErrorText } from '@tserf/core/internal';
 import { readKeyLine } from '@tserf/signing';
 

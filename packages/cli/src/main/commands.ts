@@ -39,7 +39,10 @@ export const ownCommands = (catalog: () => Catalog): readonly CommandEntry[] =>
       'Shows who may sign commands for which nodes',
       () => import('../commands/operators.js'),
     ],
-    plugin: ['Creates a new plugin package', async () => (await import('../commands/plugin.js')).pluginCommand(catalog())],
+    plugin: [
+      'Creates a new plugin package',
+      async () => (await import('../commands/plugin.js')).pluginCommand(catalog()),
+    ],
     query: [
       'Sends a query to the cluster and shows the responses',
       () => import('../commands/query.js'),

@@ -1,5 +1,12 @@
 import { execFile } from 'node:child_process';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -61,7 +68,13 @@ test('it replaces no files', async () => {
   const second = await run(['plugin', 'new', dir]);
 
   expect(second).toEqual({ code: 1, stdout: '', stderr: `Error: ${dir} exists already\n` });
-  expect(readdirSync(dir)).toEqual(['index.test.ts', 'index.ts', 'package.json', 'protocol.ts', 'tsconfig.json']);
+  expect(readdirSync(dir)).toEqual([
+    'index.test.ts',
+    'index.ts',
+    'package.json',
+    'protocol.ts',
+    'tsconfig.json',
+  ]);
 });
 
 test('it creates no command that tserf would ignore', async () => {

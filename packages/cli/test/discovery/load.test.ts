@@ -34,7 +34,9 @@ function bundle(contents: string, outfile: string) {
     format: 'esm',
     conditions: ['@tserf/source'],
     alias: {
-      '@tserf/agent/installation': fileURLToPath(new URL('../../../agent/src/system/installation.ts', import.meta.url)),
+      '@tserf/agent/installation': fileURLToPath(
+        new URL('../../../agent/src/system/installation.ts', import.meta.url),
+      ),
     },
     external: ['@tserf/agent', '@tserf/dashboard', '@tserf/handlers', '@tserf/simulator'],
   });

@@ -15,8 +15,7 @@ import type { FlagValues, Patterns } from '../definition/flags.js';
 import { toJson } from '../output/json.js';
 import { showValue } from '../output/output.js';
 import { findTargets, type toFlag } from '../rpc/targets.js';
-import type { SignerContext } from '../signing/sign-flags.js';
-import { signCommand } from '../signing/signer.js';
+import type { SignerContext } from './sign-flags.js';
 
 /** A target's reply, or why there is none. */
 export type TargetResult<Output> =
@@ -156,6 +155,7 @@ async function signCall(
   const body = callBody(input, { bytes });
   const parsed = await parseInput(call.input, body.json);
   if (call.signed === undefined) return undefined;
+  const { signCommand } = await import('./signer.js');
   return signCommand(context, client, {
     action: call.signed.action,
     resource: call.signed.resource(parsed),

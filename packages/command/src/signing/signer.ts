@@ -11,7 +11,6 @@ import {
   parseTrust,
   readKeyLine,
   roleFor,
-  roleMistakes,
   type SignedCommand,
   type Subject,
   type Trust,
@@ -76,28 +75,12 @@ export async function signCommand(
   return (await findSigner(context, client, fields))(fields);
 }
 
-/** What an admin should know about new operators or revoked keys at a path. None for a file that the nodes will refuse anyway. */
-export async function trustWarnings(client: RpcClient, path: string, text: string) {
-  const usable = ({ signers, revoked }: Trust) =>
-    signers.filter(({ key }) => !revoked.some(({ bytes }) => bytes.equals(key.bytes)));
-  try {
-    const { files, texts = { operators: '' } } = (await askOperators(client)) ?? {};
-    const name = files?.revokedKeys?.endsWith(path) ? 'revokedKeys' : 'operators';
-    const after = usable(parseTrust({ ...texts, [name]: text }));
-    const removed = usable(parseTrust(texts))
-      .filter(({ key }) => !after.some((each) => each.key.bytes.equals(key.bytes)))
-      .map(
-        ({ principals }) =>
-          `releases and files that ${principals} signed last with a removed key no longer reach new nodes (deploy or push them again)`,
-      );
-    return [...roleMistakes(after), ...new Set(removed)];
-  } catch {
-    return [];
-  }
-}
-
-/** Undefined if the agent has no setting `operators`. */
-async function askOperators(client: RpcClient): Promise<OperatorsReport | undefined> {
+/**
+ * What the connected agent says about its operators; undefined if it has no setting `operators`.
+ *
+ * @throws {CommandError} If its answer is missing or invalid.
+ */
+export async function askOperators(client: RpcClient): Promise<OperatorsReport | undefined> {
   const { agent, signing } = await client.stats();
   if (signing === undefined) return undefined;
   const options = { filterNodes: [agent?.['name'] ?? ''], early: true, timeoutMs: 10_000 };

@@ -3,14 +3,13 @@ import { hostname, userInfo } from 'node:os';
 import { formatGoDuration, pause } from '@tserf/agent/plugin';
 import {
   CommandError,
-  findSigner,
-  NoKeyError,
   type Patterns,
   printLine,
   type RpcClient,
   type SignerContext,
   showText,
 } from '@tserf/command';
+import { findSigner, NoKeyError } from '@tserf/command/signing';
 import { commandLifetimeMs, payloadHash } from '@tserf/signing';
 import type { Content, RolloutKind } from '../protocol/kind.js';
 import type { Progress } from '../protocol/progress.js';

@@ -10,7 +10,6 @@ import {
   showText,
   showValue,
   text,
-  trustWarnings,
 } from '@tserf/command';
 import { defineRolloutCommand } from '@tserf/rollout/commands';
 import { fileLimitBytes } from '../file-content.js';
@@ -18,6 +17,7 @@ import { adminAction, kind, protocol } from '../protocol.js';
 import { withMissedNodes } from './missed-nodes.js';
 import { recipientsFlags } from './secrets/choose-recipients.js';
 import { encrypt, refuseKnownSecret } from './secrets/encrypt.js';
+import { trustWarnings } from './trust-warnings.js';
 
 export const command = defineRolloutCommand(kind, {
   arguments: 'file',

@@ -1,6 +1,6 @@
 import { memberSelector } from '@tserf/agent/plugin';
 import type { RpcClient } from '@tserf/command';
-import { askAllOperators } from '@tserf/command';
+import { askAllOperators } from '@tserf/command/signing';
 import type { Progress } from '@tserf/rollout/protocol';
 import { parseCommand, splitSignedText } from '@tserf/signing';
 import { adminAction } from '../protocol.js';

@@ -1,7 +1,6 @@
 import { memberSelector, shellWord } from '@tserf/agent/plugin';
 import {
   CommandError,
-  countNodes,
   defineAgentCommand,
   duration,
   type FormatContext,
@@ -11,11 +10,11 @@ import {
   memberAsker,
   printLine,
   showValue,
-  signCommand,
   signerFlags,
   toFlag,
   toJson,
 } from '@tserf/command';
+import { signCommand } from '@tserf/command/signing';
 import { newTickets } from '@tserf/signing';
 import { type ExecEnd, type ExecTerms, protocol, subject } from '../protocol.js';
 import { follow } from './follow.js';

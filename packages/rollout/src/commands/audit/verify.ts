@@ -4,18 +4,20 @@ import { errorText } from '@tserf/agent/plugin';
 import type { Outcome, Result } from '@tserf/command';
 import {
   type AgentContext,
-  type AskNode,
-  askAllOperators,
   CommandError,
   configDir,
   formatTable,
-  type NodeReport,
-  nodeAsker,
   showValue,
-  signCommand,
   toJson,
   withAgent,
 } from '@tserf/command';
+import {
+  type AskNode,
+  askAllOperators,
+  type NodeReport,
+  nodeAsker,
+  signCommand,
+} from '@tserf/command/signing';
 import {
   type AuditPage,
   auditQuery,
