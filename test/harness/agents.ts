@@ -95,6 +95,8 @@ export class Agent {
     const running = new Running(line.command, args, settings.environment);
     const agent = new Agent(line, settings.node, settings.advertise ?? bind, rpc, running);
     await running.printed(/Log data will now stream in/);
+    // Serf installs its signal handlers after it has printed this line. Until then, SIGHUP or SIGINT kills it.
+    if (line.kind === 'serf') await running.idle();
     return agent;
   }
 

@@ -1,4 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
+import { readdirSync, readFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 /** The processes that tests have started and that still run. */
 const running = new Set<Running>();
@@ -61,17 +63,45 @@ export class Running {
       if (match) return match;
       if (!this.alive || Date.now() > deadline) {
         throw new Error(
-          `${this.command} ${this.alive ? 'is running but' : 'exited and'} did not print ${pattern}:\n${this.stdout}${this.stderr}`,
+          `${this.command} ${this.alive ? 'is running but' : 'exited and'} did not print ${pattern}:\n${this.stdout}${this.stderr}${this.#threadReport()}`,
         );
       }
-      await new Promise((resolve) => setTimeout(resolve, 20));
+      await sleep(20);
     }
+  }
+
+  /** Waits until the process has nothing to do: all its threads sleep, in two samples in a row. */
+  async idle(): Promise<void> {
+    for (let samples = 0; samples < 2 && this.alive; await sleep(10)) {
+      samples = threadsOf(this.pid).every(({ state }) => state === 'S') ? samples + 1 : 0;
+    }
+  }
+
+  /** Tells a starved process (R) from one that waits for the disk (D) or for an event (S). */
+  #threadReport(): string {
+    if (!this.alive) return '';
+    const threads = threadsOf(this.pid).map(({ state, waitsIn }) => `${state} ${waitsIn}`);
+    return `\nIts threads: ${threads.join(', ')}`;
   }
 
   async kill(): Promise<void> {
     if (!this.alive) return;
     this.child.kill('SIGKILL');
     await this.exited;
+  }
+}
+
+/** The scheduler state of each thread, and the kernel function in which it waits. Empty without /proc. */
+function threadsOf(pid: number): { state: string; waitsIn: string }[] {
+  try {
+    return readdirSync(`/proc/${pid}/task`).map((id) => {
+      const read = (file: string) => readFileSync(`/proc/${pid}/task/${id}/${file}`, 'utf8');
+      return { state: /^State:\s+(\S)/m.exec(read('status'))?.[1] ?? '', waitsIn: read('wchan') };
+    });
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === 'ENOENT' || code === 'ESRCH') return [];
+    throw error;
   }
 }
 
