@@ -147,7 +147,12 @@ export class RolloutNode {
  * they are asked in turn, one in each round, unless a step has just begun or ended (`hasChanged`).
  */
 export function toAsk(nodes: readonly RolloutNode[], hasChanged: boolean): readonly RolloutNode[] {
-  const busy = nodes.filter(({ step, isUnavailable }) => isUnavailable || step !== undefined);
+  // A restarted coordinator sends its first renewal before it has met the members. The leases may not last until the next one.
+  const isUnheard = ({ state, heardMs }: RolloutNode) =>
+    state !== 'absent' && !Number.isFinite(heardMs);
+  const busy = nodes.filter(
+    (node) => node.isUnavailable || node.step !== undefined || isUnheard(node),
+  );
   const canWait = busy.filter(
     ({ step, isUnavailable, holdsLease }) => step === 'prepare' && holdsLease && !isUnavailable,
   );

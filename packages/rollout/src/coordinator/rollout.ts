@@ -271,7 +271,11 @@ export class Rollout {
   /** Shows the spec to all nodes, and finds out who takes part. */
   async #invite(spec: Spec): Promise<void> {
     const isReconcile = this.#action === 'reconcile';
+    const leased = this.#nodes.filter((node) => node.holdsLease);
     await this.#work(this.#nodes);
+    // The rollout would succeed without a node that is left out here, so one lost reply must not decide that.
+    for (let tries = 1; tries < leaseTries; tries += 1)
+      await this.#work(leased.filter(({ report }) => report === undefined));
     for (const node of this.#nodes) {
       const { report, actual, desired } = node;
       if (report === undefined || !node.holdsLease) node.leaveOut(node.silence);

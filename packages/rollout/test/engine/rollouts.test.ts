@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import type { Rollout } from '../../src/coordinator/rollout.js';
 import type { Engine } from '../../src/engine/engine.js';
 import { type Spec, writeSpec } from '../../src/protocol/spec.js';
@@ -57,6 +57,39 @@ test('a rollout begins without a node that has just died', async () => {
   await clock.runUntil(5 * minute);
 
   expect(first?.running?.version).toBe('1');
+});
+
+test('a live node that misses one message at the start still gets the version', async () => {
+  const { nodes, ops, until } = await runningCluster(2);
+  const slow = nodes[1] as SimulatedNode;
+
+  const rollout = spec(ops, '2');
+  // The spec is sent when all leases are held.
+  const engine = slow.engine as Engine;
+  const answer = engine.answer.bind(engine);
+  const answers = vi.spyOn(engine, 'answer').mockImplementation((message) => {
+    if (message.type !== 'work' || message.spec === undefined) return answer(message);
+    answers.mockRestore();
+    return new Promise(() => {});
+  });
+  await until(() => rollout?.progress.end);
+
+  expect(rollout?.progress.nodes.map(({ state }) => state)).toEqual(['done', 'done']);
+  expect(slow.running?.version).toBe('2');
+});
+
+test('a coordinator that restarts every ten seconds keeps its leases', async () => {
+  const { clock, nodes, ops, until } = await runningCluster(3);
+  spec(ops, '2');
+  await until(() => nodes[1]?.running?.version === '2');
+
+  for (let restarts = 0; restarts < 6; restarts += 1) {
+    ops?.crash(second);
+    await clock.runUntil(clock.nowMs + 10 * second);
+  }
+  await clock.runUntil(clock.nowMs + 5 * minute);
+
+  expect(nodes.slice(0, 3).map(({ running }) => running?.version)).toEqual(['2', '2', '2']);
 });
 
 test('when half of the nodes die before their turn, the others return to the desired state', async () => {
