@@ -15,12 +15,14 @@ export {
   decodeQuery,
   decodeReply,
   encodeFailure,
+  encodeQuery,
   encodeSuccess,
   type Failure,
   parseInput,
   parseWireName,
   type QueryAddress,
   readInputLimitBytes,
+  wireName,
 } from './calls/wire.js';
 export { ObjectReader } from './wire/object-reader.js';
 export { isPrivateDir, privateDirs, privateSocketName } from './wire/sockets.js';

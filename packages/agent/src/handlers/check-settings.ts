@@ -162,7 +162,7 @@ async function* pluginProblems(
 }
 
 /** Checks that the agent can verify the signed commands that a plugin takes, and that `signed: true` protects all that it promises to. */
-function* signatureProblems(
+export function* signatureProblems(
   { name, takesSignedCommands, protocol }: PluginShape,
   handler: HandlerConfig,
   hasOperators: boolean,

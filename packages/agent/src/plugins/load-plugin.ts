@@ -76,7 +76,28 @@ export async function loadPlugin(config: PluginConfig): Promise<LoadedPlugin> {
   }
 }
 
+/** The plugins that `registerPlugin` has made available, by their `use`. */
+const registered = new Map<string, HandlerDefinition>();
+let lastRegistered = 0;
+
+/**
+ * Lets a configuration name a plugin that has been imported already, as in a test. It cannot run in a thread.
+ *
+ * @throws {PluginError} for a mistake in the plugin
+ */
+export function registerPlugin(definition: HandlerDefinition): { use: string; release(): void } {
+  const problem = definitionProblem(definition);
+  if (problem !== undefined) throw new PluginError(`mistake in the plugin: ${problem}`);
+  lastRegistered += 1;
+  const use = `registered:${definition.name}-${lastRegistered}`;
+  registered.set(use, definition);
+  return { use, release: () => void registered.delete(use) };
+}
+
 async function load(config: PluginConfig): Promise<LoadedPlugin> {
+  const known = registered.get(config.use);
+  if (known !== undefined)
+    return { file: '', definition: known, options: await checkOptions(known, config.with) };
   const url = moduleUrl(config.use, config.dir);
   const definition = await importPlugin(config.use.replace(versionSuffix, ''), url);
   const options = await checkOptions(definition, config.with);

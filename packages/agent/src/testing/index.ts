@@ -1,3 +1,8 @@
 /** The entry point `@tserf/agent/testing`: runs plugins in tests, with any test runner. */
 
-export { TestHandler, type TestHandlerOptions, testMember } from './test-handler.js';
+export { TestCluster, type TestClusterOptions, type TestNodeOptions } from './test-cluster.js';
+export { type SentQuery, TestHandler, type TestHandlerOptions } from './test-handler.js';
+export { testMember } from './test-member.js';
+export type { TestNode } from './test-node.js';
+export { type CommandFields, type Signing, TestOperator } from './test-operator.js';
+export { waitFor } from './wait-for.js';

@@ -3,42 +3,57 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { StandardSchemaV1 } from '@standard-schema/spec';
 import {
+  CallError,
+  type DeclaredQuery,
+  type DeclaredRequest,
+  type GaugeRecord,
+  type InputOf,
+  type OneWayQuery,
+  type OutputOf,
+  type Reply,
+  type RequestOptions,
+  type TwoWayQuery,
+} from '@tserf/client';
+import {
+  callBody,
+  decodeQuery,
+  decodeReply,
+  encodeFailure,
+  encodeQuery,
+  encodeSuccess,
+  parseWireName,
+  requestOutput,
+  wireName,
+} from '@tserf/client/protocol';
+import {
   type ClusterEvent,
   type MemberEventType,
   type MemberStatus,
   type Payload,
   type Query,
   QueryEvent,
+  type QueryOptions,
   QueryResponse,
   type SerfMember,
   type Tags,
   UserEvent,
 } from '@tserf/core';
-import { RunningQuery } from '@tserf/core/internal';
+import { after, RunningQuery } from '@tserf/core/internal';
+import type { AuditRecord } from '@tserf/signing';
+import { signatureProblems } from '../handlers/check-settings.js';
+import { handlerConfig } from '../handlers/handler-config.js';
+import type { ServiceStatus } from '../health/protocol.js';
+import { Timeline, type TimelineEntry } from '../node/timeline.js';
+import { answerQuery } from '../plugins/answer-query.js';
 import type { HandlerDefinition } from '../plugins/define-handler.js';
 import { checkOptions } from '../plugins/load-plugin.js';
 import { PluginRunner } from '../plugins/plugin-runner.js';
 import { definitionProblem, eventsFor, isOfPattern, shapeOf } from '../plugins/plugin-shape.js';
 import { forbidExit } from '../plugins/process-guard.js';
-
-/** A member for tests: whatever is not given has a plausible value. */
-export function testMember(fields: Pick<SerfMember, 'name'> & Partial<SerfMember>): SerfMember {
-  return {
-    tags: {},
-    status: 'alive',
-    address: '10.0.0.1',
-    port: 7946,
-    versions: {
-      protocolMin: 1,
-      protocolMax: 5,
-      protocolCurrent: 2,
-      delegateMin: 2,
-      delegateMax: 5,
-      delegateCurrent: 5,
-    },
-    ...fields,
-  };
-}
+import { type HandlerOperators, openHandlerOperators } from './handler-operators.js';
+import { refuseUnknownKeys } from './option-keys.js';
+import { testMember } from './test-member.js';
+import { type Signing, signedCommandOf, type TestOperator } from './test-operator.js';
 
 export interface TestHandlerOptions<Input> {
   /** The `with:` of the configuration. */
@@ -51,24 +66,42 @@ export interface TestHandlerOptions<Input> {
   readonly tags?: Tags;
   /** The other members. */
   readonly members?: readonly SerfMember[];
-  /** Answers the queries that the handler sends: by member, as the cluster would. */
+  /** The operators whom this node trusts. Without this option, it has no setting `operators`. */
+  readonly operators?: readonly TestOperator[];
+  /**
+   * Returns the outputs for a declared query that the plugin sends, by member. A `CallError` becomes an error reply. The plugin replies
+   * to its own queries itself, if they include this node.
+   */
+  readonly reply?: (query: SentQuery) => Readonly<Record<string, unknown>>;
+  /** Answers the ordinary queries that the handler sends: by member, as the cluster would. */
   readonly answer?: (name: string, payload: Payload) => Readonly<Record<string, Payload>>;
   /** The handler's directory. Default: a new directory, which `stop` removes. */
   readonly dir?: string;
 }
 
-const optionKeys: readonly string[] = [
-  'options',
-  'on',
-  'node',
-  'tags',
-  'members',
-  'answer',
-  'dir',
-] satisfies (keyof TestHandlerOptions<unknown>)[];
+/** A declared query that the plugin has sent with `ask` or `tell`. */
+export interface SentQuery {
+  readonly plugin: string;
+  readonly name: string;
+  /** As JSON carries it. */
+  readonly input: unknown;
+  readonly bytes: Uint8Array;
+  /** Undefined if it went to all members. */
+  readonly nodes: readonly string[] | undefined;
+}
+
+/** How a declared query arrives at the plugin. */
+interface ArrivalOptions extends Signing {
+  /** The member that sent it. Default: `asker`. */
+  readonly from?: string;
+}
+
+/** How long a query of the plugin waits for this node's own reply, as in a small cluster. */
+const defaultTimeoutMs = 3_200;
 
 /**
- * Runs a handler plugin as an agent does, in a cluster that exists only in the test.
+ * Runs one copy of a plugin as an agent does, among members that exist only in the test. It uses no network, so it works with fake
+ * timers. For several copies that talk to each other, and for commands, use `TestCluster`.
  *
  * ```ts
  * test('pages somebody when a member fails', async (t) => {
@@ -82,7 +115,9 @@ const optionKeys: readonly string[] = [
 export class TestHandler {
   /** The events that the handler sent. */
   readonly events: { readonly name: string; readonly payload: Payload }[] = [];
-  /** The queries that the handler sent. */
+  /** The declared queries that the handler sent. */
+  readonly asked: SentQuery[] = [];
+  /** The ordinary queries that the handler sent. */
   readonly queries: { readonly name: string; readonly payload: Payload }[] = [];
   /** Log lines, as `WARN text`. */
   readonly log: string[] = [];
@@ -92,8 +127,12 @@ export class TestHandler {
   readonly #members = new Map<string, SerfMember>();
   /** What the handler has set tags to. Other values are the operator's. */
   readonly #tags = new Map<string, string | undefined>();
+  readonly #node: string;
+  readonly #given: TestHandlerOptions<unknown>;
+  readonly #timeline = new Timeline();
+  #operators: HandlerOperators | undefined;
   /** Created on first use. */
-  #ownDir: string | undefined;
+  #tempDir: string | undefined;
   #ltime = 0;
   /** Without this, a plugin that ends the process would end the test with success. */
   readonly #allowExit = forbidExit();
@@ -105,12 +144,25 @@ export class TestHandler {
   ): Promise<TestHandler> {
     const problem = definitionProblem(definition as HandlerDefinition);
     if (problem !== undefined) throw new Error(`mistake in the plugin: ${problem}`);
-    const unknown = Object.keys(options).find((key) => !optionKeys.includes(key));
-    if (unknown !== undefined)
-      throw new Error(`unknown key '${unknown}' (options of the plugin belong under 'options')`);
+    refuseUnknownKeys(options, [
+      'options',
+      'on',
+      'node',
+      'tags',
+      'members',
+      'operators',
+      'reply',
+      'answer',
+      'dir',
+    ]);
     const checked = await checkOptions(definition as HandlerDefinition, options.options);
+    checkSignatureSettings(definition as HandlerDefinition, options);
     const handler = new TestHandler(definition as HandlerDefinition, options, checked);
     try {
+      if (options.operators !== undefined) {
+        const self = () => handler.member(handler.#node);
+        handler.#operators = await openHandlerOperators(handler.#dir, options.operators, self);
+      }
       await handler.#runner.ready();
       return handler;
     } catch (error) {
@@ -124,7 +176,9 @@ export class TestHandler {
     given: TestHandlerOptions<unknown>,
     options: unknown,
   ) {
-    const { node = 'self', tags = {}, members = [], answer = () => ({}), dir } = given;
+    const { node = 'self', tags = {}, members = [], dir } = given;
+    this.#node = node;
+    this.#given = given;
     for (const member of [testMember({ name: node, tags, address: '127.0.0.1' }), ...members])
       this.#members.set(member.name, member);
     this.#definition = definition;
@@ -135,10 +189,9 @@ export class TestHandler {
       self: () => this.member(node),
       members: () => [...this.#members.values()],
       event: async (name, payload) => void this.events.push({ name, payload }),
-      query: async (name, payload) => {
-        this.queries.push({ name, payload });
-        return answeredQuery(name, answer(name, payload));
-      },
+      query: (name, payload, options) => this.#send(name, payload, options),
+      operators: () => this.#operators?.verifier,
+      timeline: (entry) => this.#timeline.add(entry),
       setTag: async (_, tag, value) => {
         const { [tag]: old, ...others } = this.member(node).tags;
         if (old !== this.#tags.get(tag)) return;
@@ -150,16 +203,32 @@ export class TestHandler {
         // The other lines are the agent's.
         if (text.startsWith(prefix)) this.log.push(`${level} ${text.slice(prefix.length)}`);
       },
-      dir: () => {
-        if (dir !== undefined) return dir;
-        this.#ownDir ??= mkdtempSync(join(tmpdir(), 'handler-'));
-        return this.#ownDir;
-      },
+      dir: () => dir ?? join(this.#dir, 'handler'),
     });
   }
 
   get counters(): Readonly<Record<string, number>> {
     return this.#runner.counters;
+  }
+
+  /** The plugin's own gauges. */
+  get gauges(): readonly GaugeRecord[] {
+    return this.#runner.gauges.all();
+  }
+
+  /** The services that the plugin reports. */
+  get services(): readonly ServiceStatus[] {
+    return this.#runner.services.list();
+  }
+
+  /** The timeline entries that the plugin has added, oldest first. */
+  get timeline(): readonly TimelineEntry[] {
+    return this.#timeline.recent();
+  }
+
+  /** What happened to signed commands, oldest first. */
+  get auditLog(): readonly AuditRecord[] {
+    return this.#operators?.auditLog() ?? [];
   }
 
   /** The problem that the handler reports at present. */
@@ -222,6 +291,50 @@ export class TestHandler {
     return textOf(await this.#runner.request(bytes));
   }
 
+  /**
+   * A declared request arrives. Resolves to its validated output.
+   *
+   * @throws {CallError} If the input is invalid, or the plugin refuses or fails.
+   */
+  async call<Request extends DeclaredRequest>(
+    request: Request,
+    input: InputOf<Request>,
+    options: Signing & Pick<RequestOptions, 'onBytes'> = {},
+  ): Promise<OutputOf<Request>> {
+    const { plugin, name } = request;
+    if (plugin !== this.#definition.name)
+      throw new CallError('NO_PLUGIN', `the plugin '${plugin}' does not run in this test`);
+    const signedCommand = await signedCommandOf(request, input, options);
+    const body = callBody(input, { ...options, signedCommand });
+    const outcome = await this.#runner.answer({ ...body, kind: 'request', name, from: this.#node });
+    const reply = outcome.status === 'ok' ? outcome.reply : encodeFailure(outcome);
+    return requestOutput(request, reply, options);
+  }
+
+  /** A declared query arrives. Resolves to this node's reply, which is an error if the input is invalid, or the plugin refuses or fails. */
+  async ask<Declared extends TwoWayQuery>(
+    query: Declared,
+    input: InputOf<Declared>,
+    options: ArrivalOptions = {},
+  ): Promise<Reply<OutputOf<Declared>>> {
+    const reply = await decodeReply(query, await this.#deliver(query, input, options));
+    return { from: this.#node, ...reply } as Reply<OutputOf<Declared>>;
+  }
+
+  /**
+   * A one-way query arrives. Resolves when the plugin has handled it.
+   *
+   * @throws {CallError} If the input is invalid, or the plugin refuses or fails. A real sender would not find out.
+   */
+  async tell<Declared extends OneWayQuery>(
+    query: Declared,
+    input: InputOf<Declared>,
+    options: ArrivalOptions = {},
+  ): Promise<void> {
+    const reply = await decodeReply(query, await this.#deliver(query, input, options));
+    if (reply.status === 'error') throw new CallError(reply.code, reply.message);
+  }
+
   /** Any event arrives. As in an agent, the handler gets it only if its `on` has the event. */
   async handle(event: ClusterEvent): Promise<void> {
     if (!this.#on.some((pattern) => isOfPattern(event, pattern))) return;
@@ -240,11 +353,73 @@ export class TestHandler {
   async stop(): Promise<void> {
     await this.#runner.stop(Number.POSITIVE_INFINITY);
     this.#allowExit();
-    if (this.#ownDir !== undefined) rmSync(this.#ownDir, { recursive: true, force: true });
+    if (this.#tempDir !== undefined) rmSync(this.#tempDir, { recursive: true, force: true });
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop();
+  }
+
+  get #dir(): string {
+    this.#tempDir ??= mkdtempSync(join(tmpdir(), 'tserf-test-'));
+    return this.#tempDir;
+  }
+
+  async #deliver<Declared extends DeclaredQuery>(
+    query: Declared,
+    input: InputOf<Declared>,
+    options: ArrivalOptions,
+  ): Promise<Uint8Array | undefined> {
+    const signedCommand = await signedCommandOf(query, input, options);
+    const payload = encodeQuery(callBody(input, { ...options, signedCommand }), false);
+    return this.#reply(wireName(query), payload, options.from ?? 'asker');
+  }
+
+  /** Resolves to the encoded reply of this node to a declared query. */
+  async #reply(name: string, payload: Payload, from: string): Promise<Uint8Array | undefined> {
+    const runner = this.#runner;
+    let reply: Uint8Array | undefined;
+    // A copy, because the agent frees a large reply once it has been sent.
+    const respond = async (bytes: Payload) => {
+      reply = Buffer.from(bytes ?? '');
+    };
+    await answerQuery(new QueryEvent({ name, payload, from, respond }), (plugin) => {
+      if (plugin !== this.#definition.name) return undefined;
+      return { protocol: runner.shape.protocol, answer: (call) => runner.answer(call) };
+    });
+    return reply;
+  }
+
+  /** The plugin sends a query. */
+  async #send(name: string, payload: Payload, options: QueryOptions): Promise<Query> {
+    const { filterNodes: nodes, timeoutMs } = options;
+    const query = new RunningQuery(name, () => {});
+    const add = (from: string, payload: Payload) => query.add(new QueryResponse({ from, payload }));
+    const address = parseWireName(name);
+    const body = payload instanceof Uint8Array ? decodeQuery(payload) : undefined;
+    if (address === undefined || body === undefined) {
+      this.queries.push({ name, payload });
+      for (const [from, answer] of Object.entries(this.#given.answer?.(name, payload) ?? {}))
+        add(from, answer);
+      query.done(true);
+      return query;
+    }
+    const input = body.json.length === 0 ? undefined : JSON.parse(textOf(body.json) ?? '');
+    const sent = { plugin: address.plugin, name: address.name, input, bytes: body.bytes, nodes };
+    this.asked.push(sent);
+    for (const [from, output] of Object.entries(this.#given.reply?.(sent) ?? {}))
+      add(from, output instanceof CallError ? encodeFailure(output) : encodeSuccess(output));
+    const isForSelf =
+      sent.plugin === this.#definition.name && (nodes?.includes(this.#node) ?? true);
+    // Not awaited: the plugin may ask during its `setup`, and its own reply waits for that.
+    const own = isForSelf ? this.#reply(name, payload, this.#node) : Promise.resolve(undefined);
+    const timer = after(timeoutMs ?? defaultTimeoutMs, () => query.done(false));
+    void own.then((reply) => {
+      timer.cancel();
+      if (reply !== undefined) add(this.#node, reply);
+      query.done(true);
+    });
+    return query;
   }
 
   #change(
@@ -265,10 +440,14 @@ function textOf(payload: Payload): string | undefined {
   return payload instanceof Uint8Array ? new TextDecoder().decode(payload) : payload;
 }
 
-function answeredQuery(name: string, answers: Readonly<Record<string, Payload>>): Query {
-  const query = new RunningQuery(name, () => {});
-  for (const [from, payload] of Object.entries(answers))
-    query.add(new QueryResponse({ from, payload }));
-  query.done(true);
-  return query;
+/** Refuses what an agent would: a plugin that needs operators without any, and one that would ignore them. */
+function checkSignatureSettings(
+  definition: HandlerDefinition,
+  { options, operators }: TestHandlerOptions<unknown>,
+): void {
+  const entry = handlerConfig({ use: definition.name, with: options });
+  const [problem] = signatureProblems(shapeOf(definition), entry, operators !== undefined);
+  if (problem === undefined) return;
+  const remedy = operators ? '' : ". In a test, pass operators: [new TestOperator('ada')]";
+  throw new Error(`${problem.reason}${remedy}`);
 }

@@ -37,7 +37,10 @@ export async function openOperators(agent: OperatorsHost, dir: string): Promise<
   const { log, config } = agent;
   const used = await openReplayLog(dir);
   // Containers often have no syslog daemon. The file has the same records.
-  const syslog = await Syslog.open({ facility: 'AUTHPRIV', log }).catch(() => undefined);
+  const syslog =
+    config.auditsToSyslog === false
+      ? undefined
+      : await Syslog.open({ facility: 'AUTHPRIV', log }).catch(() => undefined);
   const path = config.auditLog ?? join(dir, 'audit.jsonl');
   const audit = new AuditLog({ path, node: config.node, log, syslog });
   const policy = () => policyOf(agent.config);

@@ -45,4 +45,7 @@ export const operatorSettings = {
 } as const satisfies SettingTable;
 
 export type OperatorSettings = SettingsOf<typeof operatorSettings>;
-export type OperatorConfig = ConfigOf<typeof operatorSettings>;
+export interface OperatorConfig extends ConfigOf<typeof operatorSettings> {
+  /** With `false`, audit records go only to the file. No setting turns this off: it keeps tests out of the machine's syslog. */
+  readonly auditsToSyslog?: boolean;
+}

@@ -1,4 +1,5 @@
 import { parseGoDuration, splitHostPort } from '@tserf/core/internal';
+import type { OperatorConfig } from '../../auth/operators/settings.js';
 import type { AccessConfig, AccessSettings } from '../../auth/settings.js';
 import type { Layer } from '../../config/origin.js';
 import type { ConfigOf, Setting, SettingsOf } from '../../config/setting.js';
@@ -20,7 +21,11 @@ export type SettingsLayer = Layer<Settings>;
  * The complete configuration of a node: every field is present and validated. Times are milliseconds. Each field has a
  * row in the `settings.ts` of its feature.
  */
-export interface AgentConfig extends ConfigOf<PlainRows>, AccessConfig, HandlersConfig {
+export interface AgentConfig
+  extends ConfigOf<PlainRows>,
+    AccessConfig,
+    HandlersConfig,
+    Pick<OperatorConfig, 'auditsToSyslog'> {
   readonly node: string;
 }
 

@@ -1,0 +1,175 @@
+import { randomBytes } from 'node:crypto';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import type { StandardSchemaV1 } from '@standard-schema/spec';
+import type { Tags } from '@tserf/core';
+import type { HandlerDefinition } from '../plugins/define-handler.js';
+import { moduleUrl, registerPlugin } from '../plugins/load-plugin.js';
+import { forbidExit } from '../plugins/process-guard.js';
+import { refuseUnknownKeys } from './option-keys.js';
+import { TestNode } from './test-node.js';
+import { type TestOperator, trustDomain, writeOperators } from './test-operator.js';
+
+export interface TestNodeOptions<Input = unknown> {
+  readonly name: string;
+  readonly tags?: Tags;
+  /** The `with:` of this node, instead of the cluster's. */
+  readonly options?: Input;
+  /** With `false`, the node is an agent without the plugin. */
+  readonly hasPlugin?: boolean;
+}
+
+export interface TestClusterOptions<Input = unknown> {
+  /** The nodes, or their names. Default: `node-1`, `node-2` and `node-3`. */
+  readonly nodes?: readonly (string | TestNodeOptions<Input>)[];
+  /** The `with:` of the configuration. It is written to a file as JSON. */
+  readonly options?: Input;
+  /** Returns the `with:` of each node, instead of `options`: for example with paths in the node's own directory. */
+  readonly optionsFor?: (node: Pick<TestNode, 'name' | 'dir'>) => Input;
+  /** The operators whom all nodes trust. Without this option, the nodes have no setting `operators`. */
+  readonly operators?: readonly TestOperator[];
+  /** Further keys of the plugin's entry in `handlers:`, such as `{ signed: true, timeout: '2s' }`. */
+  readonly entry?: Readonly<Record<string, unknown>>;
+  /** Further keys of each node's configuration file, such as `{ signatures: 'log' }`. Its `handlers` run after the plugin. */
+  readonly config?: Readonly<Record<string, unknown>>;
+}
+
+/**
+ * Runs a plugin on real agents in this process. They listen on 127.0.0.1, on ports that the system picks, and keep their files in a
+ * temporary directory. They need real time, so don't use fake timers.
+ *
+ * @example
+ * test('every node backs up its volume', async (t) => {
+ *   const ada = new TestOperator('ada');
+ *   const cluster = await TestCluster.start(backup, { nodes: ['db-1', 'db-2'], operators: [ada] });
+ *   t.after(() => cluster.stop()); // or: await using cluster = …
+ *   const replies = await cluster.node('db-1').ask(protocol.queries.run, { volume: 'db' }, { signer: ada });
+ *   assert.deepEqual(replies.map(({ status }) => status), ['ok', 'ok']);
+ * });
+ */
+export class TestCluster<Input = unknown> {
+  readonly #nodes = new Map<string, TestNode>();
+  readonly #options: TestClusterOptions<Input>;
+  readonly #plugin: { readonly use: string; release(): void };
+  readonly #dir: string;
+  readonly #settings: Readonly<Record<string, unknown>> & { readonly rpc_auth: string };
+  /** Without this, a plugin that ends the process would end the test with success. */
+  readonly #allowExit: () => void;
+  #stopping: Promise<void> | undefined;
+
+  /**
+   * Starts the nodes. Resolves when the plugin's `setup` has run on all of them, and they list each other as alive.
+   *
+   * @param plugin The plugin itself, or what `use:` would name, relative to the current directory. `thread: true` needs the latter.
+   * @throws {ConfigError} If an agent would refuse the plugin, its options or the configuration.
+   * @throws {Error} If `setup` fails.
+   */
+  static async start<Schema extends StandardSchemaV1>(
+    plugin: HandlerDefinition<Schema> | string | URL,
+    options: TestClusterOptions<StandardSchemaV1.InferInput<Schema>> = {},
+  ): Promise<TestCluster<StandardSchemaV1.InferInput<Schema>>> {
+    refuseUnknownKeys(options, ['nodes', 'options', 'optionsFor', 'operators', 'entry', 'config']);
+    if (options.entry?.['thread'] && typeof plugin !== 'string' && !(plugin instanceof URL))
+      throw new TypeError('a thread loads the plugin itself: pass the path or URL of its module');
+    const cluster = new TestCluster(plugin as HandlerDefinition | string | URL, options);
+    try {
+      for (const node of options.nodes ?? ['node-1', 'node-2', 'node-3']) await cluster.add(node);
+      return cluster;
+    } catch (error) {
+      await cluster.stop();
+      throw error;
+    }
+  }
+
+  private constructor(
+    plugin: HandlerDefinition | string | URL,
+    options: TestClusterOptions<Input>,
+  ) {
+    const { operators, config } = options;
+    this.#options = options;
+    this.#plugin =
+      typeof plugin === 'string' || plugin instanceof URL
+        ? { use: pathOf(plugin), release() {} }
+        : registerPlugin(plugin);
+    this.#dir = mkdtempSync(join(tmpdir(), 'tserf-test-'));
+    this.#allowExit = forbidExit();
+    this.#settings = {
+      profile: 'local',
+      // The key and the token keep out other tests and other users of the machine.
+      encrypt_key: randomBytes(32).toString('base64'),
+      rpc_auth: randomBytes(16).toString('hex'),
+      ...(operators && {
+        operators: writeOperators(this.#dir, operators),
+        trust_domain: trustDomain,
+      }),
+      ...config,
+    };
+  }
+
+  /** All nodes, including stopped ones, in the order in which they were added. */
+  get nodes(): readonly TestNode[] {
+    return [...this.#nodes.values()];
+  }
+
+  /** A node by its name. Throws if there is none. */
+  node(name: string): TestNode {
+    const node = this.#nodes.get(name);
+    if (node === undefined) throw new Error(`the test cluster has no node '${name}'`);
+    return node;
+  }
+
+  /** Starts another node, which joins the running ones. It fails as `start` does. */
+  async add(given: string | TestNodeOptions<Input>): Promise<TestNode> {
+    const own: TestNodeOptions<Input> = typeof given === 'string' ? { name: given } : given;
+    refuseUnknownKeys(own, ['name', 'tags', 'options', 'hasPlugin']);
+    const { name, tags = {}, hasPlugin = true } = own;
+    if (this.#stopping !== undefined) throw new Error('the test cluster is stopped');
+    if (this.#nodes.has(name)) throw new Error(`the test cluster already has a node '${name}'`);
+    const dir = mkdtempSync(join(this.#dir, `${encodeURIComponent(name)}-`));
+    const { entry, options, optionsFor } = this.#options;
+    const pluginEntry = () => ({
+      ...entry,
+      use: this.#plugin.use,
+      with: own.options ?? optionsFor?.({ name, dir }) ?? options,
+    });
+    const node = new TestNode({
+      name,
+      dir,
+      tags,
+      entry: hasPlugin ? pluginEntry() : undefined,
+      settings: this.#settings,
+      peers: () => this.nodes.filter(({ isRunning }) => isRunning),
+    });
+    this.#nodes.set(name, node);
+    await node.start();
+    return node;
+  }
+
+  /** Stops all nodes and removes their directories. Safe to call twice. */
+  stop(): Promise<void> {
+    this.#stopping ??= this.#stop();
+    return this.#stopping;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
+  }
+
+  async #stop(): Promise<void> {
+    try {
+      await Promise.all(this.nodes.map((node) => node.stop()));
+    } finally {
+      this.#plugin.release();
+      this.#allowExit();
+      // The audit log may still be receiving the result of an interrupted command.
+      rmSync(this.#dir, { recursive: true, force: true, maxRetries: 3 });
+    }
+  }
+}
+
+/** The configuration files are in another directory, from which `use` would lead nowhere. */
+function pathOf(use: string | URL): string {
+  return fileURLToPath(typeof use === 'string' ? moduleUrl(use, process.cwd()) : use);
+}

@@ -1,0 +1,136 @@
+import { randomBytes } from 'node:crypto';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type DeclaredQuery, type DeclaredRequest, type InputOf, inputDigest } from '@tserf/client';
+import { callBody, parseInput } from '@tserf/client/protocol';
+import type { Payload } from '@tserf/core';
+import {
+  type AuditRecord,
+  commandLifetimeMs,
+  joinSignedText,
+  parseAuditRecord,
+  payloadHash,
+  roleFor,
+  type SignedCommand,
+  type Subject,
+  wrapPayload,
+} from '@tserf/signing';
+import { TestKey } from './test-key.js';
+
+/** The setting `trust_domain` of all nodes in tests. */
+export const trustDomain = 'test';
+
+/**
+ * Fields of a signed command, which replace or extend the defaults: a new `id`, the current time as `atMs`, `expiresMs` five minutes later,
+ * all nodes as `to`, and the trust domain `test` as `cluster`.
+ */
+export type CommandFields = Partial<SignedCommand>;
+
+/** How a test signs a declared request or query. */
+export interface Signing {
+  /** Signs the call, which must be declared as `signed`. */
+  readonly signer?: TestOperator | undefined;
+  /** A text from `signCall`, for a call that is replayed or doesn't match its signature. */
+  readonly signedCommand?: string | undefined;
+  /** Binary data, which the plugin gets as `call.bytes`. */
+  readonly bytes?: Uint8Array | undefined;
+}
+
+/**
+ * A person with a new SSH key. Nodes trust the operators that are listed in the option `operators` of `TestHandler` or `TestCluster`.
+ *
+ * @example
+ * const ada = new TestOperator('ada', { roles: ['backup.db@tserf'] });
+ * const handler = await TestHandler.start(backup, { operators: [ada] });
+ * const reply = await handler.ask(protocol.queries.run, { volume: 'db' }, { signer: ada });
+ */
+export class TestOperator {
+  /** What plugins get as `signer`. */
+  readonly name: string;
+  /** The operator's line in an operators file. */
+  readonly line: string;
+  readonly #key = new TestKey();
+
+  /**
+   * @param options.roles As in an operators file: `ACTION.RESOURCE@tserf`, with `*` as a wildcard. Default: all roles.
+   * @throws {TypeError} For a name with spaces or quotes, or a role that doesn't end with `@tserf`.
+   */
+  constructor(name: string, { roles = ['*@tserf'] }: { readonly roles?: readonly string[] } = {}) {
+    if (!/^[\w.@-]+$/.test(name)) throw new TypeError(`invalid name of an operator: '${name}'`);
+    if (roles.length === 0 || !roles.every((role) => /^[^\s",]+@tserf$/.test(role)))
+      throw new TypeError(`invalid roles [${roles}] (expected a list such as ['backup.*@tserf'])`);
+    this.name = name;
+    this.line = `${name} namespaces="${roles.join(',')}" ${this.#key.line}`;
+  }
+
+  /** Returns the text of a signed command, as `context.operators.accept` takes it. */
+  sign(fields: Subject & CommandFields): string {
+    const { atMs = Date.now() } = fields;
+    const json = JSON.stringify({
+      cluster: trustDomain,
+      id: randomBytes(9).toString('base64url'),
+      atMs,
+      expiresMs: atMs + commandLifetimeMs,
+      to: {},
+      ...fields,
+    });
+    return joinSignedText(json, this.#key.sign(json, roleFor(fields)));
+  }
+
+  /**
+   * Resolves to the `signedCommand` for a declared request or query.
+   *
+   * @throws {TypeError} If the call is not declared as `signed`.
+   * @throws {CallError} If the input is invalid.
+   */
+  async signCall<Call extends DeclaredRequest | DeclaredQuery>(
+    call: Call,
+    input: InputOf<Call>,
+    { bytes, ...fields }: CommandFields & Pick<Signing, 'bytes'> = {},
+  ): Promise<string> {
+    if (call.signed === undefined)
+      throw new TypeError(`the ${call.kind} '${call.name}' is not declared as signed`);
+    // The agent derives the resource from the validated input, which has its defaults.
+    const parsed = await parseInput(call.input, callBody(input, {}).json);
+    return this.sign({
+      action: call.signed.action,
+      resource: call.signed.resource(parsed),
+      inputSha256: inputDigest(call, input, bytes),
+      ...fields,
+    });
+  }
+
+  /** Returns the payload of a user event or an ordinary query for a handler with `signed: true`, as `-sign` creates it. */
+  signPayload(action: 'event' | 'query', name: string, payload?: Payload): Uint8Array {
+    const bytes = typeof payload === 'string' ? Buffer.from(payload) : payload;
+    return wrapPayload(this.sign({ action, resource: name, sha256: payloadHash(bytes) }), bytes);
+  }
+
+  /** Writes the private key into a directory, for `-identity`. Returns the path of the file. */
+  writeKey(dir: string): string {
+    const path = join(dir, `${this.name}.key`);
+    writeFileSync(path, this.#key.privateFile(), { mode: 0o600 });
+    return path;
+  }
+}
+
+/** The `signedCommand` that a test has asked for; undefined for an unsigned call. */
+export async function signedCommandOf<Call extends DeclaredRequest | DeclaredQuery>(
+  call: Call,
+  input: InputOf<Call>,
+  { signer, signedCommand, bytes }: Signing,
+): Promise<string | undefined> {
+  return signedCommand ?? signer?.signCall(call, input, { bytes });
+}
+
+/** Returns the path of the new operators file. */
+export function writeOperators(dir: string, operators: readonly TestOperator[]): string {
+  const path = join(dir, 'operators');
+  writeFileSync(path, operators.map(({ line }) => `${line}\n`).join(''));
+  return path;
+}
+
+export function readAuditLog(path: string): AuditRecord[] {
+  const lines = existsSync(path) ? readFileSync(path, 'utf8').split('\n') : [];
+  return lines.flatMap((line) => parseAuditRecord(line) ?? []);
+}
