@@ -61,5 +61,21 @@ for (const { file, manifest } of manifests) {
   }
 }
 
+// Nx caches `dist`, so its content must depend on nothing but the inputs of the build.
+const { buildTools } = JSON.parse(readFileSync('nx.json', 'utf8')).namedInputs;
+for (const { file, manifest } of manifests) {
+  const { build = '', bundle = '', typecheck = '' } = manifest.scripts ?? {};
+  if (!build.startsWith('node ../../tools/clean-dist.mjs && ')) {
+    problems.push(`${file}: the build must start with tools/clean-dist.mjs`);
+  }
+  for (const [, path] of `${build} ${bundle}`.matchAll(/\.\.\/\.\.\/(\S+)/g)) {
+    if (buildTools.includes(`{workspaceRoot}/${path}`)) continue;
+    problems.push(`${file}: the build uses ${path}; add it to buildTools in nx.json`);
+  }
+  if (typecheck.includes('tsc -b')) {
+    problems.push(`${file}: typecheck must use "tsc -p", because "tsc -b" writes into dist`);
+  }
+}
+
 for (const problem of problems) console.error(problem);
 process.exit(problems.length > 0 ? 1 : 0);

@@ -12,7 +12,7 @@ const steps = {
   'simulate-clusters': () => npmRun(['simulate', '--seeds=1000']),
   'simulate-rollouts': () => npmRun(['simulate', '--seeds=1000', '--rollouts']),
   fuzz: () => npmRun(['fuzz', '--seconds=600']),
-  'fuzz-commands': () => npmRun(['fuzz:orders', '1000000']),
+  'fuzz-commands': () => npmRun(['fuzz:commands', '1000000']),
   soak: () => npmRun(['soak']),
 };
 

@@ -18,7 +18,7 @@ import {
  * @typedef {object} Suite
  * @property {string} name Its directory in `test/`, and its name in `npm test -- NAME` and `vitest --project NAME`.
  * @property {'parallel' | 'serial'} lane Parallel files mostly wait for timers, so several run at once. Serial files
- *   saturate the machine, measure time or need the Docker Engine for themselves, so they run one at a time.
+ *   measure time or need the Docker Engine for themselves, so they run one at a time.
  * @property {readonly string[]} [include] Globs relative to `test/`, for a suite that repeats the files of others with
  *   another version of a component. Default: all test files of its directory.
  * @property {Readonly<Record<string, string | undefined>>} [env]
@@ -31,11 +31,11 @@ export const isNightly = Boolean(process.env['NIGHTLY']);
 const [stableSerf, newestSerf] = serfBinaries;
 
 /**
- * Suites start in this order, so those with the longest files come first.
+ * Suites start in this order. `interop` is first because it needs little CPU time, and the unit tests run beside it.
+ * Suites with short files are last.
  * @type {readonly Suite[]}
  */
 export const suites = [
-  { name: 'real', lane: 'parallel', missing: serversAreMissing },
   {
     name: 'interop',
     lane: 'parallel',
@@ -44,6 +44,7 @@ export const suites = [
     env: { SERF_UNDER_TEST: newestSerf.path },
     missing: () => serfIsMissing(newestSerf),
   },
+  { name: 'real', lane: 'parallel', missing: serversAreMissing },
   { name: 'system', lane: 'parallel' },
   {
     name: 'interop-stable',
@@ -55,7 +56,10 @@ export const suites = [
     env: { SERF_UNDER_TEST: stableSerf.path },
     missing: () => serfIsMissing(stableSerf),
   },
+  { name: 'pages', lane: 'parallel', missing: labIsMissing },
+  { name: 'packages', lane: 'parallel' },
   { name: 'aws', lane: 'parallel', missing: () => awsIsMissing() ?? labIsMissing() },
+  { name: 'user-data', lane: 'parallel', missing: () => awsIsMissing() ?? mountsAreMissing() },
   { name: 'quick', lane: 'parallel' },
   {
     name: 'newest-node',
@@ -70,8 +74,5 @@ export const suites = [
   { name: 'docker', lane: 'serial', missing: dockerIsMissing },
   { name: 'debian', lane: 'serial', missing: debianIsMissing },
   { name: 'examples', lane: 'serial', missing: serversAreMissing },
-  { name: 'user-data', lane: 'serial', missing: () => awsIsMissing() ?? mountsAreMissing() },
-  { name: 'packages', lane: 'serial' },
-  { name: 'pages', lane: 'serial', missing: labIsMissing },
   { name: 'browser', lane: 'serial', missing: browserIsMissing },
 ];

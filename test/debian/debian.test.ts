@@ -22,8 +22,9 @@ beforeAll(async () => {
   docker('network', 'prune', '--force', '--filter=label=tserf-test');
   docker('network', 'create', '--label=tserf-test', '--subnet=10.0.0.0/24', network);
   for (const name of [one, other]) startServer(name, `--hostname=${name}`);
-}, 240_000);
+}, 900_000);
 afterAll(() => {
+  if (servers.length === 0) return;
   docker('rm', '--force', '--volumes', ...servers);
   docker('network', 'rm', network);
 });

@@ -169,7 +169,7 @@ describe('chaos', () => {
     );
   });
 
-  test('a paused node stays paused with -keep, until heal', async () => {
+  test('a paused node stays paused with -keep, until heal', { tags: ['nightly'] }, async () => {
     await succeed('cluster', 'up', name, serfImage, fast);
     await succeed('cluster', 'chaos', name, 'pause', one, '-keep');
     const status = await cli('cluster', 'status', name);
@@ -193,7 +193,7 @@ describe('chaos', () => {
     expect([one, two].map(rulesOf).join()).not.toContain('-A');
   });
 
-  test('an interrupted rehearsal repairs the node', async () => {
+  test('an interrupted rehearsal repairs the node', { tags: ['nightly'] }, async () => {
     await succeed('cluster', 'up', name, serfImage, '-n=2');
     const chaos = start('cluster', 'chaos', name, 'pause', one);
     await chaos.printed(/^pause /m);

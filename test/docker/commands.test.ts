@@ -86,7 +86,7 @@ test("an image without an init process gets Docker's, which reaps orphans", asyn
   await eventually(() => expect(inside(one, 'ps -o stat,comm')).not.toMatch(/sleep/), generous);
 });
 
-test('a second run completes what a killed one has begun', async () => {
+test('a second run completes what a killed one has begun', { tags: ['nightly'] }, async () => {
   const killed = start('cluster', 'up', name, serfImage);
   await killed.printed(/^create/m);
   await killed.kill();
@@ -99,7 +99,9 @@ test('a second run completes what a killed one has begun', async () => {
   }
 });
 
-test('an engine that goes away is reported, and a second run completes the cluster', async () => {
+test('an engine that goes away is reported, and a second run completes the cluster', {
+  tags: ['nightly'],
+}, async () => {
   const gateway = await startGateway();
   const up = start('cluster', 'up', name, serfImage, `-host=tcp://127.0.0.1:${gateway.port}`);
   await up.printed(/^create/m);

@@ -29,7 +29,10 @@ const leaveRepairMs = 90_000;
 
 const forms = [...plainAndEncrypted, { form: 'uncompressed', flags: ['-disable-compression'] }];
 
-describe.each(forms)('a mixed $form cluster', ({ flags }) => {
+describe.each(forms)('a mixed $form cluster', ({ form, flags }) => {
+  // Joining shows that a form works on the wire. Failures and leaves are the same in every form.
+  const repeat = { tags: form === 'encrypted' ? [] : ['nightly'] };
+
   test('joins in both directions and agrees on members and tags', async () => {
     const agents = await startAll(2, flags);
     const [ourFirst, ourSecond] = ours(agents);
@@ -52,7 +55,7 @@ describe.each(forms)('a mixed $form cluster', ({ flags }) => {
     }
   });
 
-  test('lists killed agents as failed, and agents that leave as left', async () => {
+  test('lists killed agents as failed, and agents that leave as left', repeat, async () => {
     const agents = await startJoined(2, flags);
     const [ourFirst, ourSecond] = ours(agents);
     const [theirFirst, theirSecond] = theirs(agents);
@@ -70,37 +73,42 @@ describe.each(forms)('a mixed $form cluster', ({ flags }) => {
     await allSee([ourFirst], expected);
   });
 
-  test('lists a tserf agent as left even if it does a push/pull while it leaves', async () => {
-    const agents = await startJoined(2, flags);
-    const leaver = ours(agents)[1];
-    const [theirFirst] = theirs(agents);
+  test(
+    'lists a tserf agent as left even if it does a push/pull while it leaves',
+    repeat,
+    async () => {
+      const agents = await startJoined(2, flags);
+      const leaver = ours(agents)[1];
+      const [theirFirst] = theirs(agents);
 
-    // Connect first: a new process for each command could start too late.
-    const [asking, joining] = await Promise.all(
-      [leaver, theirFirst].map(({ rpc }) => Client.connect({ address: rpc })),
-    );
+      // Connect first: a new process for each command could start too late.
+      const [asking, joining] = await Promise.all(
+        [leaver, theirFirst].map(({ rpc }) => Client.connect({ address: rpc })),
+      );
 
-    const left = leaver.leave();
-    await eventually(
-      async () => {
-        const self = (await asking?.members())?.find(({ name }) => name === leaver.node);
-        expect(self?.status).toBe('leaving');
-      },
-      { withinMs: 60_000, everyMs: 5 },
-    );
-    expect(await joining?.join([leaver.gossip])).toBe(1);
-    await Promise.all([asking?.close(), joining?.close()]);
+      const left = leaver.leave();
+      await eventually(
+        async () => {
+          const self = (await asking?.members())?.find(({ name }) => name === leaver.node);
+          expect(self?.status).toBe('leaving');
+        },
+        { withinMs: 60_000, everyMs: 5 },
+      );
+      expect(await joining?.join([leaver.gossip])).toBe(1);
+      await Promise.all([asking?.close(), joining?.close()]);
 
-    expect(await left).toBe(0);
-    const others = agents.filter((agent) => agent !== leaver);
-    await allSee(others, { ...statuses(agents, 'alive'), [leaver.node]: 'left' });
-  });
+      expect(await left).toBe(0);
+      const others = agents.filter((agent) => agent !== leaver);
+      await allSee(others, { ...statuses(agents, 'alive'), [leaver.node]: 'left' });
+    },
+  );
 
   test.each([
     { program: 'tserf', line: tserf },
     { program: 'Serf', line: serf },
   ])(
     'lists a killed $program agent as failed, and as alive after its restart',
+    repeat,
     async ({ line }) => {
       const agents = await startJoined(2, flags);
       const victim = lastOf(agents, line);

@@ -31,7 +31,7 @@ beforeAll(async () => {
   workshop = mkdtempSync(join(tmpdir(), 'tserf-packages-'));
   const dirs = published.map(({ dir }) => join(root, 'packages', dir));
   tarballs = await pack(dirs, workshop);
-}, 120_000);
+});
 
 afterAll(() => rmSync(workshop, { recursive: true, force: true }));
 afterEach(endAll);

@@ -17,6 +17,9 @@ import {
 // Most of the time is spent waiting.
 vi.setConfig({ testTimeout: 120_000, maxConcurrency: 4 });
 
+/** The profile `local` gives a join one second, which a busy machine can exceed. This one gives it 30. */
+const patient = { profile: 'wan' };
+
 function accepts(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(port, '127.0.0.1');
@@ -139,6 +142,7 @@ describe.concurrent('a start', () => {
     const agent = new RunningAgent({
       ...local('a'),
       'rpc-addr': `127.0.0.1:${rpc}`,
+      ...patient,
       join: [`127.0.0.1:${silent.port}`],
     });
     await agent.until('==> Joining cluster...(replay: false)');
@@ -152,9 +156,10 @@ describe.concurrent('a start', () => {
 
   test('reports how many addresses answered the join', async () => {
     const port = await freePort();
-    const first = new RunningAgent({ ...local('a'), bind: `127.0.0.1:${port}` });
+    const first = new RunningAgent({ ...local('a'), ...patient, bind: `127.0.0.1:${port}` });
     await first.until(streaming);
-    const second = new RunningAgent({ ...local('b'), join: [`127.0.0.1:${port}`], replay: true });
+    const join = [`127.0.0.1:${port}`];
+    const second = new RunningAgent({ ...local('b'), ...patient, join, replay: true });
     await second.until(streaming);
 
     expect(second.stdout).toContain(
@@ -349,11 +354,12 @@ describe.concurrent('a failed start prints one line with the reason and a remedy
     const port = await freePort();
     const first = new RunningAgent({
       ...local('a'),
+      ...patient,
       bind: `127.0.0.1:${port}`,
       encrypt: 'HvY8ubRZMgafUOWvrOadwOckVa1wN3QWAo46FVKbVN8=',
     });
     await first.until(streaming);
-    const second = new RunningAgent({ ...local('b'), join: [`127.0.0.1:${port}`] });
+    const second = new RunningAgent({ ...local('b'), ...patient, join: [`127.0.0.1:${port}`] });
 
     expect(await second.exitCode).toBe(1);
     expect(second.stdout).toContain('have no common key: give this node a key of the cluster\n');

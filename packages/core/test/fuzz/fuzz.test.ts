@@ -1,20 +1,26 @@
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { readCorpus } from './corpus.js';
 import { fuzz } from './fuzz.js';
 import { targets } from './targets.js';
 
 const corpus = readCorpus();
 
-test.each(targets.map((target) => [target.name, target] as const))(
-  '%s: damaged and random input neither throws nor blocks, and leaves the node intact',
-  async (name, target) => {
-    const { finding } = await fuzz(target, {
-      seed: 1,
-      inputs: 5_000,
-      corpus: corpus.get(name) ?? [],
-    });
+describe.each([
+  { inputs: 500, tags: [] },
+  { inputs: 5_000, tags: ['nightly'] },
+])('$inputs inputs', ({ inputs, tags }) => {
+  test.each(targets.map((target) => [target.name, target] as const))(
+    '%s: damaged and random input neither throws nor blocks, and leaves the node intact',
+    { tags },
+    async (name, target) => {
+      const { finding } = await fuzz(target, {
+        seed: 1,
+        inputs,
+        corpus: corpus.get(name) ?? [],
+      });
 
-    // `npm run fuzz -- --target=NAME --seed=1` keeps the input.
-    expect(finding?.problem).toBeUndefined();
-  },
-);
+      // `npm run fuzz -- --target=NAME --seed=1` keeps the input.
+      expect(finding?.problem).toBeUndefined();
+    },
+  );
+});

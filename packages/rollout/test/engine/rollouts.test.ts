@@ -7,14 +7,15 @@ import { minute, resource, type SimulatedNode, second, World } from './world.js'
 
 const seeds = Array.from({ length: 30 }, (_, index) => index + 1);
 
-test.each(seeds)(
-  'rollouts keep their promises, whatever goes wrong (seed %i)',
-  async (seed) => {
-    const counts = await simulate(seed, { minutes: 30 });
-    expect([...counts].filter(([what]) => what.startsWith('BROKEN'))).toEqual([]);
-  },
-  120_000,
-);
+const title = 'rollouts keep their promises, whatever goes wrong (seed %i)';
+
+test.each(seeds.slice(0, 9))(title, { timeout: 120_000 }, checkSeed);
+test.each(seeds.slice(9))(title, { timeout: 120_000, tags: ['nightly'] }, checkSeed);
+
+async function checkSeed(seed: number): Promise<void> {
+  const counts = await simulate(seed, { minutes: 30 });
+  expect([...counts].filter(([what]) => what.startsWith('BROKEN'))).toEqual([]);
+}
 
 const plan = { canary: 1, batch: '1', maxFailures: 0 };
 
