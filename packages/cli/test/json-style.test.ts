@@ -70,7 +70,9 @@ test.each(lines)('tserf %s -format=json prints keys in snake_case', async (line)
   // `event -wait` adds a line after the document when no handler took the event.
   const document = stdout.replace(/\nError: .*\n$/, '');
   expect(document, stderr).toMatch(/^[[{]/);
-  expect(nonSnakeCaseKeys(JSON.parse(document))).toEqual([]);
+  // The keys of `origins` in `config show` are paths of settings, such as `mdns.interface`.
+  const keys = nonSnakeCaseKeys(JSON.parse(document));
+  expect(keys.filter((path) => !/^origins\.[a-z0-9_.]+$/.test(path))).toEqual([]);
 });
 
 test('every command with -format is covered', async () => {

@@ -68,5 +68,12 @@ test('tserf members loads its bundle and nothing that only other commands need',
   expect(stdout).toMatch(/^one {2}127/);
   const loaded = new Set(stderr.trim().split('\n'));
   const packages = [...loaded].filter((url) => !url.startsWith(pathToFileURL(folder).href));
-  expect(packages.sort()).toEqual(['node:buffer', 'node:events', 'node:fs', 'node:net']);
+  expect(packages.sort()).toEqual([
+    'node:buffer',
+    'node:events',
+    'node:fs',
+    'node:net',
+    'node:path',
+    'node:url',
+  ]);
 });

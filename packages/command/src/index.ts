@@ -69,7 +69,6 @@ export {
   withAgent,
 } from './rpc/rpc.js';
 export { findTargets, toFlag } from './rpc/targets.js';
-export { configDir, systemConfigDir } from './signing/config-dir.js';
 export { type SignerContext, signerFlags } from './signing/sign-flags.js';
 export {
   type AskTargetsOptions,

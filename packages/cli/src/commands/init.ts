@@ -7,7 +7,6 @@ import type { CommandContext, Result } from '@tserf/command';
 import {
   bool,
   CommandError,
-  configDir,
   defineCommand,
   type FlagTable,
   formatFlag,
@@ -15,6 +14,7 @@ import {
   showText,
   text,
 } from '@tserf/command';
+import { configDir } from '@tserf/command/signing';
 import { errorText, joinHostPort, shellWord } from '@tserf/core/internal';
 import { fingerprintOf, parseTrust, readTrustFiles } from '@tserf/signing';
 import { firstOperators } from '../init/first-operators.js';

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { systemConfigDir } from '@tserf/command';
+import { systemConfigDir } from '@tserf/command/signing';
 
 export type User = Readonly<Record<'uid' | 'gid', number>>;
 

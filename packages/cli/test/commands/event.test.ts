@@ -259,7 +259,7 @@ describe('-wait', () => {
     const { code, stdout } = await sendAndWait({ 'web-1': [{ handler: 5 }] });
 
     expect(code).toBe(1);
-    expect(stdout).toMatch(/Error sending event: the answer cannot be read/);
+    expect(stdout).toMatch(/Error sending event: the result from 'web-1' cannot be read/);
   });
 });
 

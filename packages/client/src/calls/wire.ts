@@ -8,7 +8,6 @@
  * The permission is part of the name because the agent that checks a client's token may not have the plugin. The receiving agent answers
  * only if the permission matches the plugin's declaration. A request carries the same parts as fields of `handler-request`.
  */
-import { createHash } from 'node:crypto';
 import { CallError, type CallErrorCode, callErrorCodes } from '../wire/rpc-error.js';
 import {
   type CallAddress,
@@ -98,6 +97,8 @@ export function decodeQuery(
 }
 
 export function bodyDigest({ kind, plugin, name }: CallAddress, body: CallBody): string {
+  // Loaded on first use: most clients never sign, and the module slows down their start.
+  const { createHash } = process.getBuiltinModule('node:crypto');
   return createHash('sha256')
     .update(`${kind} ${plugin} ${name} ${body.json.length}\n`)
     .update(body.json)

@@ -5,7 +5,6 @@ import type { Outcome, Result } from '@tserf/command';
 import {
   type AgentContext,
   CommandError,
-  configDir,
   formatTable,
   showValue,
   toJson,
@@ -14,6 +13,7 @@ import {
 import {
   type AskNode,
   askAllOperators,
+  configDir,
   type NodeReport,
   nodeAsker,
   signCommand,
