@@ -172,7 +172,9 @@ test('no selection means none, never all', async () => {
   expect(states).toEqual(['running', 'running']);
 });
 
-test('hundreds of instances are listed, waited for and ended, in all regions', async () => {
+test('hundreds of instances are listed, waited for and ended, in all regions', {
+  tags: ['nightly'],
+}, async () => {
   await cli('launch', '-cluster=big', '-n=250', '-wait=none');
   await cli('launch', '-cluster=big', '-n=2', '-wait=none', '-region=eu-central-1');
 
