@@ -1,0 +1,60 @@
+import { z } from '@tserf/agent/plugin';
+import { defineRolloutPlugin, healthOf, serviceShape } from '@tserf/rollout';
+import { flagName, kind, protocol } from './protocol.js';
+import { FlagStore } from './store.js';
+
+const options = z.strictObject({
+  /** Where apps read the flags. */
+  dir: z.string().min(1),
+  // `health`, `healthy_for` and the like: how to tell that the app copes with a change.
+  ...serviceShape,
+});
+
+export default defineRolloutPlugin({
+  kind,
+  protocol,
+  options,
+  setup(context) {
+    const store = () => new FlagStore(context.options.dir);
+
+    // While this fails, the node has the tag `down=flag-store`, and the dashboard and `tserf uptime` show why.
+    context.services.watch('flag-store', () => store().verify(), { everyMs: 1_000 });
+
+    /**
+     * @param {string} flag
+     * @param {number | undefined} percent
+     */
+    async function set(flag, percent) {
+      await store().write(flag, percent);
+      context.gauge('flag_percent', percent, { flag });
+    }
+
+    return {
+      resource(name) {
+        if (!flagName.safeParse(name).success) return `'${name}' is not a valid name for a flag`;
+        return {
+          activate: (spec) => set(name, spec?.content.percent),
+          health: healthOf(context.options),
+          drainMs: context.options.drain,
+          async difference({ content }) {
+            const percent = await store().read(name).catch(() => undefined);
+            if (percent === undefined) return 'its file is missing or invalid';
+            return percent === content.percent ? undefined : `set to ${percent}% outside a rollout`;
+          },
+        };
+      },
+
+      queries: {
+        // The agent has verified the signature and written the audit log before this runs.
+        async kill({ flag }, { signer }) {
+          const previousPercent = await store().read(flag);
+          if (previousPercent === undefined) throw new Error(`this node has no flag '${flag}'`);
+          await set(flag, 0);
+          context.count('killed');
+          context.timeline({ title: `Killed the flag ${flag}`, by: signer });
+          return { previousPercent };
+        },
+      },
+    };
+  },
+});
