@@ -1,5 +1,13 @@
 // The example plugin package, installed the way its users would: packed, beside a packed and globally installed tserf.
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -87,7 +95,9 @@ test('the package brings no dependencies, and its command has help and completio
   expect(readdirSync(join(modules, plugin))).not.toContain('node_modules');
   expect((await tserf('-h')).stderr).toMatch(/flag +Rolls out feature flags/);
   expect((await tserf('flag kill -h')).stderr).toContain('-identity');
-  const completion = await run(installed.command, [...installed.before, 'completion', 'bash'], { TSERF_WORDS: 'flag\nk' });
+  const completion = await run(installed.command, [...installed.before, 'completion', 'bash'], {
+    TSERF_WORDS: 'flag\nk',
+  });
   expect(completion.stdout).toContain('kill');
 });
 
@@ -95,7 +105,9 @@ test('a flag is rolled out to three agents, and only by an operator with its rol
   const refused = await tserf('flag new-checkout 10', onCall);
   const accepted = await tserf('flag new-checkout 25');
 
-  expect(refused.stdout + refused.stderr).toContain('does not have the role flag.new-checkout@tserf');
+  expect(refused.stdout + refused.stderr).toContain(
+    'does not have the role flag.new-checkout@tserf',
+  );
   expect(refused.code).toBe(1);
   expect(accepted.code, accepted.stdout + accepted.stderr).toBe(0);
   expect(percents()).toEqual([25, 25, 25]);
@@ -133,7 +145,10 @@ test("the plugin's own command needs its own role, and runs only on its targets"
   expect(refused.code).toBe(1);
   expect(percents()).toEqual([25, 25, 25]);
 
-  const { code, stdout } = await tserf('flag kill -to name=web-2 -format=json new-checkout', onCall);
+  const { code, stdout } = await tserf(
+    'flag kill -to name=web-2 -format=json new-checkout',
+    onCall,
+  );
 
   expect(JSON.parse(stdout)).toEqual([
     { node: 'web-2', status: 'ok', output: { previous_percent: 25 } },

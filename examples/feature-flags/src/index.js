@@ -37,7 +37,9 @@ export default defineRolloutPlugin({
           health: healthOf(context.options),
           drainMs: context.options.drain,
           async difference({ content }) {
-            const percent = await store().read(name).catch(() => undefined);
+            const percent = await store()
+              .read(name)
+              .catch(() => undefined);
             if (percent === undefined) return 'its file is missing or invalid';
             return percent === content.percent ? undefined : `set to ${percent}% outside a rollout`;
           },

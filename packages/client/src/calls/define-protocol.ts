@@ -118,8 +118,8 @@ type WithInputs<Inputs> = { readonly [N in keyof Inputs]: CallSpec<Inputs[N] & S
  * });
  */
 export function defineProtocol<
-  RequestInputs,
-  QueryInputs,
+  RequestInputs = Record<never, never>,
+  QueryInputs = Record<never, never>,
   RequestOutputs = Record<never, never>,
   QueryOutputs = Record<never, never>,
 >(declaration: {
