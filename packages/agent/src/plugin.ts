@@ -73,7 +73,6 @@ export {
   defineHandler,
   type HandlerDefinition,
   type HandlerFunctions,
-  HandlerRequest,
 } from './plugins/define-handler.js';
 export type { EventContext, HandlerContext, HandlerLog } from './plugins/handler-context.js';
 export { problemText } from './plugins/problem-text.js';

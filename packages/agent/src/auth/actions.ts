@@ -13,9 +13,6 @@ import type { Action, Rights } from './rights.js';
 /** Without a payload, these queries change nothing, start no script and return no secret. */
 const readingQueries: ReadonlySet<string> = new Set(['_serf_ping', handlersQuery, operatorsQuery]);
 
-/** A longer request for a plugin never counts as reading. */
-const readingLimitBytes = 4_096;
-
 /** The right that sending a query needs. */
 export function queryAction(
   name: string,
@@ -42,21 +39,6 @@ export function queryAction(
 export function pluginAction(permission: Permission, plugin: string): Action {
   if (permission === 'plugin') return `plugin:${plugin}`;
   return permission === 'read' ? 'read' : 'all';
-}
-
-/** The right that a request for a plugin needs. `reads` is from the plugin's definition. */
-export function requestAction(
-  handler: string,
-  payload: Uint8Array = new Uint8Array(),
-  reads: readonly string[] = [],
-): Action {
-  try {
-    const isShort = payload.length <= readingLimitBytes;
-    if (isShort && reads.includes(JSON.parse(Buffer.from(payload).toString()).type)) return 'read';
-  } catch {
-    // It is not a JSON object.
-  }
-  return `plugin:${handler}`;
 }
 
 /** Whether a client may receive an event. Payloads can be secrets, so `read` only shows the changes of members. */

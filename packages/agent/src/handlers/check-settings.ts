@@ -105,7 +105,7 @@ async function* patternProblems({ handlers = [] }: Settings): AsyncGenerator<Con
   }
 }
 
-/** Checks a plugin that is being loaded, and its entry. `answered` maps each query to the entry that answers it. */
+/** Checks a plugin that is being loaded, and its entry. `answered` maps each plugin with queries to the entry that answers them. */
 async function* pluginProblems(
   index: number,
   handler: HandlerConfig,
@@ -120,16 +120,15 @@ async function* pluginProblems(
     });
   // Loaded here, because few agents need them.
   const { PluginError } = await import('../plugins/load-plugin.js');
-  const { defaultEvents, missingFunction, ownQueries } = await import('../plugins/plugin-shape.js');
+  const { defaultEvents, missingFunction } = await import('../plugins/plugin-shape.js');
   try {
     const shape = await loading;
     const plugin = `plugin '${shape.name}'`;
     for (const { key, reason, code } of signatureProblems(shape, handler, Boolean(operators)))
       yield wrong(key, reason, code);
     const hasDeclared = shape.protocol.calls.some(({ kind }) => kind === 'query');
-    const queries = hasDeclared ? [shape.name] : ownQueries(shape);
     // A node answers a query once, so two entries would compete for it.
-    const [rival] = queries.flatMap((name) => answered.get(name) ?? []);
+    const rival = answered.get(shape.name);
     if (rival !== undefined) {
       const remedy = "entries with the same 'use' and 'name' are merged";
       const reason = `'handlers[${index}].use': only one handler can use ${plugin} (${remedy})`;
@@ -139,9 +138,9 @@ async function* pluginProblems(
         reason,
       );
     }
-    for (const name of queries) answered.set(name, rival ?? index);
+    if (hasDeclared) answered.set(shape.name, rival ?? index);
     // Plugins with queries of their own do their work whatever `on` says. The log mentions the events that they ignore.
-    for (const event of queries.length === 0 ? (on ?? []) : []) {
+    for (const event of hasDeclared ? [] : (on ?? [])) {
       const missing = missingFunction(shape, event);
       if (missing === undefined) continue;
       yield wrong(['on'], `${plugin} has no ${missing} function, so it never runs for ${event}`);

@@ -7,7 +7,7 @@ import {
   within,
   withSignal,
 } from '@tserf/core/internal';
-import { eventText, isPluginQuery } from '../node/events/event-pattern.js';
+import { eventText } from '../node/events/event-pattern.js';
 import { RareLog } from '../system/log/rare-log.js';
 import { reasonOf } from '../system/reason-of.js';
 import type { HandlerConfig } from './handler-config.js';
@@ -95,8 +95,8 @@ export class HandlerQueue {
   #isHung = false;
   #hasWarned = false;
   #isRemoved = false;
-  /** Whether the last result is the failure of a query between plugins. */
-  #hasQuestionFailed = false;
+  /** Whether the last result is the failure of a declared query. */
+  #hasQueryFailed = false;
   #last: Pick<HandlerState, 'lastResult' | 'lastResultAt' | 'lastError' | 'lastErrorAt'> = {
     lastResult: undefined,
     lastResultAt: undefined,
@@ -150,9 +150,9 @@ export class HandlerQueue {
    * the counters nor hide the failure of an event. So a success counts only with `isRun`, or if it follows a failed query.
    */
   countQuery(result: Result, { isRun = false, error }: { isRun?: boolean; error?: string }): void {
-    if (result === 'succeeded' && !isRun && !this.#hasQuestionFailed) return;
+    if (result === 'succeeded' && !isRun && !this.#hasQueryFailed) return;
     this.#count(result, error);
-    this.#hasQuestionFailed = result !== 'succeeded';
+    this.#hasQueryFailed = result !== 'succeeded';
   }
 
   /** Counts an event for which there is no room. */
@@ -221,7 +221,7 @@ export class HandlerQueue {
     try {
       if (ready !== undefined) await ready();
     } catch (error) {
-      return this.#ended(event, 'failed', error);
+      return this.#ended('failed', error);
     }
     const hasLimit = Math.min(timeoutMs, hungMs) < Infinity;
     const timers = [
@@ -235,28 +235,23 @@ export class HandlerQueue {
           const late = `which still runs ${formatGoDuration(abortLimitMs)} after its timeout`;
           this.#host.log('WARN', `agent: Not waiting any longer for ${this.#label}, ${late}`);
         }
-        return this.#ended(event, signal.aborted ? 'timed out' : 'succeeded');
+        return this.#ended(signal.aborted ? 'timed out' : 'succeeded');
       } catch (error) {
-        return this.#ended(event, signal.aborted ? 'timed out' : 'failed', error);
+        return this.#ended(signal.aborted ? 'timed out' : 'failed', error);
       } finally {
         for (const timer of timers) timer.cancel();
       }
     });
   }
 
-  #ended(event: ClusterEvent, result: Result, error?: unknown): Result {
+  #ended(result: Result, error?: unknown): Result {
     this.#isHung = false;
-    // The end of the agent aborted it: that is no failure.
-    if (this.#host.ending.aborted) return result;
-    const isQuestion =
-      event.type === 'query' && isPluginQuery({ event: 'query', name: event.name });
-    // Dashboards and other members ask all the time. That must neither raise the counters nor hide the failure of an event.
-    if (isQuestion && result === 'succeeded' && !this.#hasQuestionFailed) return result;
-    this.#hasQuestionFailed = isQuestion && result !== 'succeeded';
+    this.#hasQueryFailed = false;
     return this.#count(result, error);
   }
 
   #count(result: Result, error: unknown): Result {
+    // The agent's shutdown aborted it, which is no failure.
     if (this.#host.ending.aborted) return result;
     const nowMs = Date.now();
     this.#last = { ...this.#last, lastResult: result, lastResultAt: nowMs };

@@ -6,7 +6,6 @@ import {
 } from '@tserf/client/protocol';
 import type { Payload } from '@tserf/core';
 import type { Operators } from '@tserf/signing';
-import { auditQuery, operatorsQuery } from '@tserf/signing';
 import type { OperatorConfig } from '../auth/operators/settings.js';
 import { scriptTokens } from '../auth/script-tokens.js';
 import type { Agent } from '../node/agent.js';
@@ -56,24 +55,17 @@ export async function startHandlers(
   // Not awaited: each plugin has its own bounds, and a busy one must not use up those of this responder.
   agent.onQuery(declaredQueryPrefix, (query) => {
     void answerQuery(query, (plugin) =>
-      plugin === agentPlugin ? ownTarget() : handlers.queryTarget(plugin, query),
+      plugin === agentPlugin ? ownTarget() : handlers.plugins.queryTarget(plugin, query),
     );
     return undefined;
   });
   agent.subscribe((event) => handlers.take(event));
-  // The agent's own queries are not for plugins.
-  const answered = new Set([handlersQuery, eventResultsQuery, operatorsQuery, auditQuery]);
   const configure = async (config: HandlersConfig) => {
     if (agent.config.operators) {
       const { openOperators } = await import('../auth/operators/open-operators.js');
       operators ??= await openOperators(agent, dir);
     }
     await handlers.configure(config);
-    for (const name of handlers.pluginQueries) {
-      if (answered.has(name)) continue;
-      answered.add(name);
-      agent.onQuery(name, (query) => void handlers.answerPlugin(query));
-    }
   };
   await configure(agent.config);
   agent.onQuery(handlersQuery, () => JSON.stringify(handlers.states()));
@@ -82,13 +74,12 @@ export async function startHandlers(
     reload: () => configure(agent.config),
     request: async (handler, payload) => bytesOf(await handlers.request(handler, payload)),
     async answerRequest(request) {
-      const outcome = await handlers.answerRequest(request);
+      const outcome = await handlers.plugins.answerRequest(request);
       return outcome.status === 'ok' ? outcome.reply : encodeFailure(outcome);
     },
-    permissionFor: (request) => handlers.permissionFor(request),
-    reads: (handler) => handlers.reads(handler),
+    permissionFor: (request) => handlers.plugins.permissionFor(request),
     handlers: () => handlers.states(),
-    gauges: () => handlers.gauges(),
+    gauges: () => handlers.plugins.gauges(),
     stats: () => ({ event_handlers: handlers.eventHandlers() }),
   };
 }

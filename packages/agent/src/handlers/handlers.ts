@@ -1,20 +1,15 @@
 import { setMaxListeners } from 'node:events';
-import type { GaugeRecord, HandlerRecord, Permission } from '@tserf/client';
-import type { ClusterEvent, Payload, QueryEvent } from '@tserf/core';
-import { memberMismatch, printable, within } from '@tserf/core/internal';
-import type { ServiceStatus } from '../health/protocol.js';
+import type { HandlerRecord } from '@tserf/client';
+import type { ClusterEvent } from '@tserf/core';
+import { memberMismatch, within } from '@tserf/core/internal';
 import {
   type EventPattern,
   eventText,
-  isPluginQuery,
   matchesEvent,
   parseEventPattern,
 } from '../node/events/event-pattern.js';
-import type { PluginRequest } from '../node/service.js';
-import type { QueryTarget } from '../plugins/answer-query.js';
-import { failure, findCall, type Outcome } from '../plugins/calls.js';
 import type { PluginHost, PluginRunner } from '../plugins/plugin-runner.js';
-import { eventsFor, missingFunction } from '../plugins/plugin-shape.js';
+import { defaultEvents, missingFunction } from '../plugins/plugin-shape.js';
 import { type PreparedPlugin, preparePlugin } from '../plugins/prepare-plugin.js';
 import { EventGate } from './event-gate.js';
 import { parseEventHandler } from './event-handler.js';
@@ -24,6 +19,7 @@ import { type HandlerConfig, handlerConfig, isPlugin } from './handler-config.js
 import { HandlerQueue, type QueueOptions, type RunHandler } from './handler-queue.js';
 import { OrderedHandlers, waitingLimit } from './ordered-handlers.js';
 import { QueryQueue } from './query-queue.js';
+import { RunningPlugins } from './running-plugins.js';
 import { type HandlerHost, type Script, ScriptRunner } from './script-runner.js';
 import type { HandlersConfig } from './settings.js';
 import { SignedEvents, unwrapEvent } from './signed-events.js';
@@ -35,8 +31,6 @@ interface Runner {
   readonly plugin: PluginRunner | undefined;
   /** The events that the configuration gives the plugin. */
   readonly on?: readonly string[] | undefined;
-  /** The name that the plugin gives itself. */
-  readonly pluginName?: string;
   /** Runs the declared queries of a plugin. */
   readonly queries?: QueryQueue;
 }
@@ -45,8 +39,6 @@ interface Runner {
 interface Handler extends Runner {
   readonly gate: EventGate;
   readonly isSigned: boolean;
-  /** The names of the queries between the members with this plugin. */
-  readonly pluginQueries: readonly string[];
   readonly patterns: readonly EventPattern[];
   isFor(event: ClusterEvent): boolean;
   /** Why the handler does not run on this node: `where` does not select it. */
@@ -76,6 +68,10 @@ export class Handlers {
   readonly #ordered = new OrderedHandlers();
   readonly #signed = new SignedEvents(() => this.#host.operators?.());
   readonly results = new EventResults();
+  readonly plugins = new RunningPlugins(
+    () => this.#handlers,
+    () => this.#host.localNode().name,
+  );
   readonly #ending = new AbortController();
   readonly #runs = new Set<Promise<void>>();
   /** Resolves when the plugins that reloads have removed have ended. */
@@ -140,7 +136,8 @@ export class Handlers {
           ? this.#script(handler, false)
           : this.#plugin(handler, plugin, changed),
       );
-      const on = plugin === undefined ? (handler.on ?? []) : eventsFor(plugin.shape, handler.on);
+      const on =
+        plugin === undefined ? (handler.on ?? []) : (handler.on ?? defaultEvents(plugin.shape));
       const patterns = on.flatMap((element) => parseEventPattern(element) ?? []);
       const { where = () => undefined, from } = conditions[index] ?? {};
       const mismatch = () => where(this.#host.localNode());
@@ -154,7 +151,6 @@ export class Handlers {
         ...runner,
         gate: old.find(({ queue }) => queue === runner.queue)?.gate ?? gate(),
         isSigned: handler.signed,
-        pluginQueries: patterns.filter(isPluginQuery).map(({ name }) => name),
         mismatch,
         patterns,
         isFor: (event) =>
@@ -200,78 +196,6 @@ export class Handlers {
     if (signed.length > 0 && !('members' in event))
       handled.push(this.#signed.take(event, order, signed));
     this.results.add(event, handled);
-  }
-
-  /** What answers this declared query for a plugin, given by its own name. Undefined if `where` does not select this node. */
-  queryTarget(plugin: string, query: QueryEvent): QueryTarget | undefined {
-    const handler = this.#handlers.find(
-      ({ pluginName, mismatch }) => pluginName === plugin && mismatch() === undefined,
-    );
-    if (handler?.queries === undefined) return undefined;
-    const { queries, gate } = handler;
-    return {
-      protocol: queries.protocol,
-      answer: async (call, declared) =>
-        gate.isFromSender(query)
-          ? queries.answer(call, declared)
-          : failure('REFUSED', "the handler's 'from' does not select the sender"),
-    };
-  }
-
-  /** Hands a declared request to its plugin. Never rejects. */
-  async answerRequest(request: PluginRequest): Promise<Outcome> {
-    const { handler, plugin: _, ...call } = request;
-    const from = this.#host.localNode().name;
-    const plugin = this.#pluginFor(request);
-    if (plugin !== undefined) return plugin.answer({ ...call, kind: 'request', from });
-    const configured = this.#plugins.map((each) => `'${each.name}'`).join(', ') || 'none';
-    const what =
-      handler === request.plugin ? '' : ` with the plugin '${printable(request.plugin)}'`;
-    const message = `no handler '${printable(handler)}'${what} on node '${printable(from)}' (plugins there: ${configured}): add it to 'handlers' in the configuration of this node`;
-    return failure('NO_PLUGIN', message);
-  }
-
-  /** The permission that the plugin declares for a request; undefined if there is no such plugin or request. */
-  permissionFor(
-    request: Pick<PluginRequest, 'handler' | 'plugin' | 'name'>,
-  ): Permission | undefined {
-    const plugin = this.#pluginFor(request);
-    return plugin && findCall(plugin.shape.protocol, 'request', request.name)?.permission;
-  }
-
-  /** The services of all plugins. */
-  services(): ServiceStatus[] {
-    return this.#plugins.flatMap(({ services }) => services.list());
-  }
-
-  /** The names of the queries that must be passed to `answerPlugin`. */
-  get pluginQueries(): string[] {
-    return this.#handlers.flatMap(({ pluginQueries }) => pluginQueries);
-  }
-
-  /** Hands a query between the members with a plugin to this plugin only. Resolves when it has been handled: to false without a plugin. */
-  async answerPlugin(query: QueryEvent): Promise<boolean> {
-    const asked = this.#handlers.filter(
-      ({ gate, pluginQueries, mismatch }) =>
-        pluginQueries.includes(query.name) && mismatch() === undefined && gate.isFromSender(query),
-    );
-    await Promise.all(asked.map(({ queue }) => queue.add(query)));
-    return asked.length > 0;
-  }
-
-  /** Hands a request to the plugin that runs under this name, or has it by itself, and resolves to its answer. */
-  request(name: string, payload: Uint8Array | undefined): Promise<Payload> {
-    const plugin = this.#pluginCalled(name);
-    if (plugin !== undefined) return plugin.request(payload);
-    const plugins = [...this.#runners.values()].flatMap(({ plugin }) => plugin ?? []);
-    const configured = plugins.map((each) => `'${each.name}'`).join(', ') || 'none';
-    const message = `no handler '${printable(name)}' on node '${printable(this.#host.localNode().name)}' (plugins there: ${configured}): add it to 'handlers' in the configuration of this node`;
-    return Promise.reject(new Error(message));
-  }
-
-  /** The types of requests that this plugin declares as reading. */
-  reads(name: string): readonly string[] | undefined {
-    return this.#pluginCalled(name)?.shape.reads;
   }
 
   /** As `serf info` lists them: `user:deploy` and its script. Of several for one event, the last. */
@@ -320,11 +244,6 @@ export class Handlers {
     });
   }
 
-  /** The gauges of all plugins and their services. */
-  gauges(): GaugeRecord[] {
-    return this.#plugins.flatMap(({ metrics }) => metrics);
-  }
-
   /**
    * Resolves when all plugins and all scripts with a process group of their own have ended. The others go on by themselves,
    * as they do when Serf ends.
@@ -334,29 +253,6 @@ export class Handlers {
     const plugins = [...this.#runners.values()].map(({ plugin }) => plugin?.stop(stopLimits.endMs));
     const removed = within(stopLimits.endMs, this.#removed, undefined);
     await Promise.allSettled([...this.#runs, removed, ...plugins]);
-  }
-
-  get #plugins(): PluginRunner[] {
-    return [...this.#runners.values()].flatMap(({ plugin }) => plugin ?? []);
-  }
-
-  /** The handler with the given name, or else the first one that runs the plugin, if the request names no other handler. */
-  #pluginFor({
-    handler,
-    plugin,
-  }: Pick<PluginRequest, 'handler' | 'plugin'>): PluginRunner | undefined {
-    const running = this.#plugins.filter(({ shape }) => shape.name === plugin);
-    return (
-      running.find(({ name }) => name === handler) ?? (handler === plugin ? running[0] : undefined)
-    );
-  }
-
-  #pluginCalled(name: string): PluginRunner | undefined {
-    const runners = [...this.#runners.values()];
-    const runner =
-      runners.find(({ plugin }) => plugin?.name === name) ??
-      runners.find(({ pluginName }) => pluginName === name);
-    return runner?.plugin;
   }
 
   #journal(name: string): EventJournal {
@@ -399,14 +295,13 @@ export class Handlers {
     changed.delete(name);
     const run: RunHandler = (event, signal) => {
       // If the plugin blocks the agent, this is the last line of the log.
-      if (event.type !== 'query' || !isPluginQuery({ event: 'query', name: event.name }))
-        this.#host.log('DEBUG', `agent: Invoking plugin '${name}': ${eventText(event)}`);
+      this.#host.log('DEBUG', `agent: Invoking plugin '${name}': ${eventText(event)}`);
       return plugin.run(event, signal);
     };
     const options = { ...config, name, kind: 'plugin', ready: () => plugin.ready() };
     const queue = this.#queue(options, run);
     const queries = new QueryQueue(plugin, queue, config);
-    return { queue, plugin, pluginName: shape.name, on: config.on, queries };
+    return { queue, plugin, on: config.on, queries };
   }
 
   async #start({ plugin, on = [] }: Runner): Promise<void> {

@@ -26,7 +26,7 @@ import {
 import { errorText, goQuote, printable, statsOf } from '@tserf/core/internal';
 import { auditQuery, unwrapPayload } from '@tserf/signing';
 import { Access } from '../auth/access.js';
-import { pluginAction, requestAction } from '../auth/actions.js';
+import { pluginAction } from '../auth/actions.js';
 import type { Action } from '../auth/rights.js';
 import type { AccessConfig } from '../auth/settings.js';
 import type { Log } from '../system/log/log-record.js';
@@ -327,21 +327,6 @@ export class Agent<Config = unknown> {
   actionFor(request: Pick<PluginRequest, 'handler' | 'plugin' | 'name'>): Action {
     const service = this.#services.find(({ permissionFor }) => permissionFor);
     return pluginAction(service?.permissionFor?.(request) ?? 'plugin', request.handler);
-  }
-
-  /**
-   * Hands a request to the plugin of this agent that runs as handler `handler`, and resolves to its answer. Rejects with the plugin's
-   * message when it refuses, or when there is no such handler.
-   */
-  async request(handler: string, payload: Uint8Array | undefined): Promise<Uint8Array | undefined> {
-    const service = this.#services.find(({ request }) => request !== undefined);
-    return service?.request?.(handler, payload);
-  }
-
-  /** The right that a client needs for this `request`. */
-  requestAction(handler: string, payload: Uint8Array | undefined): Action {
-    const reads = this.#services.flatMap((service) => service.reads?.(handler) ?? []);
-    return requestAction(handler, payload, reads);
   }
 
   /** All event handlers with their state. */

@@ -21,10 +21,6 @@ export interface Service {
   permissionFor?(
     request: Pick<PluginRequest, 'handler' | 'plugin' | 'name'>,
   ): Permission | undefined;
-  /** Hands a request of an RPC client to the handler of this name. */
-  request?(handler: string, payload: Uint8Array | undefined): Promise<Uint8Array | undefined>;
-  /** The types of requests that only read, for the handler of this name. */
-  reads?(handler: string): readonly string[] | undefined;
   /** Sections that the service adds to the output of `info`. */
   stats?(): Stats;
   /** What the service knows about the event handlers. */

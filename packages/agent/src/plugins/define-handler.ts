@@ -5,25 +5,6 @@ import type { EventForm } from '../node/events/event-pattern.js';
 import type { CallFunctions, Implementation } from './calls.js';
 import type { EventContext, HandlerContext } from './handler-context.js';
 
-/** A request of an RPC client to this agent's handler. */
-export class HandlerRequest {
-  readonly payload: Uint8Array | undefined;
-
-  constructor(payload: Uint8Array | undefined) {
-    this.payload = payload;
-  }
-
-  /** The payload as text; empty without a payload. */
-  get text(): string {
-    return new TextDecoder().decode(this.payload);
-  }
-
-  /** The payload parsed as JSON. Throws a SyntaxError when it is not JSON. */
-  json(): unknown {
-    return JSON.parse(this.text);
-  }
-}
-
 type MaybePromise<T> = T | Promise<T>;
 
 /** What a handler does. A plugin without state has these functions beside its `name`; the others return them from `setup`. */
@@ -33,11 +14,6 @@ export interface HandlerFunctions<Options = unknown> {
   onUser?(event: UserEvent, context: EventContext<Options>): MaybePromise<void>;
   /** Returns the answer of this node; `undefined` sends none. */
   onQuery?(query: QueryEvent, context: EventContext<Options>): MaybePromise<Payload>;
-  /**
-   * A request of a program on this machine, such as a command of `tserf`, sent with `client.request(name, payload)` of
-   * `@tserf/client`. Returns the answer; an error's message goes to the asker. Both payloads may have up to 16 MiB.
-   */
-  onRequest?(request: HandlerRequest, context: HandlerContext<Options>): MaybePromise<Payload>;
   /**
    * A reload has changed the entry of this handler: `context` has the new options, `before` are the old ones. Without this function, the
    * handler is stopped, and `setup` runs again.
@@ -71,11 +47,6 @@ export interface HandlerDefinition<
    * `{ unless: 'NAME' }`, the plugin's boolean option NAME turns signatures off. Calls declared as `signed` don't need this.
    */
   readonly takesSignedCommands?: boolean | { readonly unless: string } | undefined;
-  /**
-   * The requests that change nothing and return no secret: JSON objects of up to 4 KiB whose `type` is in this list. They need the
-   * right `read`; all others need `plugin:NAME`.
-   */
-  readonly reads?: readonly string[] | undefined;
   /**
    * Runs once for each entry of the configuration, before its first event. The functions that it returns share its variables: this is
    * where a handler keeps its state.

@@ -17,7 +17,7 @@ import {
   implementationProblem,
   type Outcome,
 } from './calls.js';
-import { type HandlerFunctions, HandlerRequest } from './define-handler.js';
+import type { HandlerFunctions } from './define-handler.js';
 import { checkedPayload, eventIdOf, handleEvent } from './handle-event.js';
 import { eventContext, type HandlerContext, liveMember } from './handler-context.js';
 import type { LoadedPlugin } from './load-plugin.js';
@@ -246,23 +246,6 @@ export class PluginRunner {
         authorize: (resource) => signed.authorize(resource),
       }),
     );
-  }
-
-  /** Hands a request of an RPC client to the plugin, and resolves to its answer. */
-  async request(payload: Uint8Array | undefined): Promise<Payload> {
-    await this.ready();
-    const { onRequest } = this.#functions;
-    if (onRequest === undefined) throw new Error(`${this.#label} takes no requests`);
-    if (this.#ending.signal.aborted) throw new Error(`${this.#label} has been stopped`);
-    const run = (async () => onRequest(new HandlerRequest(payload), this.#context))();
-    this.#runs.add(run);
-    try {
-      return checkedPayload(await run, 'the result of onRequest');
-    } catch (error) {
-      throw new Error(reasonOf(withPlace(error, this.#plugin.file)), { cause: error });
-    } finally {
-      this.#runs.delete(run);
-    }
   }
 
   /** The threads of the plugin have ended by themselves. */

@@ -2,16 +2,11 @@ import { memberEventTypes } from '@tserf/client/protocol';
 import type { ClusterEvent } from '@tserf/core';
 import { nearestWord } from '@tserf/core/internal';
 import { servicesQuery } from '../health/protocol.js';
-import {
-  eventForms,
-  isPluginQuery,
-  matchesEvent,
-  parseEventPattern,
-} from '../node/events/event-pattern.js';
+import { eventForms, matchesEvent, parseEventPattern } from '../node/events/event-pattern.js';
 import { type ProtocolShape, protocolShape } from './calls.js';
 import type { HandlerDefinition, HandlerFunctions } from './define-handler.js';
 
-const eventFunctions = ['onMembers', 'onUser', 'onQuery', 'onRequest'] as const;
+const eventFunctions = ['onMembers', 'onUser', 'onQuery'] as const;
 const functionNames = [...eventFunctions, 'reconfigure', 'stop'] as const;
 const definitionKeys = [
   'name',
@@ -20,14 +15,13 @@ const definitionKeys = [
   'on',
   'privileged',
   'takesSignedCommands',
-  'reads',
   'setup',
   ...functionNames,
 ];
 
 /** What the agent knows about a plugin: data only, because the plugin may be in another thread. */
 export interface PluginShape
-  extends Pick<HandlerDefinition, 'name' | 'privileged' | 'takesSignedCommands' | 'reads'> {
+  extends Pick<HandlerDefinition, 'name' | 'privileged' | 'takesSignedCommands'> {
   readonly on?: readonly string[] | undefined;
   readonly protocol: ProtocolShape;
   /** Undefined until `setup` has run, because that may return functions. */
@@ -39,13 +33,12 @@ export function shapeOf(
   definition: HandlerDefinition,
   functions: HandlerFunctions | undefined = definition.setup ? undefined : definition,
 ): PluginShape {
-  const { name, on, privileged, takesSignedCommands, reads } = definition;
+  const { name, on, privileged, takesSignedCommands } = definition;
   return {
     name,
     on,
     privileged,
     takesSignedCommands,
-    reads,
     protocol: protocolShape(definition.protocol),
     functions: functions && namesOf(functions),
   };
@@ -65,7 +58,7 @@ export function allFunctions(...sources: readonly HandlerFunctions[]): HandlerFu
 
 /** Checks what the compiler checks for plugins in TypeScript. Returns the first mistake. */
 export function definitionProblem(definition: HandlerDefinition): string | undefined {
-  const { name, options, on, reads = [] } = definition;
+  const { name, options, on } = definition;
   const misspelt = misspeltKey(definition, definitionKeys);
   if (misspelt !== undefined) return misspelt;
   const starts = ['setup', ...eventFunctions] as const;
@@ -76,9 +69,11 @@ export function definitionProblem(definition: HandlerDefinition): string | undef
     return "'options' must be a schema, such as z.strictObject({ … })";
   const inProtocol = protocolProblem(definition);
   if (inProtocol !== undefined) return inProtocol;
-  if (!Array.isArray(reads)) return "'reads' must be a list of types of requests";
   if (on === undefined) return undefined;
   if (!Array.isArray(on)) return "'on' must be a list of events";
+  const reserved = on.find((event) => String(event).startsWith('query:_serf_'));
+  if (reserved !== undefined)
+    return `'${reserved}' in 'on' is reserved (for queries between plugins, declare a protocol)`;
   const unknown = on.find((event) => parseEventPattern(String(event)) === undefined);
   if (unknown === undefined) return unhandledProblem(shapeOf(definition));
   const meant = nearestWord(String(unknown), eventForms.split(/, | or /));
@@ -124,22 +119,6 @@ function unhandledProblem(shape: PluginShape): string | undefined {
 export function defaultEvents(shape: PluginShape): readonly string[] {
   const all = [...memberEventTypes, 'user', 'query'];
   return shape.on ?? all.filter((event) => missingFunction(shape, event) === undefined);
-}
-
-/** The queries between the copies of a plugin on different members. */
-export function ownQueries({ on = [] }: PluginShape): readonly string[] {
-  return on.filter((element) => {
-    const pattern = parseEventPattern(element);
-    return pattern !== undefined && isPluginQuery(pattern);
-  });
-}
-
-/** The events that a plugin gets: those of the configuration, if it names any, and always the plugin's own queries. */
-export function eventsFor(
-  shape: PluginShape,
-  configured = defaultEvents(shape),
-): readonly string[] {
-  return [...new Set([...configured, ...ownQueries(shape)])];
 }
 
 /** Whether an element of `on`, such as `user:deploy`, stands for the event. */

@@ -8,7 +8,7 @@ import { timelineEntry } from '../node/timeline.js';
 import { createDir } from '../system/create-dir.js';
 import { reasonOf, withPlace } from '../system/reason-of.js';
 import { type Dispatch, dispatcher, failure, implementationProblem } from './calls.js';
-import { type HandlerFunctions, HandlerRequest } from './define-handler.js';
+import type { HandlerFunctions } from './define-handler.js';
 import { checkedPayload, handleEvent } from './handle-event.js';
 import { eventContext, type HandlerContext, liveMember } from './handler-context.js';
 import { type LoadedPlugin, loadPlugin, type PluginConfig, PluginError } from './load-plugin.js';
@@ -17,14 +17,14 @@ import { allFunctions, setupProblem, shapeOf } from './plugin-shape.js';
 import { guardProcess } from './process-guard.js';
 import type {
   AgentFunctions,
-  Call,
   Loaded,
-  Members,
   Result,
+  Snapshot,
   Start,
+  Task,
   ThreadData,
   ThreadFunctions,
-} from './threaded-plugin.js';
+} from './thread-messages.js';
 
 // Piscina loads this module into each thread of a plugin with `thread: true`, and calls the functions that it exports.
 
@@ -36,11 +36,11 @@ let lastQuery = 0;
 let plugin: LoadedPlugin;
 let functions: HandlerFunctions = {};
 let dispatch: Dispatch;
-let known: Members;
+let known: Snapshot;
 /** The agent schedules the checks of services, and this thread runs them. */
 const checks = new Map<string, ServiceCheck>();
 
-function update(members: Members): void {
+function update(members: Snapshot): void {
   if (known === undefined || members.version > known.version) known = members;
 }
 
@@ -73,23 +73,20 @@ export function start({ config, members }: Start): Promise<Result> {
   });
 }
 
-/** Runs the plugin's function for an event or a request. */
-export function run({ id, members, event, eventId = '', payload, call }: Call): Promise<Result> {
+/** Runs the plugin's function for an event or a declared call. */
+export function run({ id, members, work }: Task): Promise<Result> {
   update(members);
   const aborter = new AbortController();
+  const { signal } = aborter;
   calls.set(id, aborter);
   return resultOf(async () => {
-    const { signal } = aborter;
-    if (call !== undefined) {
-      const authorize = async (resource: string) =>
-        (await agent.authorize(id, resource)) ?? failure('REFUSED', 'the call has finished');
-      return dispatch(call, { signal, authorize });
+    if (work.type === 'event') {
+      const own = eventContext(context, { eventId: work.eventId, signal });
+      return handleEvent(functions, revived(work.event, id), own);
     }
-    if (event === undefined) {
-      const answer = await functions.onRequest?.(new HandlerRequest(payload), context);
-      return checkedPayload(answer, 'the result of onRequest');
-    }
-    return handleEvent(functions, revived(event, id), eventContext(context, { eventId, signal }));
+    const authorize = async (resource: string) =>
+      (await agent.authorize(id, resource)) ?? failure('REFUSED', 'the call has finished');
+    return dispatch(work.call, { signal, authorize });
   }).finally(() => calls.delete(id));
 }
 

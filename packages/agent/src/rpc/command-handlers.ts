@@ -220,21 +220,14 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
         (sections = {}) => sections,
       ),
 
-    'handler-request': ({ Handler, Payload, ...declared }, { host, budget, rights }) =>
+    'handler-request': (message, { host, budget, rights }) =>
       attempt(
         () => {
-          if (declared['Request'] !== undefined) {
-            const request = readPluginRequest({ Handler, ...declared });
-            const answer = () => host.answerRequest(request);
-            return rights.may('all') ? answer() : budget.ofPlugin(rights.holder, answer);
-          }
-          const request = [text(Handler), bytes(Payload)] as const;
-          // Plugins get whole files in this way, as a copy.
-          if (Payload instanceof Uint8Array) freeBytes(Payload);
-          const ask = () => host.request(...request);
-          return rights.may('all') ? ask() : budget.ofPlugin(rights.holder, ask);
+          const request = readPluginRequest(message);
+          const answer = () => host.answerRequest(request);
+          return rights.may('all') ? answer() : budget.ofPlugin(rights.holder, answer);
         },
-        (answer) => ({ Payload: answer }),
+        (reply) => ({ Payload: reply }),
       ),
 
     token: ({ Permissions, TTL }, { host, rights }) =>

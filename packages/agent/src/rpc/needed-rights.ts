@@ -52,14 +52,10 @@ export function neededRights(
       return names.length === 0 ? ['tags'] : names.map((name) => `tags:${name}` as const);
     }
     case 'handler-request': {
-      const { Handler, Payload, Plugin, Request } = request;
-      if (Request !== undefined)
-        return [
-          host.actionFor({ handler: text(Handler), plugin: text(Plugin), name: text(Request) }),
-        ];
-      // Without a copy, because it may be a part of a large file.
-      const payload = Payload instanceof Uint8Array ? Payload : bytes(Payload);
-      return [host.requestAction(text(Handler), payload)];
+      const { Handler, Plugin, Request } = request;
+      return [
+        host.actionFor({ handler: text(Handler), plugin: text(Plugin), name: text(Request) }),
+      ];
     }
     default:
       return ['all'];

@@ -48,7 +48,7 @@ import { answerQuery } from '../plugins/answer-query.js';
 import type { HandlerDefinition } from '../plugins/define-handler.js';
 import { checkOptions } from '../plugins/load-plugin.js';
 import { PluginRunner } from '../plugins/plugin-runner.js';
-import { definitionProblem, eventsFor, isOfPattern, shapeOf } from '../plugins/plugin-shape.js';
+import { defaultEvents, definitionProblem, isOfPattern, shapeOf } from '../plugins/plugin-shape.js';
 import { forbidExit } from '../plugins/process-guard.js';
 import { type HandlerOperators, openHandlerOperators } from './handler-operators.js';
 import { refuseUnknownKeys } from './option-keys.js';
@@ -182,7 +182,7 @@ export class TestHandler {
     for (const member of [testMember({ name: node, tags, address: '127.0.0.1' }), ...members])
       this.#members.set(member.name, member);
     this.#definition = definition;
-    this.#on = eventsFor(shapeOf(definition), given.on);
+    this.#on = given.on ?? defaultEvents(shapeOf(definition));
     const { name } = definition;
     const prefix = `agent: ${name}: `;
     this.#runner = new PluginRunner({ file: '', definition, options }, name, {
@@ -283,12 +283,6 @@ export class TestHandler {
       new QueryEvent({ name, payload, from: 'asker', ltime: ++this.#ltime, respond }),
     );
     return textOf(answer);
-  }
-
-  /** A program on this machine sends a request. Resolves to the answer as text, and rejects when the handler refuses. */
-  async request(payload?: Payload): Promise<string | undefined> {
-    const bytes = typeof payload === 'string' ? new TextEncoder().encode(payload) : payload;
-    return textOf(await this.#runner.request(bytes));
   }
 
   /**

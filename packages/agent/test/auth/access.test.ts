@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client } from '@tserf/client';
-import { eventResultsQuery, handlersQuery } from '@tserf/client/protocol';
+import { encodeSuccess, eventResultsQuery, handlersQuery } from '@tserf/client/protocol';
 import { onlyTserf } from '@tserf/core/internal';
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 import { Access } from '../../src/auth/access.js';
@@ -9,6 +9,7 @@ import { Budget } from '../../src/auth/budget.js';
 import type { Action } from '../../src/auth/rights.js';
 import { handlerConfig } from '../../src/handlers/handler-config.js';
 import { defaultConfig } from '../../src/main/config/agent-config.js';
+import { anyRequest } from '../plugins/inline-protocol.js';
 import { eventually } from '../running.js';
 import { type GuardedAgent, startGuarded } from './guarded-agent.js';
 
@@ -22,6 +23,8 @@ afterEach(() => guarded.reset());
 afterAll(() => guarded.stop());
 
 const lacks = (right: string) => `lacks the permission '${right}'`;
+const status = anyRequest('power', 'status');
+const order = anyRequest('power', 'order');
 const targeted = { filterTags: onlyTserf };
 const next = async <T>(records: AsyncIterable<T>): Promise<T> =>
   (await records[Symbol.asyncIterator]().next()).value;
@@ -50,7 +53,7 @@ describe('a client without a token', () => {
     expect(
       await next(await client.query(handlersQuery, undefined, { filterTags: onlyTserf })),
     ).toMatchObject({ from: 'a' });
-    expect((await client.request('power', '{"type":"status"}\n')).text).toBe('done');
+    expect(await client.call(status, {})).toBe('done');
   });
 
   test.each<[Action, (client: Client) => Promise<unknown>]>([
@@ -84,9 +87,9 @@ describe('a client without a token', () => {
       (client) => client.query('_serf_ping', undefined, { filterTags: { ...onlyTserf, a: '(' } }),
     ],
     ['all', (client) => client.temporaryToken({ permissions: ['all'] })],
-    ['plugin:power', (client) => client.request('power', '{"type":"status","type":"order"}')],
-    ['plugin:power', (client) => client.request('power', '{"type":"status"}\n{"type":"order"}')],
-    ['plugin', (client) => client.request('power', new Uint8Array(16_000_000))],
+    ['plugin:power', (client) => client.call(order, {})],
+    ['plugin:power', (client) => client.call({ ...order, name: 'constructor' }, {})],
+    ['plugin', (client) => client.call(order, {}, { bytes: new Uint8Array(16_000_000) })],
   ])('is refused what needs %s (%#)', async (right, attempt) => {
     await using client = await guarded.connect();
 
@@ -195,18 +198,18 @@ describe('a token', () => {
     await using client = await guarded.connectWith('plugin:power');
     const { token } = await client.temporaryToken({ ttlMs: 600_000 });
     let finish = () => {};
-    const slow = new Promise<undefined>((resolve) => {
-      finish = () => resolve(undefined);
+    const slow = new Promise<Uint8Array>((resolve) => {
+      finish = () => resolve(encodeSuccess('done'));
     });
-    using requests = vi.spyOn(guarded.agent, 'request').mockReturnValue(slow);
+    using requests = vi.spyOn(guarded.agent, 'answerRequest').mockReturnValue(slow);
     const others = await Promise.all(Array.from({ length: 64 }, () => guarded.connect(token)));
-    for (const other of others) other.request('power').catch(() => {});
+    for (const other of others) other.call(order, {}).catch(() => {});
     await vi.waitFor(() => expect(requests).toHaveBeenCalledTimes(64), { timeout: 30_000 });
     await Promise.all(others.map((other) => other.close()));
 
-    await expect(client.request('power')).rejects.toThrow('More than 64 requests');
+    await expect(client.call(order, {})).rejects.toThrow('More than 64 requests');
     finish();
-    await client.request('power');
+    await client.call(order, {});
   });
 
   test('pays for the time that the patterns of a query take', async () => {

@@ -6,8 +6,15 @@ import { newToken } from '../../src/auth/access.js';
 import type { Action } from '../../src/auth/rights.js';
 import { handlerConfig } from '../../src/handlers/handler-config.js';
 import { startAgent } from '../../src/main/start-agent.js';
+import { protocolSource } from '../plugins/inline-protocol.js';
 
-const plugin = `export default { name: 'power', privileged: true, reads: ['status'], onRequest: () => 'done' };`;
+const protocol = protocolSource('power', { requests: { status: 'read', order: 'plugin' } });
+const plugin = `export default {
+  name: 'power',
+  privileged: true,
+  protocol: ${protocol},
+  setup: () => ({ requests: { status: () => 'done', order: () => 'done' } }),
+};`;
 
 export type GuardedAgent = Awaited<ReturnType<typeof startGuarded>>;
 

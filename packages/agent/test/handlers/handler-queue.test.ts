@@ -45,23 +45,19 @@ function openRuns() {
 
 const never: RunHandler = () => new Promise(() => {});
 
-test('queries between agents count only when they fail or recover, and hide no failure', async () => {
-  let isBroken = false;
-  const { queue } = makeQueue(async () => {
-    if (isBroken) throw new Error('broken');
-  });
-  const question = incomingQuery('_serf_tserf_machine');
-  const handle = async (event: Parameters<RunHandler>[0], fails = false) => {
-    isBroken = fails;
-    await queue.add(event);
-    return queue.state;
-  };
+test('declared queries count only when they fail or recover, and hide no failure', async () => {
+  const { queue } = makeQueue(() => Promise.reject(new Error('broken')));
+  await queue.add(userEvent('deploy'));
 
-  await handle(userEvent('deploy'), true);
-  expect(await handle(question)).toMatchObject({ succeeded: 0, lastResult: 'failed' });
-  expect(await handle(question, true)).toMatchObject({ failed: 2 });
-  await handle(question);
-  expect(await handle(question)).toMatchObject({ succeeded: 1, lastResult: 'succeeded' });
+  queue.countQuery('succeeded', {});
+  expect(queue.state).toMatchObject({ succeeded: 0, lastResult: 'failed' });
+  queue.countQuery('failed', { error: 'disk full' });
+  expect(queue.state).toMatchObject({ failed: 2, lastError: 'disk full' });
+  queue.countQuery('succeeded', {});
+  queue.countQuery('succeeded', {});
+  expect(queue.state).toMatchObject({ succeeded: 1, lastResult: 'succeeded' });
+  queue.countQuery('succeeded', { isRun: true });
+  expect(queue.state).toMatchObject({ succeeded: 2 });
 });
 
 test('events are handled one after another, and `add` resolves when its event was handled', async () => {

@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { anyRequest, protocolSource } from '../plugins/inline-protocol.js';
 import { HandlerCluster } from './handler-cluster.js';
 
 test('a plugin asks itself on another member, and no log or other handler sees the query', async () => {
@@ -10,12 +11,18 @@ test('a plugin asks itself on another member, and no log or other handler sees t
     join(dir, 'probe.mjs'),
     `export default {
       name: 'probe',
-      on: ['query:_serf_tserf_probe'],
-      onQuery: ({ from }, { self }) => self.name + ' answers ' + from,
-      async onRequest({ text }, { query }) {
-        const receiver = { filterNodes: [text], isDirect: true, timeoutMs: 2_000 };
-        const { responses } = await (await query('_serf_tserf_probe', '', receiver)).finished;
-        return responses.map((response) => response.text).join();
+      protocol: ${protocolSource('probe', { requests: { ask: 'plugin' }, queries: { who: 'member' } })},
+      setup({ ask, self }) {
+        const { who } = this.protocol.queries;
+        return {
+          queries: { who: (_, { from }) => self.name + ' answers ' + from },
+          requests: {
+            async ask(node) {
+              for await (const reply of ask(who, {}, { nodes: [node], timeoutMs: 30_000 }))
+                return reply.output ?? reply.code;
+            },
+          },
+        };
       },
     };`,
   );
@@ -28,14 +35,15 @@ test('a plugin asks itself on another member, and no log or other handler sees t
     { script, on: 'query' },
   ]);
   await cluster.start('c', [{ use, from: { role: 'ops' } }]);
+  await cluster.start('d', [{ use, where: { role: 'ops' } }]);
   await cluster.untilAllAgree();
-  const ask = async (node: string) =>
-    Buffer.from((await asker.request('probe', Buffer.from(node))) ?? []).toString();
+  const ask = (node: string) => asker.call(anyRequest('probe', 'ask'), node);
 
   expect(await ask('b')).toBe('b answers a');
-  expect(await ask('c')).toBe('');
+  expect(await ask('c')).toBe('REFUSED');
+  expect(await ask('d')).toBe('NO_PLUGIN');
 
-  await cluster.untilLogged("_serf_tserf_probe for 'probe': its sender 'a' is not selected");
+  await cluster.untilLogged("probe/who for 'probe': its sender 'a' is not selected");
   expect(log.filter((line) => line.includes('Received event: query'))).toEqual([]);
   expect(cluster.lines()).toEqual([]);
 }, 60_000);

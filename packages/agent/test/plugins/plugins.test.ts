@@ -6,6 +6,7 @@ import { PluginRunner } from '../../src/plugins/plugin-runner.js';
 import { testMember } from '../../src/testing/index.js';
 import { eventually } from '../running.js';
 import { FakeCluster } from './fake-cluster.js';
+import { callPlugin, protocolSource } from './inline-protocol.js';
 
 let cluster: FakeCluster;
 let dir: string;
@@ -87,28 +88,49 @@ describe('a plugin', () => {
     await logged(`ERR agent: Error starting plugin 'probe': ${problem}`);
   });
 
-  test('gets the queries of its copies, whatever `on` says', async () => {
-    const members =
-      "on: ['query:_serf_tserf_probe'], setup: () => ({ onQuery: ({ name }) => name + '!' })";
-    await configure('probe.mjs', members, { on: ['user:deploy', 'member-failed'] });
-    const answers: string[] = [];
-    const respond = async (answer?: Uint8Array | string) => void answers.push(String(answer));
+  const protocol = protocolSource('probe', { requests: { where: 'read' } });
 
-    expect(handlers.pluginQueries).toEqual(['_serf_tserf_probe']);
-    void handlers.answerPlugin(new QueryEvent({ name: '_serf_tserf_probe', respond }));
+  test('answers requests under its own name if it has another one in the configuration', async () => {
+    const members = `protocol: ${protocol}, setup: (context) => ({ requests: { where: () => context.dir } })`;
+    await configure('probe.mjs', members, {
+      name: 'releases',
+      on: ['user:deploy', 'member-failed'],
+    });
 
-    await eventually(
-      () => answers.length > 0,
-      () => log.join('\n'),
-    );
-    expect(answers).toEqual(['_serf_tserf_probe!']);
+    expect(await callPlugin(handlers, 'probe', 'where')).toMatch(/data.releases$/);
     await logged("WARN agent: Plugin 'probe' does nothing at user:deploy, member-failed");
   });
 
-  test('answers requests under its own name if it has another one in the configuration', async () => {
-    await configure('probe.mjs', "onRequest: () => 'here'", { name: 'releases' });
+  test.each([
+    ['{}', "the protocol declares the request 'where', but setup returned no requests.where"],
+    [
+      '{ requests: { where() {} }, queries: { who() {} } }',
+      "setup returned queries.who, but the protocol declares no query 'who'",
+    ],
+  ])('whose setup returns %s does not match its protocol', async (returned, problem) => {
+    await configure('partial.mjs', `protocol: ${protocol}, setup: () => (${returned})`);
 
-    expect(await handlers.request('probe', undefined)).toBe('here');
+    await logged(`ERR agent: Error starting plugin 'probe': ${problem}`);
+  });
+
+  test.each([false, true])('can spread the context of an event (thread: %s)', async (thread) => {
+    const onUser =
+      'onUser(_, context) { const copy = { ...context }; copy.log.info(copy.self.name + copy.members().length); }';
+    await configure('spread.mjs', onUser, { thread });
+    handlers.take(new UserEvent({ name: 'go' }));
+
+    await logged('INFO agent: probe: web-11');
+  });
+
+  test('has a bounded number of counters, with any name', async () => {
+    const setup =
+      "setup({ count, log }) { count('constructor'); for (let n = 0; n < 500; n++) count('c' + n); log.info('counted'); }";
+    await configure('counters.mjs', setup);
+    await logged('INFO agent: probe: counted');
+
+    const counters = Object.entries(handlers.states()[0]?.counters ?? {});
+    expect(counters).toHaveLength(100);
+    expect(counters[0]).toEqual(['constructor', 1]);
   });
 
   test('that blocks the agent is logged and counted', async () => {

@@ -6,6 +6,7 @@ import { handlerConfig } from '../../src/handlers/handler-config.js';
 import { testMember } from '../../src/testing/index.js';
 import { eventually } from '../running.js';
 import { FakeCluster } from './fake-cluster.js';
+import { callPlugin, protocolSource } from './inline-protocol.js';
 
 // From source, a thread can take many seconds to load on a busy machine.
 vi.setConfig({ testTimeout: 180_000 });
@@ -48,8 +49,7 @@ test('a plugin in a thread has the same context', async () => {
         const { acks, early } = await asked.finished;
         log.info([self.name, members().length, acks, early, dir.split('/').pop(), eventId].join(' '));
       },
-      onQuery: async ({ text }, { log }) => 'answer to ' + text,
-      onRequest: ({ text }) => text + '!'`,
+      onQuery: async ({ text }, { log }) => 'answer to ' + text`,
   });
   const answers: unknown[] = [];
   const respond = async (answer: unknown) => void answers.push(answer);
@@ -73,7 +73,6 @@ test('a plugin in a thread has the same context', async () => {
   expect(cluster.handlers.states()).toMatchObject([
     { succeeded: 2, state: 'problem', problem: 'no nginx', counters: { events: 2 } },
   ]);
-  expect(await cluster.handlers.request('all', Buffer.from('hello'))).toBe('hello!');
   await cluster.handlers.stop();
   expect(cluster.log.at(-1)).toBe('INFO agent: all: stopped');
 });
@@ -108,6 +107,7 @@ test('a new plugin starts when the one that it replaces has ended, also when an 
 
 test('`concurrency` gives a plugin as many threads, and one that loops is ended at its timeout', async () => {
   const busy = `
+    protocol: ${protocolSource('busy', { requests: { events: 'read' } })},
     setup({ log }) {
       let events = 0;
       log.info('starts');
@@ -117,7 +117,7 @@ test('`concurrency` gives a plugin as many threads, and one that loops is ended 
           const untilMs = Date.now() + (text === 'loop' ? Infinity : 500);
           while (Date.now() < untilMs);
         },
-        onRequest: () => String(events),
+        requests: { events: () => events },
       };
     }`;
   await configure({ busy }, { concurrency: 2, timeout: 5_000 });
@@ -129,7 +129,7 @@ test('`concurrency` gives a plugin as many threads, and one that loops is ended 
   send('b');
   await until(() => state()?.succeeded === 2);
   // Each thread has the state of its own setup.
-  expect(await cluster.handlers.request('busy', undefined)).toBe('1');
+  expect(await callPlugin(cluster.handlers, 'busy', 'events')).toBe(1);
 
   send('c', 'loop');
   await until(() => state()?.timedOut === 1);

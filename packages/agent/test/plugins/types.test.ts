@@ -1,3 +1,4 @@
+import { defineProtocol } from '@tserf/client';
 import { expectTypeOf, test } from 'vitest';
 import { z } from 'zod';
 import { defineHandler } from '../../src/plugins/define-handler.js';
@@ -19,4 +20,34 @@ test('a plugin needs no type annotations, and the names of events are checked', 
   defineHandler({ name: 'greeter', on: ['member-joined'], onMembers() {} });
   // @ts-expect-error: it is called onUser
   defineHandler({ name: 'greeter', onUsr() {} });
+});
+
+test('setup must return a function with the right types for each declared call', () => {
+  const protocol = defineProtocol({
+    plugin: 'backup',
+    queries: {
+      run: {
+        permission: 'plugin',
+        input: z.object({ tries: z.int().default(1) }),
+        output: z.array(z.string()),
+      },
+    },
+  });
+  const name = 'backup';
+  defineHandler({
+    name,
+    protocol,
+    setup: async () => ({
+      queries: {
+        run(input, { signer }) {
+          expectTypeOf(input).toEqualTypeOf<{ tries: number }>();
+          return [signer ?? ''] as const;
+        },
+      },
+    }),
+  });
+  // @ts-expect-error: run is missing
+  defineHandler({ name, protocol, setup: () => ({ queries: {} }) });
+  // @ts-expect-error: run returns strings
+  defineHandler({ name, protocol, setup: () => ({ queries: { run: () => [1] } }) });
 });

@@ -15,13 +15,11 @@ import {
   type MemberRecord,
   type Payload,
   type QueryUpdate,
-  type Received,
   readCoordinate,
   readEvent,
   readHandlers,
   readKeyReport,
   readMembers,
-  readPayload,
   readQueryUpdate,
   type Stats,
 } from './records.js';
@@ -248,17 +246,6 @@ export class Client implements Asker, AsyncDisposable {
   stats(options?: CallOptions): Promise<Stats> {
     return this.#call('stats', undefined, options, (reply) =>
       map(reply, (section) => map(section, text)),
-    );
-  }
-
-  /**
-   * Hands a request to a handler plugin of the agent, by the handler's name, and resolves to the plugin's answer. Rejects with the
-   * plugin's own message when it refuses. Both payloads may have up to 16 MiB. Only agents of tserf have plugins.
-   */
-  request(handler: string, payload?: Payload, options?: CallOptions): Promise<Received> {
-    const request = { Handler: handler, Payload: toBytes(payload) };
-    return this.#call('handler-request', request, options, (reply) =>
-      readPayload(fields(reply)['Payload']),
     );
   }
 

@@ -88,8 +88,6 @@ export interface FakeAgentOptions {
   ) => Readonly<Record<string, unknown>>;
   /** Whether the agent runs Serf, and so cannot send declared queries. */
   readonly isSerf?: boolean;
-  /** Answers requests to a handler plugin. */
-  readonly request?: (payload: string) => string;
   /** The error messages of refused requests, by the name of the request. */
   readonly refuse?: Readonly<Record<string, string>>;
   readonly connectError?: Error;
@@ -142,11 +140,6 @@ export function fakeAgent(options: FakeAgentOptions = {}): FakeAgent {
     query: (...asked) => answer('query', asked, updates),
     stats: () => answer('stats', [], options.stats ?? {}),
     handlers: () => answer('handlers', [], options.handlers ?? []),
-    request: async (handler, asked) => {
-      const text = Buffer.from((asked ?? '') as Uint8Array).toString();
-      const answered = await answer('request', [handler, text], options.request?.(text));
-      return fakePayload(answered);
-    },
     async call(request, input, how = {}) {
       await answer('call', [request.plugin, request.name, input], undefined);
       const output = await options.call?.(request, input as never, how);

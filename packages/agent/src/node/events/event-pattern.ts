@@ -58,11 +58,6 @@ export function parseEventFilter(list: string): EventFilter | undefined {
   return (event) => patterns.some((pattern) => pattern && matchesEvent(pattern, event));
 }
 
-/** Whether a pattern names a query between the members with a plugin. The cluster does not deliver such queries as events. */
-export function isPluginQuery({ event, name }: EventPattern): boolean {
-  return event === 'query' && name.startsWith('_serf_tserf_');
-}
-
 /** Changes of members have no sender, and no identity that outlives a restart. So these keys do nothing when a handler is only for them. */
 export function keysWithoutEffect(
   handler: { readonly from?: unknown; readonly once?: unknown; readonly signed?: unknown },

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { type CheckFilesOptions, checkConfigFiles } from '../../../src/main/config/check-files.js';
+import { protocolSource } from '../../plugins/inline-protocol.js';
 
 // Plugins are loaded in threads, which take a while to start from source on a busy machine.
 vi.setConfig({ testTimeout: 240_000 });
@@ -196,11 +197,8 @@ test('plugins that share a name are a warning', async () => {
 });
 
 test('a plugin that answers its copies on other members can have one entry only', async () => {
-  const on = `['member-join', 'query:_serf_tserf_pager']`;
-  await write(
-    'pager.mjs',
-    `export default { name: 'pager', on: ${on}, onMembers() {}, onQuery() {} };`,
-  );
+  const protocol = protocolSource('pager', { queries: { page: 'member' } });
+  await write('pager.mjs', `export default { name: 'pager', protocol: ${protocol}, setup() {} };`);
   const first = await write('a.yaml', 'handlers:\n- use: ./pager.mjs');
   const second = await write('b.yaml', 'handlers:\n- use: ./pager.mjs\n  name: other');
 
@@ -214,7 +212,7 @@ test('a plugin that answers its copies on other members can have one entry only'
 test('a plugin with queries of its own accepts any events', async () => {
   await write(
     'news.mjs',
-    "export default { name: 'news', on: ['query:_serf_tserf_news'], onQuery() {} };",
+    `export default { name: 'news', protocol: ${protocolSource('news', { queries: { read: 'read' } })}, setup() {} };`,
   );
   const file = await write('a.yaml', 'handlers:\n- use: ./news.mjs\n  on: user:deploy');
 
@@ -364,4 +362,22 @@ describe('for another machine', () => {
     expect(await check(text)).toMatchObject({ problems: [], warnings: missing });
     expect(await check(text, { hasOtherFiles: false })).toMatchObject({ problems: missing });
   });
+});
+
+test("'signed: true' names the queries of a plugin that it would not cover", async () => {
+  const signed = { permission: 'plugin', signed: 'backup' } as const;
+  const protocol = protocolSource('store', {
+    queries: { status: 'read', wipe: 'plugin', sync: 'member', backup: signed },
+  });
+  await write('store.mjs', `export default { name: 'store', protocol: ${protocol}, setup() {} };`);
+  const trust = `operators: ${await write('operators', '')}\ntrust_domain: shop`;
+  const check = async (text: string) =>
+    (await checkConfigFiles([await write('a.yaml', text)]))[0]?.problems;
+
+  expect(await check(`${trust}\nhandlers:\n- use: ./store.mjs\n  signed: true`)).toEqual([
+    expect.stringContaining("would not cover these queries of plugin 'store': 'wipe', 'sync' ("),
+  ]);
+  expect(await check('handlers:\n- use: ./store.mjs')).toEqual([
+    expect.stringContaining("plugin 'store' needs the setting 'operators'"),
+  ]);
 });

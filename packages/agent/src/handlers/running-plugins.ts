@@ -1,0 +1,92 @@
+import type { GaugeRecord, Permission } from '@tserf/client';
+import type { QueryEvent } from '@tserf/core';
+import { printable } from '@tserf/core/internal';
+import type { ServiceStatus } from '../health/protocol.js';
+import type { PluginRequest } from '../node/service.js';
+import type { QueryTarget } from '../plugins/answer-query.js';
+import { failure, findCall, type Outcome } from '../plugins/calls.js';
+import type { PluginRunner } from '../plugins/plugin-runner.js';
+import type { EventGate } from './event-gate.js';
+import type { QueryQueue } from './query-queue.js';
+
+/** What the routing needs of an entry of `handlers:`. A script has neither `plugin` nor `queries`. */
+interface Entry {
+  readonly plugin: PluginRunner | undefined;
+  readonly queries?: QueryQueue;
+  readonly gate: Pick<EventGate, 'isFromSender'>;
+  /** Why `where` does not select this node. */
+  mismatch(): string | undefined;
+}
+
+type RequestAddress = Pick<PluginRequest, 'handler' | 'plugin' | 'name'>;
+
+/** Routes declared requests and queries to the plugins of the current configuration, and collects what they report. */
+export class RunningPlugins {
+  readonly #entries: () => readonly Entry[];
+  readonly #node: () => string;
+
+  /** @param node Returns the name of this node. */
+  constructor(entries: () => readonly Entry[], node: () => string) {
+    this.#entries = entries;
+    this.#node = node;
+  }
+
+  /** What answers a declared query for a plugin, given by its own name. Undefined if `where` does not select this node. */
+  queryTarget(name: string, query: QueryEvent): QueryTarget | undefined {
+    const entry = this.#entries().find(
+      ({ plugin, mismatch }) => plugin?.shape.name === name && mismatch() === undefined,
+    );
+    if (entry?.queries === undefined) return undefined;
+    const { queries, gate } = entry;
+    return {
+      protocol: queries.protocol,
+      answer: async (call, declared) =>
+        gate.isFromSender(query)
+          ? queries.answer(call, declared)
+          : failure('REFUSED', "the handler's 'from' does not select the sender"),
+    };
+  }
+
+  /** Hands a declared request to its plugin. Never rejects. */
+  async answerRequest(request: PluginRequest): Promise<Outcome> {
+    const { handler, plugin, ...call } = request;
+    const from = this.#node();
+    const runner = this.#runnerFor(request);
+    if (runner !== undefined) return runner.answer({ ...call, kind: 'request', from });
+    const configured =
+      this.#runners()
+        .map(({ name }) => `'${name}'`)
+        .join(', ') || 'none';
+    const what = handler === plugin ? '' : ` with the plugin '${printable(plugin)}'`;
+    const message = `no handler '${printable(handler)}'${what} on node '${printable(from)}' (plugins there: ${configured}): add it to 'handlers' in the configuration of this node`;
+    return failure('NO_PLUGIN', message);
+  }
+
+  /** The permission that the plugin declares for a request; undefined if there is no such plugin or request. */
+  permissionFor(request: RequestAddress): Permission | undefined {
+    const runner = this.#runnerFor(request);
+    return runner && findCall(runner.shape.protocol, 'request', request.name)?.permission;
+  }
+
+  services(): ServiceStatus[] {
+    return this.#runners().flatMap(({ services }) => services.list());
+  }
+
+  /** The gauges of all plugins and their services. */
+  gauges(): GaugeRecord[] {
+    return this.#runners().flatMap(({ metrics }) => metrics);
+  }
+
+  /** Identical entries share one runner. */
+  #runners(): PluginRunner[] {
+    return [...new Set(this.#entries().flatMap(({ plugin }) => plugin ?? []))];
+  }
+
+  /** The handler with the given name. A request that names only the plugin goes to the first handler that runs it. */
+  #runnerFor({ handler, plugin }: RequestAddress): PluginRunner | undefined {
+    const running = this.#runners().filter(({ shape }) => shape.name === plugin);
+    return (
+      running.find(({ name }) => name === handler) ?? (handler === plugin ? running[0] : undefined)
+    );
+  }
+}

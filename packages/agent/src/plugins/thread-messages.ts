@@ -1,0 +1,84 @@
+/** What the agent and the threads of a plugin with `thread: true` send each other. */
+
+import type { ClusterEvent, Payload, QueryOptions, QueryUpdate, SerfMember } from '@tserf/core';
+import type { CheckResult } from '../health/check.js';
+import type { ServiceStatus } from '../health/protocol.js';
+import type { WatchOptions } from '../health/services.js';
+import type { Authorization, IncomingCall } from './calls.js';
+import type { HandlerContext } from './handler-context.js';
+import type { PluginConfig, PluginError } from './load-plugin.js';
+import type { PluginShape } from './plugin-shape.js';
+
+/** What a thread gets when it starts. */
+export interface ThreadData {
+  readonly dir: string;
+  readonly memoryLimitMb: number;
+}
+
+/** What a thread can read without asking the agent. */
+export interface Snapshot {
+  /** Snapshots travel on two channels, so an older one can arrive after a newer one. */
+  readonly version: number;
+  readonly self: SerfMember;
+  readonly all: readonly SerfMember[];
+  readonly services: readonly ServiceStatus[];
+}
+
+export interface Start {
+  readonly config: PluginConfig;
+  readonly members: Snapshot;
+}
+
+export type Work =
+  | { readonly type: 'event'; readonly event: ClusterEvent; readonly eventId: string }
+  | { readonly type: 'call'; readonly call: IncomingCall };
+
+export interface Task {
+  readonly id: number;
+  readonly members: Snapshot;
+  readonly work: Work;
+}
+
+export interface Result {
+  readonly value?: unknown;
+  readonly error?: Error;
+}
+
+export type Loaded =
+  | { readonly shape: PluginShape; readonly file: string }
+  | { readonly problems: PluginError['problems'] };
+
+/** What the agent calls in a thread. Arguments and results are cloned. */
+export interface ThreadFunctions {
+  update(members: Snapshot): void;
+  /** Aborts the signal of an event. */
+  abort(id: number): void;
+  queryUpdate(query: number, update: QueryUpdate): void;
+  queryEnd(query: number, early: boolean): void;
+  /** Runs the check of a service. `abort` with the same id aborts its signal. */
+  checkService(id: number, name: string): Promise<CheckResult | undefined>;
+  reconfigure(config: PluginConfig): Promise<Result>;
+  stop(): Promise<Result>;
+}
+
+/** What a thread calls in the agent. */
+export interface AgentFunctions
+  extends Pick<HandlerContext, 'count' | 'gauge' | 'problem' | 'timeline'> {
+  /** Resolves to a snapshot that has the new tags. */
+  setTag(name: string, value: string | undefined): Promise<Snapshot>;
+  watchService(name: string, options: WatchOptions): void;
+  reportService(name: string, result: CheckResult): void;
+  removeService(name: string): void;
+  /** Checks the signed command of a call in progress. */
+  authorize(id: number, resource: string): Promise<Authorization | undefined>;
+  log(level: keyof HandlerContext['log'], text: string): void;
+  event(name: string, payload: Payload): Promise<void>;
+  /** Sends a query under a number that the thread chose. Resolves to its deadline. */
+  query(number: number, name: string, payload: Payload, options: QueryOptions): Promise<number>;
+  closeQuery(number: number): void;
+  /** Answers the query that a call is about. */
+  respond(id: number, payload: Payload): Promise<void>;
+  outOfMemory(): void;
+  /** Resolves when all calls before it have arrived. */
+  flush(): void;
+}

@@ -1,0 +1,268 @@
+import type { MessagePort } from 'node:worker_threads';
+import type { Query, QueryEvent } from '@tserf/core';
+import { after, errorCode, formatGoDuration, type Timer, within } from '@tserf/core/internal';
+import { type BirpcReturn, createBirpc } from 'birpc';
+import type { Piscina } from 'piscina';
+import { reasonOf } from '../system/reason-of.js';
+import type { CallHooks, IncomingCall, Outcome } from './calls.js';
+import type { HandlerContext } from './handler-context.js';
+import type { PluginConfig } from './load-plugin.js';
+import type {
+  AgentFunctions,
+  Result,
+  Snapshot,
+  Start,
+  Task,
+  ThreadData,
+  ThreadFunctions,
+  Work,
+} from './thread-messages.js';
+
+/** What JavaScript may keep in the memory of one thread, and again what it may keep in buffers. */
+const memoryLimitMb = 256;
+const outOfMemory = `it needed more than ${memoryLimitMb} MiB of memory`;
+
+/** Loading and `setup` together. A thread that hangs there would use a core for ever. */
+const setupLimitMs = 60_000;
+
+/** How long a function has to end after its signal was aborted. Then the threads are ended. */
+const abortLimitMs = 1_000;
+
+/** How long `stop` may take in a thread. */
+const stopLimitMs = 10_000;
+
+/** How often threads get the list of members when no event brings it. */
+const updateMs = 1_000;
+
+/** The options of a plugin with threads, for its runner in the agent. */
+export interface ThreadedOptions {
+  readonly config: PluginConfig;
+  readonly dir: string;
+  /** Called when the threads end by themselves. */
+  ended(reason: string): void;
+}
+
+export async function openPool(threads: number, dir: string): Promise<Piscina> {
+  const { Piscina } = await import('piscina');
+  const workerData: ThreadData = { dir, memoryLimitMb };
+  const pool = new Piscina({
+    // From source and in `dist` the file is beside this one, and in the bundle of the agent beside all others.
+    filename: new URL('./plugin-thread.js', import.meta.url).href,
+    workerData,
+    minThreads: threads,
+    maxThreads: threads,
+    // Requests don't wait for the event in progress. The queue of the handler limits the events.
+    concurrentTasksPerWorker: 1_000,
+    // Otherwise a thread without a task would sleep, with its timers and connections.
+    atomics: 'disabled',
+    resourceLimits: { maxOldGenerationSizeMb: memoryLimitMb },
+  });
+  // Without a listener, an error in a thread would end the agent.
+  return pool.on('error', () => {});
+}
+
+/** The threads of one plugin. They end together. */
+export class PluginThreads {
+  /** The functions of the plugin. */
+  names: readonly string[] = [];
+  readonly #context: HandlerContext<ThreadedOptions>;
+  readonly #pool: Piscina;
+  readonly #threads = new Set<BirpcReturn<ThreadFunctions, AgentFunctions>>();
+  /** The queries that functions in progress may answer, by call. */
+  readonly #queries = new Map<number, QueryEvent>();
+  /** The hooks of the declared calls in progress, by call. */
+  readonly #hooks = new Map<number, CallHooks>();
+  readonly #update: NodeJS.Timeout;
+  #version = 0;
+  #sent: Snapshot | undefined;
+  #lastCall = 0;
+  /** Why the threads have ended. */
+  #reason: string | undefined;
+
+  /** Runs the plugin's `setup` in each thread. */
+  static async start(context: HandlerContext<ThreadedOptions>): Promise<PluginThreads> {
+    const { config, dir } = context.options;
+    const threads = new PluginThreads(context, await openPool(config.threads, dir));
+    const starts = Array.from({ length: config.threads }, () => threads.#start(config));
+    const late = `its setup took longer than ${formatGoDuration(setupLimitMs)}`;
+    try {
+      const names = await within(setupLimitMs, Promise.all(starts), late);
+      if (typeof names === 'string') throw new Error(names);
+      [threads.names = []] = names;
+      return threads;
+    } catch (error) {
+      await threads.#close();
+      throw error;
+    }
+  }
+
+  private constructor(context: HandlerContext<ThreadedOptions>, pool: Piscina) {
+    this.#context = context;
+    this.#pool = pool;
+    pool.on('message', (port: MessagePort) => this.#connect(port));
+    pool.on('error', (error) => this.#end(endReason(error)));
+    this.#update = setInterval(() => this.#sendSnapshot(), updateMs).unref();
+  }
+
+  /** Hands an event or a declared call to the thread with the least to do. */
+  async run(work: Work, signal?: AbortSignal, id = ++this.#lastCall): Promise<unknown> {
+    if (work.type === 'event' && work.event.type === 'query') this.#queries.set(id, work.event);
+    let grace: Timer | undefined;
+    const abort = () => {
+      for (const thread of this.#threads) void thread.abort.asEvent(id);
+      grace = after(abortLimitMs, () => this.#end('it did not stop at the timeout'));
+    };
+    signal?.addEventListener('abort', abort);
+    try {
+      return await this.#call('run', { work, id, members: this.#snapshot() });
+    } finally {
+      signal?.removeEventListener('abort', abort);
+      grace?.cancel();
+      this.#queries.delete(id);
+    }
+  }
+
+  async answer(call: IncomingCall, hooks: CallHooks): Promise<Outcome> {
+    const id = ++this.#lastCall;
+    this.#hooks.set(id, hooks);
+    try {
+      return (await this.run({ type: 'call', call }, hooks.signal, id)) as Outcome;
+    } finally {
+      this.#hooks.delete(id);
+    }
+  }
+
+  async reconfigure(): Promise<void> {
+    const { config } = this.#context.options;
+    for (const thread of this.#threads) unwrapped(await thread.reconfigure(config));
+  }
+
+  async stop(): Promise<void> {
+    const stops = [...this.#threads].map(async (thread) => unwrapped(await thread.stop()));
+    try {
+      await within(stopLimitMs, Promise.all(stops), undefined);
+    } finally {
+      await this.#close();
+    }
+  }
+
+  #start(config: PluginConfig): Promise<string[]> {
+    const start: Start = { config, members: this.#snapshot() };
+    return this.#call('start', start) as Promise<string[]>;
+  }
+
+  async #call(name: 'start' | 'run', task: Start | Task): Promise<unknown> {
+    let result: Result;
+    try {
+      result = await this.#pool.run(task, { name });
+    } catch (error) {
+      // The plugin's own errors are results.
+      this.#end(endReason(error));
+      throw new Error(`its thread exited: ${this.#reason}`);
+    }
+    return unwrapped(result);
+  }
+
+  #end(reason: string): void {
+    if (this.#reason !== undefined) return;
+    this.#reason = reason;
+    this.#context.options.ended(reason);
+    void this.#close();
+  }
+
+  #close(): Promise<void> {
+    this.#reason ??= 'it was stopped';
+    clearInterval(this.#update);
+    return this.#pool.destroy();
+  }
+
+  #snapshot(): Snapshot {
+    const { self, members, services } = this.#context;
+    return {
+      version: ++this.#version,
+      self: { ...self },
+      all: members(),
+      services: services.list(),
+    };
+  }
+
+  /** For work that goes on between events. */
+  #sendSnapshot(): void {
+    const members = this.#snapshot();
+    const hasServices = members.services.length > 0 || Boolean(this.#sent?.services.length);
+    if (members.all === this.#sent?.all && !hasServices) return;
+    this.#sent = members;
+    for (const thread of this.#threads) void thread.update.asEvent(members);
+  }
+
+  /** Each thread sends a port when it starts. */
+  #connect(port: MessagePort): void {
+    const { log, event, setTag, count, gauge, problem, query, services, timeline } = this.#context;
+    const queries = new Map<number, Query>();
+    const checkService = async (name: string, signal: AbortSignal) => {
+      const id = ++this.#lastCall;
+      signal.addEventListener('abort', () => void thread.abort.asEvent(id));
+      // If the thread exits meanwhile, that says nothing about the service.
+      return (await thread.checkService(id, name).catch(() => undefined)) ?? 'unknown';
+    };
+    const functions: AgentFunctions = {
+      log: (level, text) => log[level](text),
+      event,
+      setTag: (name, value) => setTag(name, value).then(() => this.#snapshot()),
+      watchService: (name, options) =>
+        services.watch(name, (signal) => checkService(name, signal), options),
+      reportService: services.report,
+      removeService: services.remove,
+      authorize: async (id, resource) => this.#hooks.get(id)?.authorize(resource),
+      timeline,
+      count,
+      gauge,
+      problem,
+      async query(number, name, payload, options) {
+        const asked = await query(name, payload, options);
+        queries.set(number, asked);
+        void passOn(asked, number, thread).finally(() => queries.delete(number));
+        return asked.deadline;
+      },
+      closeQuery: (number) => queries.get(number)?.close(),
+      respond: async (id, payload) => this.#queries.get(id)?.respond(payload),
+      outOfMemory: () => this.#end(outOfMemory),
+      flush: () => {},
+    };
+    const thread = createBirpc<ThreadFunctions, AgentFunctions>(functions, {
+      post: (message) => port.postMessage(message),
+      on: (listener) => void port.on('message', listener),
+      timeout: -1,
+    });
+    this.#threads.add(thread);
+    port.on('close', () => {
+      this.#threads.delete(thread);
+      void thread.$rejectPendingCalls();
+      for (const query of queries.values()) query.close();
+    });
+  }
+}
+
+export function endReason(error: unknown): string {
+  return errorCode(error) === 'ERR_WORKER_OUT_OF_MEMORY' ? outOfMemory : reasonOf(error);
+}
+
+function unwrapped({ value, error }: Result): unknown {
+  if (error !== undefined) throw error;
+  return value;
+}
+
+/** Passes the answers to a query on to the thread that asked. */
+async function passOn(
+  query: Query,
+  number: number,
+  thread: BirpcReturn<ThreadFunctions, AgentFunctions>,
+): Promise<void> {
+  try {
+    for await (const update of query) await thread.queryUpdate.asEvent(number, update);
+    const { early } = await query.finished;
+    await thread.queryEnd.asEvent(number, early);
+  } catch {
+    // The thread or the cluster node has ended.
+  }
+}
