@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Client } from '@tserf/client';
+import { kind } from '../../packages/handlers/src/deploy/protocol.ts';
 import { Agent, type CommandLine } from '../../test/harness/agents.ts';
 import { run } from '../../test/harness/processes.ts';
 import type { Benchmark } from './figures.ts';
@@ -154,7 +155,7 @@ async function slowestAnswer({ rpc }: Agent, end: Promise<unknown>): Promise<num
   let slowestMs = 0;
   while (!isOver) {
     const fromMs = performance.now();
-    await client.request('deploy', JSON.stringify({ type: 'progress', resource: 'shop' }));
+    await client.call(kind.protocol.requests.progress, { resource: 'shop' });
     slowestMs = Math.max(slowestMs, performance.now() - fromMs);
     await sleep(askEveryMs);
   }

@@ -34,7 +34,7 @@ export function agentTarget(agent: Agent, handlers: Handlers, startedAtMs: numbe
   const cores = cpus().length;
   const dispatch = dispatcher(agentProtocol, {
     queries: {
-      services: () => handlers.services().slice(0, serviceLimit),
+      services: () => handlers.plugins.services().slice(0, serviceLimit),
       timeline: ({ sinceMs }: { sinceMs: number }) =>
         agent.timeline.recent().filter(({ atMs }) => atMs >= sinceMs),
       report(): NodeReport {

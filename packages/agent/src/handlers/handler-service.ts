@@ -72,7 +72,6 @@ export async function startHandlers(
   return {
     stop: () => handlers.stop(),
     reload: () => configure(agent.config),
-    request: async (handler, payload) => bytesOf(await handlers.request(handler, payload)),
     async answerRequest(request) {
       const outcome = await handlers.plugins.answerRequest(request);
       return outcome.status === 'ok' ? outcome.reply : encodeFailure(outcome);

@@ -160,7 +160,7 @@ describe('a plugin', () => {
 
     await logged(`ERR agent: Error invoking plugin 'probe': ${reason}`);
     expect(handlers.states()[0]?.counters).toEqual({});
-    expect(handlers.gauges()).toEqual([]);
+    expect(handlers.plugins.gauges()).toEqual([]);
   });
 
   test('that fails is logged, counted and retried as configured', async () => {

@@ -102,7 +102,7 @@ function printEnds({ flags, io }: FormatContext, ends: ReadonlyMap<string, ExecE
   }
   printLine(
     io.stderr,
-    `Succeeded on ${succeeded} of ${ends.size} ${ends.size === 1 ? 'node' : 'nodes'}`,
+    `Succeeded on ${succeeded} of ${countNodes(ends.size)}`,
   );
   return succeeded === ends.size ? 0 : 1;
 }
