@@ -1,4 +1,21 @@
-/** The entry point `@tserf/agent/plugin`: everything that a plugin needs, including the agent's copy of zod. */
+/**
+ * `@tserf/agent/plugin`: everything that a plugin needs, including the agent's copy of Zod. The built-in plugins use nothing else of the
+ * agent. Start with `defineHandler` and `defineProtocol`, and see docs/plugins.md.
+ */
+
+// Defining a plugin.
+
+export { z } from 'zod';
+export { duration } from './config/duration-schema.js';
+export {
+  defineHandler,
+  type HandlerDefinition,
+  type HandlerFunctions,
+} from './plugins/define-handler.js';
+export type { EventContext, HandlerContext, HandlerLog } from './plugins/handler-context.js';
+export { problemText } from './plugins/problem-text.js';
+
+// Declared requests and queries.
 
 export {
   type Asker,
@@ -12,7 +29,54 @@ export {
   type Reply,
   type Schema,
 } from '@tserf/client';
+export type { Call, CallFunctions } from './plugins/calls.js';
+
+// The health of services.
+
+export {
+  type Check,
+  type CheckResult,
+  checkResultOf,
+  checkSchema,
+  checkTargetShape,
+  runCheck,
+} from './health/check.js';
+export type { AddressRefusal } from './health/contact.js';
+export { type ServiceStatus, serviceStatusSchema, servicesQuery } from './health/protocol.js';
+export type { ServiceCheck, Services, WatchOptions } from './health/services.js';
+export { downServices, downTag, serviceNamePattern } from './node/tags/down-tag.js';
+
+// What agents report about themselves: queries for `ask`, and their types.
+
+export {
+  handlerSummariesQuery,
+  handlerSummarySchema,
+  logQuery,
+  type NodeReport,
+  nodeReportQuery,
+} from './handlers/report-protocol.js';
+export {
+  type TimelineEntry,
+  type TimelineNote,
+  timelineEntrySchema,
+  timelineQuery,
+} from './node/timeline.js';
+
+// Processes, threads and files.
+
 export { freeBytes } from '@tserf/core/free-bytes';
+export { createDir } from './system/create-dir.js';
+export { diskUsage, fromDisk, removeDir } from './system/disk.js';
+export { isDiskFull, writingTo } from './system/disk-full.js';
+export {
+  type CommandOptions,
+  runCommand,
+  ShellCommandError,
+} from './system/processes/run-command.js';
+export { type JobOptions, runJob } from './system/processes/run-job.js';
+
+// Errors, timers, text, addresses and the selection of members.
+
 export {
   abortable,
   addressBytes,
@@ -29,7 +93,6 @@ export {
   memberSelector,
   Networks,
   oneAtATime,
-  onlyTserf,
   parseNetwork,
   pause,
   printable,
@@ -41,48 +104,4 @@ export {
   within,
   withSignal,
 } from '@tserf/core/internal';
-export { z } from 'zod';
-export { duration } from './config/duration-schema.js';
-export {
-  handlerSummariesQuery,
-  handlerSummarySchema,
-  logQuery,
-  type NodeReport,
-  nodeReportQuery,
-} from './handlers/report-protocol.js';
-export {
-  type Check,
-  type CheckResult,
-  checkSchema,
-  resultOf,
-  runCheck,
-  targetShape,
-} from './health/check.js';
-export type { Refusal } from './health/contact.js';
-export { type ServiceStatus, serviceStatusSchema, servicesQuery } from './health/protocol.js';
-export type { ServiceCheck, Services, WatchOptions } from './health/services.js';
-export { downServices, downTag, serviceName } from './node/tags/down-tag.js';
-export {
-  type TimelineEntry,
-  type TimelineNote,
-  timelineEntrySchema,
-  timelineQuery,
-} from './node/timeline.js';
-export type { Call, CallFunctions } from './plugins/calls.js';
-export {
-  defineHandler,
-  type HandlerDefinition,
-  type HandlerFunctions,
-} from './plugins/define-handler.js';
-export type { EventContext, HandlerContext, HandlerLog } from './plugins/handler-context.js';
-export { problemText } from './plugins/problem-text.js';
-export { createDir } from './system/create-dir.js';
-export { diskUsage, fromDisk, removeDir } from './system/disk.js';
-export { isDiskFull, writingTo } from './system/disk-full.js';
-export {
-  type CommandOptions,
-  runCommand,
-  ShellCommandError,
-} from './system/processes/run-command.js';
-export { type JobOptions, runJob } from './system/processes/run-job.js';
 export { reasonOf } from './system/reason-of.js';

@@ -7,7 +7,7 @@ import {
   ShellCommandError,
 } from '../system/processes/run-command.js';
 import { reasonOf } from '../system/reason-of.js';
-import { contact, type Refusal } from './contact.js';
+import { type AddressRefusal, contact } from './contact.js';
 import { reasonLimit } from './protocol.js';
 
 /** A text is the short form of a check. Something like `ftp://HOST` is a mistake, not a command. */
@@ -18,7 +18,7 @@ function expandText(value: unknown): unknown {
 }
 
 /** What a check contacts, in the options and in requests of other members. */
-export const targetShape = {
+export const checkTargetShape = {
   http: z
     .string()
     .max(2_048)
@@ -40,7 +40,7 @@ export const checkSchema = z.preprocess(
   expandText,
   z
     .strictObject({
-      ...targetShape,
+      ...checkTargetShape,
       command: z.string().min(1).optional(),
       /** The time from one check to the next: 5 s by default, and 30 s for a command, which costs more. */
       every: duration().optional(),
@@ -68,7 +68,7 @@ export const checkSchema = z.preprocess(
 export type Check = Readonly<z.output<typeof checkSchema>>;
 
 interface RunOptions extends Pick<CommandOptions, 'signal' | 'file' | 'dir' | 'environment'> {
-  readonly refusal?: Refusal;
+  readonly refusal?: AddressRefusal;
 }
 
 /**
@@ -93,7 +93,7 @@ export interface CheckResult {
 }
 
 /** The result of a check that rejects when the service is not fine. */
-export async function resultOf(check: Promise<void>): Promise<CheckResult> {
+export async function checkResultOf(check: Promise<void>): Promise<CheckResult> {
   try {
     await check;
     return {};

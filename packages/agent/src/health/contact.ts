@@ -10,14 +10,14 @@ import {
 } from '@tserf/core/internal';
 
 /** Why an IP address must not be contacted; undefined if it may. */
-export type Refusal = (address: string) => string | undefined;
+export type AddressRefusal = (address: string) => string | undefined;
 
 interface Options {
   readonly headers: Readonly<Record<string, string>>;
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
   /** A name is checked by the addresses that the connection then uses. */
-  readonly refusal?: Refusal | undefined;
+  readonly refusal?: AddressRefusal | undefined;
 }
 
 /** The status must come within so many bytes. */
@@ -81,7 +81,7 @@ function fieldsOf({ host, username, password }: URL, headers: Options['headers']
 }
 
 /** `site` is the header `Host`. The certificate must be for it. */
-function open(url: URL, refusal: Refusal, onread: OnReadOpts, site = ''): Socket {
+function open(url: URL, refusal: AddressRefusal, onread: OnReadOpts, site = ''): Socket {
   const { protocol, hostname, port } = url;
   const host = withoutBrackets(hostname);
   // Node.js looks up only names.
@@ -117,7 +117,7 @@ const resolver = new Resolver();
 
 /** Node's own lookups share few threads with files. With a dead name server, many checks would occupy all of them. */
 const lookupWith =
-  (refusal: Refusal): LookupFunction =>
+  (refusal: AddressRefusal): LookupFunction =>
   (host, { all }, callback) => {
     resolver.addressesOf(host).then(
       (found) => {

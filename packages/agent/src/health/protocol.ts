@@ -1,6 +1,6 @@
 import { defineProtocol } from '@tserf/client';
 import { z } from 'zod';
-import { serviceName } from '../node/tags/down-tag.js';
+import { serviceNamePattern } from '../node/tags/down-tag.js';
 
 /** Maximum number of services of one plugin, and in the reply of one node. */
 export const serviceLimit = 1_000;
@@ -12,7 +12,7 @@ const share = z.number().min(0).max(1).optional();
 
 /** The state and availability of a service, as its node reports them. */
 export const serviceStatusSchema = z.object({
-  name: z.string().regex(serviceName),
+  name: z.string().regex(serviceNamePattern),
   /** `unknown` until the first result. */
   state: z.enum(['up', 'down', 'unknown']),
   /** Whether results alternate so often that the service is unreliable. It may be up or down. */

@@ -1,5 +1,5 @@
 import { formatGoDuration, printable, within, withSignal } from '@tserf/core/internal';
-import { serviceName } from '../node/tags/down-tag.js';
+import { serviceNamePattern } from '../node/tags/down-tag.js';
 import { reasonOf } from '../system/reason-of.js';
 import { Availability, type AvailabilityHost } from './availability.js';
 import type { CheckResult } from './check.js';
@@ -170,7 +170,7 @@ export class ServiceTracker implements Services {
  * @throws {TypeError} For an invalid name or option.
  */
 export function checkedWatch(name: string, options: WatchOptions): typeof defaults {
-  if (typeof name !== 'string' || !serviceName.test(name))
+  if (typeof name !== 'string' || !serviceNamePattern.test(name))
     throw new TypeError(
       `invalid service name "${name}" (expected 1 to 64 letters, digits, dots, dashes and underscores)`,
     );

@@ -89,7 +89,6 @@ export function timelineEntry(note: TimelineNote, handler: string, self: string)
 /** The timeline entries that the plugins of this node have added. */
 export class Timeline {
   readonly #recent: { readonly entry: TimelineEntry; readonly bytes: number }[] = [];
-  readonly #listeners = new Set<(entry: TimelineEntry) => void>();
   #bytes = 0;
 
   add(entry: TimelineEntry): void {
@@ -98,17 +97,10 @@ export class Timeline {
     this.#bytes += bytes;
     while (this.#recent.length > kept.entries || this.#bytes > kept.bytes)
       this.#bytes -= this.#recent.shift()?.bytes ?? 0;
-    for (const listener of this.#listeners) listener(entry);
   }
 
   /** Up to 200 entries, oldest first. */
   recent(): TimelineEntry[] {
     return this.#recent.map(({ entry }) => entry);
-  }
-
-  /** Calls `listener` for each new entry, until the returned function is called. */
-  subscribe(listener: (entry: TimelineEntry) => void): () => void {
-    this.#listeners.add(listener);
-    return () => void this.#listeners.delete(listener);
   }
 }

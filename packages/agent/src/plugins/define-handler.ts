@@ -7,19 +7,19 @@ import type { EventContext, HandlerContext } from './handler-context.js';
 
 type MaybePromise<T> = T | Promise<T>;
 
-/** What a handler does. A plugin without state has these functions beside its `name`; the others return them from `setup`. */
+/** What a handler does. A stateless plugin has these functions beside its `name`; any other returns them from `setup`. */
 export interface HandlerFunctions<Options = unknown> {
   /** Members joined, left, failed, or changed their tags: see `event.type`. */
   onMembers?(event: MemberEvent, context: EventContext<Options>): MaybePromise<void>;
   onUser?(event: UserEvent, context: EventContext<Options>): MaybePromise<void>;
-  /** Returns the answer of this node; `undefined` sends none. */
+  /** Answers an ordinary Serf query. Returns this node's response; `undefined` sends none. */
   onQuery?(query: QueryEvent, context: EventContext<Options>): MaybePromise<Payload>;
   /**
    * A reload has changed the entry of this handler: `context` has the new options, `before` are the old ones. Without this function, the
    * handler is stopped, and `setup` runs again.
    */
   reconfigure?(context: HandlerContext<Options>, before: Options): MaybePromise<void>;
-  /** Runs once, after all other functions have ended: closes what `setup` opened. */
+  /** Runs once, after all other functions have finished: closes what `setup` opened. */
   stop?(): MaybePromise<void>;
 }
 
@@ -40,7 +40,7 @@ export interface HandlerDefinition<
   readonly protocol?: P;
   /** Such as `['member-join', 'user:deploy']`. */
   readonly on?: readonly EventForm[];
-  /** The plugin lets clients run code or change files. Where it is configured, TCP clients without a token may only read. */
+  /** Set it if the plugin lets clients run code or change files. Where it is configured, TCP clients without a token may only read. */
   readonly privileged?: boolean | undefined;
   /**
    * The plugin uses `context.operators`, so the agent refuses to start without the setting `operators`, or with `thread: true`. With
@@ -66,7 +66,8 @@ type Group<P extends Protocol, Key extends 'requests' | 'queries'> = [keyof P[Ke
 type OptionsOf<Schema extends StandardSchemaV1> = StandardSchemaV1.InferOutput<Schema>;
 
 /**
- * Defines a handler plugin. The module of a plugin exports it as its default.
+ * Defines a handler plugin, which its module exports as the default. For a plugin that answers commands or its copies on other members, see
+ * `defineProtocol`.
  *
  * ```ts
  * export default defineHandler({

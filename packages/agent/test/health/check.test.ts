@@ -3,7 +3,7 @@ import { createServer } from 'node:http';
 import { type AddressInfo, createServer as createTcpServer, type Server } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, test } from 'vitest';
-import { checkSchema, resultOf, runCheck } from '../../src/health/check.js';
+import { checkResultOf, checkSchema, runCheck } from '../../src/health/check.js';
 
 const { signal } = new AbortController();
 const servers: Server[] = [];
@@ -17,7 +17,7 @@ async function listen(server: Server): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-const run = (check: unknown) => resultOf(runCheck(checkSchema.parse(check), { signal }));
+const run = (check: unknown) => checkResultOf(runCheck(checkSchema.parse(check), { signal }));
 
 test('HTTP is fine with a status from 200 to 399', async () => {
   const port = await listen(

@@ -315,12 +315,9 @@ describe.each(['main', 'thread'])('a plugin on the node %s', (node) => {
   });
 
   test('adds gauges to its record, and entries to a timeline that other nodes can fetch', async () => {
-    const listener = vi.fn();
-    agentOf(node).timeline.subscribe(listener);
     await act('measure');
 
     const entry = { title: 'Measured', handler: 'store', nodes: [node], details: { Free: '7' } };
-    expect(listener).toHaveBeenCalledWith(expect.objectContaining(entry));
     expect(await only(agentOf('bare').ask(timelineQuery, {}, there))).toMatchObject({
       output: [entry],
     });

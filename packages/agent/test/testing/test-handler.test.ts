@@ -90,19 +90,12 @@ test('invalid options are refused with their names', async () => {
   );
 });
 
-test('a handler answers requests, and its directory exists until it stops', async () => {
-  const keeper = defineHandler({
-    name: 'keeper',
-    onRequest(request, { dir }) {
-      if (request.text === 'refuse') throw new Error('no');
-      return dir;
-    },
-  });
+test('the directory of a handler exists until it stops', async () => {
+  const keeper = defineHandler({ name: 'keeper', onQuery: (_, { dir }) => dir });
   const handler = await TestHandler.start(keeper);
 
-  const dir = String(await handler.request('where?'));
+  const dir = String(await handler.query('where'));
   expect(existsSync(dir)).toBe(true);
-  await expect(handler.request('refuse')).rejects.toThrow('no');
 
   await handler.stop();
   expect(existsSync(dir)).toBe(false);
@@ -113,16 +106,12 @@ test('what an agent refuses fails in a test, too', async () => {
     name: 'wrong',
     onUser: ({ name }, { event }) => event(name, { text: 'no' } as never),
     onQuery: () => ({ load: 1 }) as never,
-    onRequest: () => 5 as never,
   });
   const handler = await TestHandler.start(wrong);
 
   await expect(handler.event('deploy')).rejects.toThrow('payload must be a string or bytes');
   await expect(handler.query('load')).rejects.toThrow(
     'the result of onQuery must be a string or bytes, got object',
-  );
-  await expect(handler.request()).rejects.toThrow(
-    'the result of onRequest must be a string or bytes, got number',
   );
   await handler.stop();
   const misspelt = defineHandler({ name: 'misspelt', onUser() {}, on: ['member-joined' as '*'] });

@@ -13,6 +13,7 @@ import type { RpcClient } from '../connection/rpc-client.js';
 import type { Result } from '../definition/command-types.js';
 import type { FlagValues, Patterns } from '../definition/flags.js';
 import { toJson } from '../output/json.js';
+import { countNodes } from '../output/node-groups.js';
 import { showValue } from '../output/output.js';
 import { findTargets, type toFlag } from '../rpc/targets.js';
 import type { SignerContext } from './sign-flags.js';
@@ -116,7 +117,7 @@ export function summarizeTargets<Output>(
   return {
     text: lines.join('\n'),
     json: toJson(records),
-    note: `Succeeded on ${succeeded} of ${results.length} ${results.length === 1 ? 'node' : 'nodes'}`,
+    note: `Succeeded on ${succeeded} of ${countNodes(results.length)}`,
     exitCode: succeeded === results.length ? 0 : 1,
   };
 }

@@ -1,5 +1,5 @@
 import { isIP } from 'node:net';
-import { serviceName, z } from '@tserf/agent/plugin';
+import { serviceNamePattern, z } from '@tserf/agent/plugin';
 
 const domainPattern =
   /^[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?(\.[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?)*$/;
@@ -82,7 +82,10 @@ export const options = z
     port_tag: z.string().min(1).default('port'),
     /** The check of each role, where their names differ: members leave the role while it is down. */
     services: z
-      .record(z.string(), z.string().regex(serviceName, 'must be the name of a check, such as web'))
+      .record(
+        z.string(),
+        z.string().regex(serviceNamePattern, 'must be the name of a check, such as web'),
+      )
       .default({}),
     /** How many seconds resolvers may cache a record. */
     ttl: seconds.default(10),

@@ -1,5 +1,5 @@
 import { networkInterfaces } from 'node:os';
-import { Networks, type Refusal } from '@tserf/agent/plugin';
+import { type AddressRefusal, Networks } from '@tserf/agent/plugin';
 
 const loopback = new Networks(['127.0.0.0/8', '::1']);
 
@@ -31,7 +31,7 @@ function isOwn(address: string): boolean {
  * What a node contacts for other members: public addresses of other machines, and `networks`. If it gossips on loopback, all members
  * are on this machine and reach its loopback anyway.
  */
-export function refusalFor(gossipAddress: string, networks: readonly string[]): Refusal {
+export function refusalFor(gossipAddress: string, networks: readonly string[]): AddressRefusal {
   const allowed = new Networks(networks);
   return (address) => {
     const isPublic = routed.includes(address) && !internal.includes(address);

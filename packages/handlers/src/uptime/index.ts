@@ -1,8 +1,8 @@
 import {
   CallError,
+  checkResultOf,
   defineHandler,
   type HandlerDefinition,
-  resultOf,
   runCheck,
 } from '@tserf/agent/plugin';
 import { machine, measures } from './machine.js';
@@ -31,7 +31,7 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
         const { every: everyMs, failures, recoveries } = check;
         const run = (signal: AbortSignal) =>
           check.from === undefined
-            ? resultOf(runCheck(check, { signal }))
+            ? checkResultOf(runCheck(check, { signal }))
             : outside.check(check, signal);
         // The check enforces its own timeout.
         services.watch(name, run, { everyMs, failures, recoveries, timeoutMs: Infinity });

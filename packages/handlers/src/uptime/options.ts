@@ -1,4 +1,4 @@
-import { checkSchema, parseNetwork, serviceName, z } from '@tserf/agent/plugin';
+import { checkSchema, parseNetwork, serviceNamePattern, z } from '@tserf/agent/plugin';
 
 const network = z.string().refine((text) => {
   try {
@@ -14,7 +14,7 @@ export const optionsSchema = z.strictObject({
   /** The services of this node, by name. */
   checks: z
     .record(z.string(), checkSchema)
-    .refine((checks) => Object.keys(checks).every((name) => serviceName.test(name)), {
+    .refine((checks) => Object.keys(checks).every((name) => serviceNamePattern.test(name)), {
       error: 'names of services have 1 to 64 letters, digits, dots, dashes and underscores',
     })
     .default({}),

@@ -2,9 +2,9 @@ import {
   CallError,
   type Check,
   type CheckResult,
+  checkResultOf,
   type HandlerContext,
   reasonOf,
-  resultOf,
   runCheck,
   type z,
 } from '@tserf/agent/plugin';
@@ -74,7 +74,7 @@ export class OutsideChecks {
     this.#running += 1;
     try {
       const refusal = refusalFor(this.#context.self.address, networks);
-      const result = await resultOf(runCheck(request, { signal, refusal }));
+      const result = await checkResultOf(runCheck(request, { signal, refusal }));
       // An aborted check says nothing about the service.
       if (signal.aborted) throw new CallError('BUSY', 'the check was aborted');
       return result;

@@ -1,4 +1,4 @@
-import { defineProtocol, targetShape, z } from '@tserf/agent/plugin';
+import { checkTargetShape, defineProtocol, z } from '@tserf/agent/plugin';
 
 /** Maximum duration of a check for another member. */
 export const longestCheckMs = 30_000;
@@ -32,7 +32,10 @@ export const protocol = defineProtocol({
      */
     check: {
       permission: 'member',
-      input: z.strictObject({ ...targetShape, timeout: z.number().min(1).max(longestCheckMs) }),
+      input: z.strictObject({
+        ...checkTargetShape,
+        timeout: z.number().min(1).max(longestCheckMs),
+      }),
       output: z.object({ problem: z.string().max(1_000).optional() }),
     },
   },

@@ -4,6 +4,7 @@ import { TestHandler, testMember } from '@tserf/agent/testing';
 import { SMTPServer } from 'smtp-server';
 import { afterEach, expect, test, vi } from 'vitest';
 import notify from '../../src/notify/index.js';
+import { protocol } from '../../src/notify/protocol.js';
 
 const closing: (() => unknown)[] = [];
 afterEach(async () => {
@@ -146,7 +147,17 @@ test('each service gets the body that it expects, without markup from outside', 
       pagerduty: { key: 'KEY', server: origin },
     },
     members,
-    answer: () => ({ 'web-1': '{"services":[{"name":"shop","reason":"status 503"}]}' }),
+    reply: () => ({
+      'web-1': [
+        {
+          name: 'shop',
+          state: 'down',
+          isFlapping: false,
+          reason: 'status 503',
+          lastHour: '0'.repeat(60),
+        },
+      ],
+    }),
   });
 
   await handler.update('web-1', { down: 'shop' });
@@ -198,10 +209,10 @@ test('an answer that cannot be read does not block the channel', async () => {
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
   const handler = await TestHandler.start(notify, { options: { webhook: { url } } });
 
-  const [result] = JSON.parse((await handler.request()) ?? '');
+  const [result] = await handler.call(protocol.requests.test, {});
   await handler.stop();
 
-  expect(result.problem).toBe('HTTP 400');
+  expect(result?.problem).toBe('HTTP 400');
 });
 
 test('a test message shows which channels work', async () => {
@@ -213,7 +224,7 @@ test('a test message shows which channels work', async () => {
       pagerduty: { key: 'KEY', server: origin },
     },
   });
-  const results = JSON.parse((await handler.request()) ?? '');
+  const results = await handler.call(protocol.requests.test, {});
   await handler.stop();
 
   const { host } = new URL(url);
@@ -232,7 +243,7 @@ test.each([
 ])('%s is a problem, and stays secret', async (_, webhook) => {
   const handler = await TestHandler.start(notify, { options: { webhook } });
 
-  const answer = await handler.request();
+  const answer = JSON.stringify(await handler.call(protocol.requests.test, {}));
   await handler.stop();
 
   expect(answer).toMatch(/invalid header value|includes credentials/);

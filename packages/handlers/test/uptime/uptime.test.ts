@@ -4,9 +4,9 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { TestHandler, testMember } from '@tserf/agent/testing';
-import { type Payload, QueryEvent } from '@tserf/core';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import uptime from '../../src/uptime/index.js';
+import { protocol } from '../../src/uptime/protocol.js';
 
 let folder: string;
 let server: Server;
@@ -26,9 +26,6 @@ afterEach(() => {
   rmSync(folder, { recursive: true });
 });
 
-const services = async (handler: TestHandler) =>
-  JSON.parse((await handler.query('_serf_tserf_uptime')) ?? '').services;
-
 const quick = { every: '20ms', timeout: '5s' };
 
 test.each([
@@ -44,17 +41,19 @@ test.each([
   expect(Object.keys(JSON.parse((await handler.query(query, 'json')) ?? ''))).toEqual(keys);
 });
 
-test.each(['_serf_tserf_machine', 'machine'])('answers %s with all figures', async (query) => {
+test('reports all figures, to a declared query and to an ordinary one', async () => {
   await using handler = await TestHandler.start(uptime);
 
-  expect(JSON.parse((await handler.query(query)) ?? '')).toMatchObject({
+  const figures = {
     uptime: expect.any(Number),
     load: [expect.any(Number), expect.any(Number), expect.any(Number)],
     cores: expect.any(Number),
     memory: { used: expect.any(Number), total: expect.any(Number) },
     disk: { used: expect.any(Number), total: expect.any(Number) },
     node: process.version,
-  });
+  };
+  expect(await handler.ask(protocol.queries.machine, {})).toMatchObject({ output: figures });
+  expect(JSON.parse((await handler.query('machine')) ?? '')).toMatchObject(figures);
 });
 
 test('a disk that cannot be read costs only the answer about it', async () => {
@@ -74,7 +73,7 @@ test('names services that are down in the tag, and answers with the state of eac
 
   await vi.waitFor(() => expect(handler.member('self').tags).toEqual({ down: 'redis' }));
   await vi.waitFor(async () =>
-    expect(await services(handler)).toEqual([
+    expect(handler.services).toEqual([
       { name: 'web', state: 'up', isFlapping: false, ...everything(1) },
       {
         name: 'redis',
@@ -101,9 +100,7 @@ test('keeps the availability over a restart, also without a clock that is right'
     await using handler = await TestHandler.start(uptime, { options, dir: folder });
     await work(handler);
   };
-  await run((handler) =>
-    vi.waitFor(async () => expect((await services(handler))[0].state).toBe('up')),
-  );
+  await run((handler) => vi.waitFor(async () => expect(handler.services[0]?.state).toBe('up')));
   const file = join(folder, 'availability.json');
   const saved = JSON.parse(readFileSync(file, 'utf8'));
   const hour = 3_600_000;
@@ -118,9 +115,9 @@ test('keeps the availability over a restart, also without a clock that is right'
   for (const savedMs of [Date.now() - 2 * hour, Date.now() + 24 * hour]) {
     writeFileSync(file, JSON.stringify({ ...saved, clockMs: hour, savedMs }));
     await run(async (handler) => {
-      const [web] = await services(handler);
+      const [web] = handler.services;
       expect(web).toMatchObject({ state: 'down', reason: 'status 503', day: 0 });
-      const hours = Math.round(web.forMs / hour);
+      const hours = Math.round((web?.forMs ?? 0) / hour);
       expect(hours).toBe(savedMs < Date.now() ? 3 : 1);
       expect(handler.member('self').tags).toEqual({ down: 'web' });
     });
@@ -134,7 +131,7 @@ test.each(['', '{"services":', '{"clockMs":-1}', '\0'.repeat(100)])(
     const options = { checks: { web: { http: address, ...quick } } };
     await using handler = await TestHandler.start(uptime, { options, dir: folder });
 
-    await vi.waitFor(async () => expect((await services(handler))[0].state).toBe('up'));
+    await vi.waitFor(async () => expect(handler.services[0]?.state).toBe('up'));
     expect(handler.log.join()).toContain(
       'resetting the availability history of services: the file is damaged',
     );
@@ -161,54 +158,48 @@ test('forgets a service that is no longer configured', async () => {
 
   await handler.reconfigure({});
 
-  expect(await services(handler)).toEqual([]);
+  expect(handler.services).toEqual([]);
 });
 
 test('a service that others check is down only when all of them agree', async () => {
   const check = { http: address, from: 2, failures: 1, recoveries: 1, ...quick };
-  const answers: Record<string, string> = {
-    a: '{"problem":"status 503"}',
-    b: '{"problem":"status 503"}',
-    self: '{}',
+  const answers: Record<string, object> = {
+    a: { problem: 'status 503' },
+    b: { problem: 'status 503' },
   };
   const members = ['a', 'b', 'c'].map((name) => testMember({ name }));
-  const state = async () => (await services(handler))[0].state;
+  const state = async () => handler.services[0]?.state;
   await using handler = await TestHandler.start(uptime, {
     options: { checks: { site: check } },
     members,
-    answer: () => answers,
+    reply: () => answers,
   });
 
   await vi.waitFor(async () => expect(await state()).toBe('down'));
-  expect((await services(handler))[0].reason).toMatch(/^status 503 \(seen from [ab], [ab]\)$/);
-  answers['b'] = '{}';
+  expect(handler.services[0]?.reason).toMatch(/^status 503 \(seen from [ab], [ab]\)$/);
+  answers['b'] = {};
   await vi.waitFor(async () => expect(await state()).toBe('up'));
 });
 
 test('checks for other members, but runs no commands for them, and not too much at once', async () => {
   await using handler = await TestHandler.start(uptime);
-  const answers: Payload[] = [];
-  const ask = (request: object) => {
-    const payload = JSON.stringify({ timeout: 1_000, ...request });
-    const respond = async (answer: Payload) => void answers.push(answer);
-    return handler.handle(new QueryEvent({ name: '_serf_tserf_uptime', payload, respond }));
-  };
+  const ask = (request: object) =>
+    handler.ask(protocol.queries.check, { timeout: 30_000, ...request });
 
-  await ask({ command: `touch ${folder}/file` });
-  await ask({ http: address, command: 'true' });
-  for (let count = 0; count < 50; count += 1) await ask({ http: address });
+  expect(await ask({ command: `touch ${folder}/file` })).toMatchObject({ code: 'INVALID_INPUT' });
+  expect(await ask({ http: address, command: 'true' })).toMatchObject({ code: 'INVALID_INPUT' });
+  const replies = await Promise.all(Array.from({ length: 50 }, () => ask({ http: address })));
 
-  await vi.waitFor(() => expect(answers).toHaveLength(20));
-  expect(new Set(answers)).toEqual(new Set(['{}']));
+  const outcomes = replies.map((reply) => (reply.status === 'ok' ? reply.output : reply.code));
+  expect(outcomes).toEqual([...Array(20).fill({}), ...Array(30).fill('BUSY')]);
   expect(readdirSync(folder)).toEqual([]);
 });
 
 test('refuses to check an address that is not public', async () => {
   await using handler = await TestHandler.start(uptime);
-  const payload = JSON.stringify({ timeout: 1_000, http: address.replace('127.0.0.1', '0.0.0.0') });
-  const respond = vi.fn(async () => undefined);
+  const request = { timeout: 1_000, http: address.replace('127.0.0.1', '0.0.0.0') };
 
-  await handler.handle(new QueryEvent({ name: '_serf_tserf_uptime', payload, respond }));
-
-  await vi.waitFor(() => expect(`${respond.mock.calls}`).toContain('not a public address'));
+  expect(await handler.ask(protocol.queries.check, request)).toMatchObject({
+    output: { problem: expect.stringContaining('not a public address') },
+  });
 });

@@ -1,4 +1,4 @@
-import { type CheckResult, reasonOf, resultOf } from '@tserf/agent/plugin';
+import { type CheckResult, checkResultOf, reasonOf } from '@tserf/agent/plugin';
 import { Admission } from '../coordinator/admission.js';
 import { Rollout, type RolloutRequest } from '../coordinator/rollout.js';
 import { AntiEntropy } from '../desired-state/anti-entropy.js';
@@ -172,7 +172,7 @@ export class Engine {
       const isBusy = () => resources.some(([, executor]) => executor.isBusy);
       const check = async (signal: AbortSignal) => {
         const health = isBusy() ? undefined : resources[0]?.[1].health;
-        const result = health && (await resultOf(health.check(signal)));
+        const result = health && (await checkResultOf(health.check(signal)));
         return isBusy() || result === undefined ? 'unknown' : result;
       };
       return [resources[0]?.[0] ?? '', { ...watch, check }];

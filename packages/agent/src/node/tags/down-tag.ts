@@ -5,7 +5,7 @@ import { byCodePoint } from '@tserf/core/internal';
 export const downTag = 'down';
 
 /** What the name of a service may look like. */
-export const serviceName = /^[\w.-]{1,64}$/;
+export const serviceNamePattern = /^[\w.-]{1,64}$/;
 
 /** More than fit into the tags of a member. */
 const serviceLimit = 100;
@@ -15,6 +15,6 @@ export function downServices(tags: Tags): readonly string[] {
   // Of thousands of members, few have the tag.
   if (!Object.hasOwn(tags, downTag)) return [];
   const text = tags[downTag] ?? '';
-  const names = text.split(',', serviceLimit).filter((name) => serviceName.test(name));
+  const names = text.split(',', serviceLimit).filter((name) => serviceNamePattern.test(name));
   return [...new Set(names)].sort(byCodePoint);
 }

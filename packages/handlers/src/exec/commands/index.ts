@@ -1,6 +1,7 @@
 import { memberSelector, shellWord } from '@tserf/agent/plugin';
 import {
   CommandError,
+  countNodes,
   defineAgentCommand,
   duration,
   type FormatContext,
@@ -100,9 +101,6 @@ function printEnds({ flags, io }: FormatContext, ends: ReadonlyMap<string, ExecE
     else if (value.result !== 'succeeded')
       printLine(io.stderr, showValue(`${nodes.join(', ')}: ${value.result}: ${value.reason}`));
   }
-  printLine(
-    io.stderr,
-    `Succeeded on ${succeeded} of ${countNodes(ends.size)}`,
-  );
+  printLine(io.stderr, `Succeeded on ${succeeded} of ${countNodes(ends.size)}`);
   return succeeded === ends.size ? 0 : 1;
 }

@@ -1,5 +1,11 @@
 import { isIP } from 'node:net';
-import { errorText, joinHostPort, memberSelector, serviceName, z } from '@tserf/agent/plugin';
+import {
+  errorText,
+  joinHostPort,
+  memberSelector,
+  serviceNamePattern,
+  z,
+} from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 
 /** One server of a pool: a member of the cluster, and the port of its service. */
@@ -20,7 +26,10 @@ export const backEndOptions = {
     await memberSelector(select).catch((error) => context.addIssue(errorText(error)));
   }),
   /** Members leave the pool while this service is down. Default: their role, if `select` has one. */
-  service: z.string().regex(serviceName, 'expected the name of a check, such as web').optional(),
+  service: z
+    .string()
+    .regex(serviceNamePattern, 'expected the name of a check, such as web')
+    .optional(),
   /** The port of the service, or the name of the tag that contains it. */
   port: z.union([z.int().min(1).max(65_535), z.string().min(1)]),
   /** The name of the tag that contains the weight. Without it, or for members without this tag, the weight is 1. */
