@@ -4,6 +4,7 @@ import { parseAuditPage, parseAuditRecord, parseOperatorsReport } from '../src/i
 const report = {
   cluster: 'prod',
   signatures: 'require',
+  pluginRoles: ['backup.*'],
   files: { operators: '/etc/operators', revokedKeys: '/etc/revoked' },
   texts: { operators: '' },
   problem: 'none',

@@ -134,7 +134,11 @@ test.for([
 });
 
 const mistakesIn = (roles: string) =>
-  roleMistakes(parseTrust({ operators: `ada namespaces="${roles}" ${ada.line}` }).signers);
+  roleMistakes(parseTrust({ operators: `ada namespaces="${roles}" ${ada.line}` }).signers, [
+    'deploy.*',
+    'push.*',
+    'exec',
+  ]);
 
 test.for([
   ['deploy.shop', 'deploy.shop@tserf'],
@@ -144,6 +148,7 @@ test.for([
   ['deploy@tserf', 'deploy.*@tserf'],
   ['exec.*@tserf', 'exec@tserf'],
   ['admin', 'admin@tserf'],
+  ['backup.db', 'backup.db@tserf'],
   ['!deplyo.db@tserf', '!deploy.db@tserf'],
 ])('the role "%s" is reported, because it never matches', ([role, meant]) => {
   expect(mistakesIn(`git,${role}`)).toEqual([

@@ -33,16 +33,29 @@ export async function* handlerProblems(
   yield* sharedNames(settings);
   yield* patternProblems(settings);
   const answered = new Map<string, number>();
-  // All at once, because threads start slowly.
-  const shapes = configs.map(({ runs }) =>
-    isPlugin(runs) ? loadShape(isolatesPlugins ? { ...runs, threads: 1 } : runs) : undefined,
-  );
+  const shapes = loadShapes(configs, isolatesPlugins);
   // An agent stops at the first problem, and then nothing awaits the others.
   void Promise.allSettled(shapes);
   for (const [index, handler] of configs.entries()) {
     const shape = shapes[index];
     if (shape !== undefined) yield* pluginProblems(index, handler, shape, answered, settings);
   }
+}
+
+/** The roles that the plugins check in signed commands. `handlerProblems` reports plugins that cannot be loaded. */
+export async function pluginRoles(
+  configs: readonly HandlerConfig[],
+  isolatesPlugins: boolean,
+): Promise<string[]> {
+  const results = await Promise.allSettled(loadShapes(configs, isolatesPlugins));
+  return results.flatMap((result) => (result.status === 'fulfilled' && result.value?.roles) || []);
+}
+
+/** Loads all plugins at once, because threads start slowly. The entry of a script is undefined. */
+function loadShapes(configs: readonly HandlerConfig[], isolatesPlugins: boolean) {
+  return configs.map(({ runs }) =>
+    isPlugin(runs) ? loadShape(isolatesPlugins ? { ...runs, threads: 1 } : runs) : undefined,
+  );
 }
 
 async function loadShape(plugin: PluginConfig): Promise<PluginShape> {
@@ -172,7 +185,7 @@ export function* signatureProblems(
 }> {
   const plugin = `plugin '${name}'`;
   const { with: options, threads } = handler.runs as PluginConfig;
-  const optOut = typeof takesSignedCommands === 'object' ? takesSignedCommands.unless : undefined;
+  const optOut = takesSignedCommands?.unless;
   const hasOptedOut = optOut !== undefined && Object(options)[optOut] === true;
   if (hasOptedOut && hasOperators) {
     const remedy = "remove it ('signatures: log' tolerates unsigned commands for a while)";

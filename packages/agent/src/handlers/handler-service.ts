@@ -63,7 +63,7 @@ export async function startHandlers(
   const configure = async (config: HandlersConfig) => {
     if (agent.config.operators) {
       const { openOperators } = await import('../auth/operators/open-operators.js');
-      operators ??= await openOperators(agent, dir);
+      operators ??= await openOperators(agent, dir, () => handlers.plugins.roles());
     }
     await handlers.configure(config);
   };

@@ -72,6 +72,11 @@ export class RunningPlugins {
     return this.#runners().flatMap(({ services }) => services.list());
   }
 
+  /** The roles that the plugins check in signed commands. */
+  roles(): string[] {
+    return this.#runners().flatMap(({ shape }) => shape.roles);
+  }
+
   /** The gauges of all plugins and their services. */
   gauges(): GaugeRecord[] {
     return this.#runners().flatMap(({ metrics }) => metrics);

@@ -108,6 +108,15 @@ export function protocolShape(protocol: Protocol | undefined): ProtocolShape {
   return { traits, calls };
 }
 
+/** The roles that the signed calls of a protocol need: `ACTION.*` if they name a resource, otherwise `ACTION`. */
+export function signedRoles(protocol: Protocol | undefined): string[] {
+  const { requests = {}, queries = {} } = protocol ?? {};
+  return [...Object.values(requests), ...Object.values(queries)].flatMap(({ signed }) => {
+    if (signed === undefined) return [];
+    return signed.resource === undefined ? signed.action : `${signed.action}.*`;
+  });
+}
+
 export function findCall(
   { calls }: ProtocolShape,
   kind: CallKind,
@@ -152,7 +161,7 @@ async function dispatch(
   if (json.length + (isRead ? bytes.length : 0) > limitBytes)
     return failure('INVALID_INPUT', `invalid input: larger than ${limitBytes} bytes`);
   const input = await parseInput(spec.input, json);
-  const authorization = spec.signed && (await authorize(spec.signed.resource(input)));
+  const authorization = spec.signed && (await authorize(spec.signed.resource?.(input) ?? ''));
   if (authorization?.status === 'error') return authorization;
 
   let attached: { readonly bytes: Uint8Array; readonly transfer: boolean } | undefined;

@@ -43,10 +43,17 @@ export interface HandlerDefinition<
   /** Set it if the plugin lets clients run code or change files. Where it is configured, TCP clients without a token may only read. */
   readonly privileged?: boolean | undefined;
   /**
-   * The plugin uses `context.operators`, so the agent refuses to start without the setting `operators`, or with `thread: true`. With
-   * `{ unless: 'NAME' }`, the plugin's boolean option NAME turns signatures off. Calls declared as `signed` don't need this.
+   * The plugin uses `context.operators`, so the agent refuses to start without the setting `operators`, or with `thread: true`. Calls
+   * declared as `signed` don't need this.
    */
-  readonly takesSignedCommands?: boolean | { readonly unless: string } | undefined;
+  readonly takesSignedCommands?:
+    | {
+        /** `ACTION.*` for a role that names a resource, otherwise `ACTION`. The agent warns of near misses in the operators file. */
+        readonly roles: readonly string[];
+        /** The name of a boolean option of the plugin that turns signatures off. */
+        readonly unless?: string;
+      }
+    | undefined;
   /**
    * Runs once for each entry of the configuration, before its first event. The functions that it returns share its variables: this is
    * where a handler keeps its state.

@@ -3,7 +3,7 @@ import type { ClusterEvent } from '@tserf/core';
 import { nearestWord } from '@tserf/core/internal';
 import { servicesQuery } from '../health/protocol.js';
 import { eventForms, matchesEvent, parseEventPattern } from '../node/events/event-pattern.js';
-import { type ProtocolShape, protocolShape } from './calls.js';
+import { type ProtocolShape, protocolShape, signedRoles } from './calls.js';
 import type { HandlerDefinition, HandlerFunctions } from './define-handler.js';
 
 const eventFunctions = ['onMembers', 'onUser', 'onQuery'] as const;
@@ -24,6 +24,8 @@ export interface PluginShape
   extends Pick<HandlerDefinition, 'name' | 'privileged' | 'takesSignedCommands'> {
   readonly on?: readonly string[] | undefined;
   readonly protocol: ProtocolShape;
+  /** The roles of all signed commands that it takes, in the form of `takesSignedCommands.roles`. */
+  readonly roles: readonly string[];
   /** Undefined until `setup` has run, because that may return functions. */
   readonly functions: readonly (keyof HandlerFunctions)[] | undefined;
 }
@@ -40,6 +42,7 @@ export function shapeOf(
     privileged,
     takesSignedCommands,
     protocol: protocolShape(definition.protocol),
+    roles: [...(takesSignedCommands?.roles ?? []), ...signedRoles(definition.protocol)],
     functions: functions && namesOf(functions),
   };
 }
@@ -67,6 +70,9 @@ export function definitionProblem(definition: HandlerDefinition): string | undef
   if (typeof name !== 'string' || name === '') return "'name' is missing";
   if (options !== undefined && typeof options?.['~standard']?.validate !== 'function')
     return "'options' must be a schema, such as z.strictObject({ … })";
+  const { takesSignedCommands } = definition;
+  if (takesSignedCommands !== undefined && !Array.isArray(takesSignedCommands?.roles))
+    return "'takesSignedCommands' must list its roles, such as { roles: ['backup.*'] }";
   const inProtocol = protocolProblem(definition);
   if (inProtocol !== undefined) return inProtocol;
   if (on === undefined) return undefined;

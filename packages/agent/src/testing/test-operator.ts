@@ -94,7 +94,7 @@ export class TestOperator {
     const parsed = await parseInput(call.input, callBody(input, {}).json);
     return this.sign({
       action: call.signed.action,
-      resource: call.signed.resource(parsed),
+      resource: call.signed.resource?.(parsed) ?? '',
       inputSha256: inputDigest(call, input, bytes),
       ...fields,
     });

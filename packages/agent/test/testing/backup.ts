@@ -24,7 +24,7 @@ export const protocol = defineProtocol({
 export const backup = defineHandler({
   name: 'backup',
   protocol,
-  takesSignedCommands: true,
+  takesSignedCommands: { roles: ['backup.*'] },
   options: z.strictObject({ label: z.string().default('none') }),
   setup: ({ options, operators, ask, timeline, services, count, gauge }) => ({
     requests: {

@@ -39,7 +39,7 @@ function read({ node, report, problem }: NodeReport) {
       validAfter: isoTime(signer.validAfterMs),
       validBefore: isoTime(signer.validBeforeMs),
     }));
-    const warnings = roleMistakes(trust.signers);
+    const warnings = roleMistakes(trust.signers, report.pluginRoles);
     return { node, rules: { ...report, operators, revoked: [...revoked], warnings } };
   } catch (error) {
     return { node, problem: errorText(error) };

@@ -50,7 +50,8 @@ export interface CallSpec<Input extends Schema = Schema> {
   readonly signed?: {
     /** Lowercase letters and dashes, such as `backup`. */
     readonly action: string;
-    resource(input: Parsed<Input>): string;
+    /** What the call applies to. Without it, the role is `ACTION@tserf`. */
+    resource?(input: Parsed<Input>): string;
   };
 }
 
@@ -185,7 +186,10 @@ function specProblem(spec: CallSpec): string | undefined {
   if (permission === 'read') return "a signed call cannot have the permission 'read'";
   if (typeof signed.action !== 'string' || !/^[a-z-]+$/.test(signed.action))
     return "'signed.action' must consist of lowercase letters and dashes";
-  return typeof signed.resource === 'function' ? undefined : "'signed.resource' must be a function";
+  const unknownInSigned = Object.keys(signed).find((key) => key !== 'action' && key !== 'resource');
+  if (unknownInSigned !== undefined) return `unknown key 'signed.${unknownInSigned}'`;
+  const isValid = signed.resource === undefined || typeof signed.resource === 'function';
+  return isValid ? undefined : "'signed.resource' must be a function";
 }
 
 function isSchema(value: Schema | undefined): boolean {

@@ -159,7 +159,7 @@ async function signCall(
   const { signCommand } = await import('./signer.js');
   return signCommand(context, client, {
     action: call.signed.action,
-    resource: call.signed.resource(parsed),
+    resource: call.signed.resource?.(parsed) ?? '',
     to,
     inputSha256: bodyDigest(call, body),
   });

@@ -7,7 +7,7 @@ import { protocol } from './protocol.js';
 const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
   name: 'exec',
   privileged: true,
-  takesSignedCommands: true,
+  takesSignedCommands: { roles: ['exec'] },
   options: optionsSchema,
   protocol,
   setup(context) {

@@ -93,7 +93,7 @@ export function defineRolloutPlugin<
   return defineHandler({
     name: kind.plugin,
     privileged: true,
-    takesSignedCommands: { unless: 'unsigned' },
+    takesSignedCommands: { roles: [`${kind.action}.*`], unless: 'unsigned' },
     options: withUnsigned(options),
     protocol: mergedProtocol(kind, untyped.protocol),
     setup: (context) => start(untyped, context),

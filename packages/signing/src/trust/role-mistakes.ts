@@ -1,27 +1,45 @@
 import { nearestWord } from '@tserf/core/internal';
-import { roleFor } from '../commands/signed-command.js';
 import { type AllowedSigner, matchesPatterns } from '../ssh/allowed-signers.js';
 
-const actions = ['deploy', 'push', 'event', 'query', 'exec', 'admin', 'audit', '*'];
+/** The roles that every agent has, in the form of `pluginRoles`. */
+const agentRoles = ['event.*', 'query.*', 'admin', 'audit'];
 
-/** What looks like a role. Other programs have other namespaces in the same file, such as `git` or `deploy@example.com`. */
-const likeRole = /^(\w+|\*)(?:\.([^@]+))?(@\w*)?$/;
+/** What looks like a role. Other programs have other namespaces in the same file, such as `git` or `release@example.com`. */
+const likeRole = /^([\w-]+|\*)(?:\.([^@]+))?(@\w*)?$/;
 
-/** A sentence for each role that is meant for tserf, and matches no command. */
-export function roleMistakes(signers: readonly AllowedSigner[]): string[] {
+/**
+ * Returns a sentence for each role that is meant for tserf, but matches no command.
+ *
+ * @param pluginRoles The roles that the node's plugins check: `ACTION.*` if they name a resource, otherwise `ACTION`.
+ */
+export function roleMistakes(
+  signers: readonly AllowedSigner[],
+  pluginRoles: readonly string[],
+): string[] {
+  const known = [...agentRoles, ...pluginRoles, '*.*'];
   return signers.flatMap(({ principals, namespaces }) =>
     namespaces.split(',').flatMap((pattern) => {
       const [, not = '', role = ''] = /^\s*(!?)(.*?)\s*$/s.exec(pattern) ?? [];
-      const [, typed = '', resource = '*', ending] = likeRole.exec(role) ?? [];
-      // Plugins may have actions of their own, so only one that is nearly ours is a typing error.
-      const action = ending === '@tserf' ? nearestWord(typed, actions) : typed;
-      if (action === undefined || !actions.includes(action)) return [];
-      const meant = roleFor({
-        action,
-        resource: ['exec', 'audit'].includes(action) ? '' : resource,
-      });
-      if (matchesPatterns(pattern.replace(/^!/, ''), meant)) return [];
-      return `the role "${pattern}" of ${principals} never matches (write "${not}${meant}")`;
+      const meant = intendedRoles(role, known);
+      const matches = (each: string) => matchesPatterns(pattern.replace(/^!/, ''), each);
+      if (meant.length === 0 || meant.some(matches)) return [];
+      return `the role "${pattern}" of ${principals} never matches (write "${not}${meant[0]}")`;
     }),
   );
+}
+
+/** What the author of a role may have meant. Empty if it seems to be for another program, or for a plugin of another node. */
+function intendedRoles(role: string, known: readonly string[]): string[] {
+  const [, typed, resource, suffix] = likeRole.exec(role) ?? [];
+  if (typed === undefined) return [];
+  const actions = known.map((each) => each.replace('.*', ''));
+  // Only an action that is nearly a known one counts as a typo.
+  const action = suffix === '@tserf' && typed !== '*' ? nearestWord(typed, actions) : typed;
+  const forms = known.flatMap((each) => {
+    if (each === action) return `${action}@tserf`;
+    return each === `${action}.*` ? `${action}.${resource ?? '*'}@tserf` : [];
+  });
+  // Whatever plugin `ACTION.RESOURCE` is for, it lacks the suffix.
+  const lacksSuffix = resource !== undefined && suffix === undefined;
+  return forms.length === 0 && lacksSuffix ? [`${role}@tserf`] : forms;
 }

@@ -41,12 +41,14 @@ export async function* operatorProblems(
 }
 
 /** Mistakes in the operators file that leave its other lines valid. `operatorProblems` reports a file that cannot be used. */
-export async function operatorWarnings({ operators }: OperatorSettings): Promise<string[]> {
-  if (!operators) return [];
+export async function operatorWarnings(
+  operators: string,
+  pluginRoles: readonly string[],
+): Promise<string[]> {
   const { parseTrust, readTrustFiles, roleMistakes } = await import('@tserf/signing');
   try {
     const { signers } = parseTrust(await readTrustFiles({ operators }));
-    return roleMistakes(signers).map((mistake) => `Warning: ${operators}: ${mistake}`);
+    return roleMistakes(signers, pluginRoles).map((mistake) => `Warning: ${operators}: ${mistake}`);
   } catch {
     return [];
   }

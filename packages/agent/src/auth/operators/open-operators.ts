@@ -33,7 +33,11 @@ interface OperatorsHost {
  *
  * @throws {AgentStartError} when the directory cannot be used
  */
-export async function openOperators(agent: OperatorsHost, dir: string): Promise<Operators> {
+export async function openOperators(
+  agent: OperatorsHost,
+  dir: string,
+  pluginRoles: () => readonly string[],
+): Promise<Operators> {
   const { log, config } = agent;
   const used = await openReplayLog(dir);
   // Containers often have no syslog daemon. The file has the same records.
@@ -54,7 +58,7 @@ export async function openOperators(agent: OperatorsHost, dir: string): Promise<
   const operators = new Operators({ policy, self: () => agent.local, used, audit });
   agent.onQuery(auditQuery, auditResponder(path, config.node, operators));
   agent.onQuery(operatorsQuery, async () =>
-    agent.config.operators ? JSON.stringify(await reportOf(policy())) : undefined,
+    agent.config.operators ? JSON.stringify(await reportOf(policy(), pluginRoles())) : undefined,
   );
   return operators;
 }
@@ -75,9 +79,9 @@ function policyOf(config: OperatorsHost['config']): SigningPolicy {
   return { cluster: trustDomain || cluster || '', signatures, files };
 }
 
-function reportOf(policy: SigningPolicy): Promise<OperatorsReport> {
+function reportOf(policy: SigningPolicy, pluginRoles: readonly string[]): Promise<OperatorsReport> {
   return readTrustFiles(policy.files).then(
-    (texts) => ({ ...policy, texts }),
-    (error) => ({ ...policy, problem: errorText(error) }),
+    (texts) => ({ ...policy, pluginRoles, texts }),
+    (error) => ({ ...policy, pluginRoles, problem: errorText(error) }),
   );
 }

@@ -6,7 +6,7 @@ import { diagnosticOf, mergeLayers, originOf } from '../../config/layers.js';
 import { mergeHandlerEntries } from '../../handlers/merge-entries.js';
 import type { Settings, SettingsLayer } from './agent-config.js';
 import { addressProblems, hostProblems } from './check-host.js';
-import { type CheckOptions, settingsProblems, warningsOf } from './check-settings.js';
+import { type CheckOptions, roleWarnings, settingsProblems, warningsOf } from './check-settings.js';
 import { exposedSecrets } from './exposed-secrets.js';
 import { joinLists } from './make-config.js';
 import { agentFormat } from './read-layers.js';
@@ -72,6 +72,10 @@ export async function checkConfigFiles(
     if (code === 'NOT_INSTALLED' && isElsewhere) return 'unchecked';
     return code === 'MISSING_SETTING' && hasOtherFiles ? 'warning' : 'problem';
   };
+  const withOperators = layers.findLast(({ settings }) => settings.operators);
+  const roleMistakes = isElsewhere
+    ? []
+    : await roleWarnings(mergeHandlerEntries(layers).layers, { isolatesPlugins: true });
   const reports: FileReport[] = [];
   for (const { file, layer, error } of files) {
     const own = findings.filter((finding) => (finding.file ?? files.at(-1)?.file) === file);
@@ -84,6 +88,7 @@ export async function checkConfigFiles(
       problems: [...(error?.problems ?? []), ...textsOf('problem')],
       warnings: [
         ...(layer === undefined ? [] : await fileWarnings(file, layer, isElsewhere)),
+        ...(layer === withOperators ? roleMistakes.map((text) => `${file}: ${text}`) : []),
         ...textsOf('warning').map((text) => `${text}; another file on that machine must set it`),
       ],
       unchecked: textsOf('unchecked').map((text) => `${text}; its options were not checked`),
@@ -106,7 +111,7 @@ async function withFile(
 }
 
 async function fileWarnings(file: string, layer: SettingsLayer, isElsewhere: boolean) {
-  const warnings = await warningsOf(mergeHandlerEntries([layer]).layers, { isElsewhere });
+  const warnings = warningsOf(mergeHandlerEntries([layer]).layers);
   if (!isElsewhere) warnings.push(...(await exposedSecrets(file, layer.settings)));
   return warnings.map((text) => `${file}: ${text}`);
 }

@@ -10,7 +10,7 @@ import { operatorProblems, operatorWarnings } from '../../auth/operators/check-s
 import { badStart, badValue, type ConfigError, type Problems } from '../../config/config-error.js';
 import { mergeLayers } from '../../config/layers.js';
 import { discoveryProblems } from '../../discovery/mdns/check-settings.js';
-import { handlerProblems, repeatedPlugin } from '../../handlers/check-settings.js';
+import { handlerProblems, pluginRoles, repeatedPlugin } from '../../handlers/check-settings.js';
 import { httpProblems } from '../../http/check-settings.js';
 import { secretKeysIn } from '../../node/provider-address.js';
 import { tagProblems } from '../../node/tags/check-settings.js';
@@ -132,10 +132,7 @@ function* limitProblems(settings: Settings): Problems {
  * Describes settings that an agent starts with although they are probably mistakes (§5.1, 12 to 15; the last three are
  * tserf's own).
  */
-export async function warningsOf(
-  layers: readonly SettingsLayer[],
-  { ofFlags, isElsewhere }: { readonly ofFlags?: SettingsLayer | undefined } & CheckOptions,
-): Promise<string[]> {
+export function warningsOf(layers: readonly SettingsLayer[], ofFlags?: SettingsLayer): string[] {
   const settings = mergeLayers(layers);
   const { role, retry_interval: retry, broadcast_timeout: broadcast } = settings;
   const warnings: string[] = [];
@@ -161,5 +158,15 @@ export async function warningsOf(
     const remedy = 'a role of the instance or a file of credentials is safer';
     warnings.push(`Warning: an address to join contains '${key}' (${remedy})`);
   }
-  return isElsewhere ? warnings : [...warnings, ...(await operatorWarnings(settings))];
+  return warnings;
+}
+
+/** Describes roles in the operators file that match no command. */
+export async function roleWarnings(
+  layers: readonly SettingsLayer[],
+  { isolatesPlugins = false }: CheckOptions = {},
+): Promise<string[]> {
+  const { operators } = mergeLayers(layers);
+  if (!operators) return [];
+  return operatorWarnings(operators, await pluginRoles(handlersOf(layers), isolatesPlugins));
 }

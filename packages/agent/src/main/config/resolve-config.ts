@@ -2,7 +2,7 @@ import { ConfigError, throwAll } from '../../config/config-error.js';
 import { located, mergeLayers } from '../../config/layers.js';
 import { resolveAddresses } from './addresses.js';
 import type { AgentConfig, Settings, SettingsLayer } from './agent-config.js';
-import { settingsProblems, warningsOf } from './check-settings.js';
+import { roleWarnings, settingsProblems, warningsOf } from './check-settings.js';
 import type { AgentFlags } from './flags.js';
 import { configOf, joinLists } from './make-config.js';
 import { readLayers } from './read-layers.js';
@@ -24,13 +24,14 @@ export async function resolveLayers(
   layers: readonly SettingsLayer[],
   notice: (line: string) => void,
 ): Promise<AgentConfig> {
-  for (const warning of await warningsOf(layers, { ofFlags: layers.at(-1) })) notice(warning);
+  for (const warning of warningsOf(layers, layers.at(-1))) notice(warning);
   const problems: ConfigError[] = [];
   for await (const problem of settingsProblems(layers)) {
     // The start finds the others, and words them as Serf does.
     if (problem.code !== 'BAD_START') problems.push(located(problem, layers));
   }
   throwAll(problems);
+  for (const warning of await roleWarnings(layers)) notice(warning);
   return locating(layers, async () => {
     const addresses = await resolveAddresses(mergeLayers(layers), notice);
     return { ...configOf(layers, addresses), ...(await joinLists(layers, refuse)) };
@@ -71,7 +72,8 @@ export async function reloadConfig(
       kept = { logLevel: inUse.logLevel };
     }
     const joins = await joinLists(layers, refuse);
-    for (const warning of await warningsOf(layers, { ofFlags: layers.at(-1) })) notice(warning);
+    for (const warning of warningsOf(layers, layers.at(-1))) notice(warning);
+    for (const warning of await roleWarnings(layers)) notice(warning);
     const config = { ...configOf(layers, inUse), ...joins, ...kept };
     return { settings: mergeLayers(layers), config };
   });

@@ -293,7 +293,7 @@ test("a forgotten 'unsigned' does not silently turn off the operators", async ()
   const options = `{ '~standard': { version: 1, validate: (value) => ({ value }) } }`;
   await write(
     'ship.mjs',
-    `export default { name: 'ship', takesSignedCommands: { unless: 'unsigned' }, options: ${options}, onMembers() {} };`,
+    `export default { name: 'ship', takesSignedCommands: { roles: ['ship.*'], unless: 'unsigned' }, options: ${options}, onMembers() {} };`,
   );
   const trust = `operators: ${await write('operators', '')}\ntrust_domain: shop`;
   const handlers = 'handlers:\n- use: ./ship.mjs\n  with: { unsigned: true }';

@@ -7,7 +7,11 @@ export async function trustWarnings(client: RpcClient, path: string, text: strin
   const usable = ({ signers, revoked }: Trust) =>
     signers.filter(({ key }) => !revoked.some(({ bytes }) => bytes.equals(key.bytes)));
   try {
-    const { files, texts = { operators: '' } } = (await askOperators(client)) ?? {};
+    const {
+      files,
+      pluginRoles = [],
+      texts = { operators: '' },
+    } = (await askOperators(client)) ?? {};
     const name = files?.revokedKeys?.endsWith(path) ? 'revokedKeys' : 'operators';
     const after = usable(parseTrust({ ...texts, [name]: text }));
     const removed = usable(parseTrust(texts))
@@ -16,7 +20,7 @@ export async function trustWarnings(client: RpcClient, path: string, text: strin
         ({ principals }) =>
           `releases and files that ${principals} signed last with a removed key no longer reach new nodes (deploy or push them again)`,
       );
-    return [...roleMistakes(after), ...new Set(removed)];
+    return [...roleMistakes(after, pluginRoles), ...new Set(removed)];
   } catch {
     return [];
   }
