@@ -1,5 +1,13 @@
 // Plugins and commands with a globally installed tserf. All files are outside of the repository, so no `node_modules` is above them.
-import { existsSync, mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  realpathSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { copyInstalledPackages } from '@tserf/docker-tools';
@@ -137,6 +145,14 @@ test('the package of docs/commands.md adds a signed command', async () => {
   expect(stdout, stderr).toContain(textOf(''));
   expect(stderr).toContain('Signing backup.orders@tserf');
   expect(code).toBe(0);
+
+  // The link stands in for the package's development dependencies.
+  symlinkSync(join(root, 'node_modules'), join(home, 'node_modules'));
+  const tested = await run(process.execPath, [
+    '--test',
+    join(home, 'tserf-backup/commands.test.js'),
+  ]);
+  expect(tested.code, tested.stdout).toBe(0);
 });
 
 // Node.js 20 has another API for hooks than newer versions.

@@ -139,18 +139,19 @@ export const command = defineAgentCommand({
 function commandTestText(): string {
   return `import assert from 'node:assert/strict';
 import test from 'node:test';
-import { fakeAgent, fakeMember, invokeCommand } from '@tserf/command/testing';
+import { TestCluster } from '@tserf/agent/testing';
+import { invokeCommand } from '@tserf/command/testing';
 import { command } from './commands.js';
+import plugin from './index.js';
 
-test('prints the count of each node', async () => {
-  const { connect } = fakeAgent({
-    members: [fakeMember({ name: 'web-1' })],
-    ask: () => ({ 'web-1': { greeted: 2 } }),
-  });
+test('prints the count of each node', async (t) => {
+  // Real agents, in this process.
+  const cluster = await TestCluster.start(plugin, { nodes: ['web-1', 'web-2'] });
+  t.after(() => cluster.stop());
 
-  const { code, stdout } = await invokeCommand(command, [], { connect });
+  const { code, stdout } = await invokeCommand(command, [], { env: cluster.node('web-1').env() });
 
-  assert.equal(stdout, 'web-1: greeted 2\\n');
+  assert.match(stdout, /^web-1: greeted \\d\\nweb-2: greeted \\d\\n$/);
   assert.equal(code, 0);
 });
 `;

@@ -12,7 +12,7 @@ import {
 } from '../protocol.js';
 import { ObjectReader } from '../wire/object-reader.js';
 import { clientClosed, RpcError } from '../wire/rpc-error.js';
-import { defaultAddress, isSocketPath, socketsFor, systemConfigDir } from '../wire/sockets.js';
+import { defaultAddress, isSocketPath, serviceSocketDir, socketsFor } from '../wire/sockets.js';
 import { checkRequest } from './check-request.js';
 import { checkPortOwner } from './port-owner.js';
 
@@ -152,7 +152,7 @@ export class Connection implements Link {
       const opened = local ? undefined : await dialLocal(address, attempt.signal);
       if (opened !== undefined) connection = await greet(opened);
       else if (!local && address === undefined)
-        await checkPortOwner(connection.#socket, systemConfigDir);
+        await checkPortOwner(connection.#socket, serviceSocketDir);
       if (authKey !== '') refuse(await connection.call('auth', { AuthKey: authKey }, attempt));
       return connection;
     } catch (error) {

@@ -10,13 +10,13 @@ import { RpcError } from '../wire/rpc-error.js';
  *
  * @throws {RpcError}
  */
-export async function checkPortOwner(socket: Socket, systemConfigDir: string): Promise<void> {
+export async function checkPortOwner(socket: Socket, serviceSocketDir: string): Promise<void> {
   const { remotePort = 0, localPort = 0 } = socket;
-  if (!existsSync(systemConfigDir)) return;
+  if (!existsSync(serviceSocketDir)) return;
   // Most commands do not need this module.
   const { readFile, stat } = await import('node:fs/promises');
   const tableOf = (name: string) => readFile(`/proc/net/${name}`, 'latin1').catch(() => undefined);
-  const service = await stat(systemConfigDir).catch(() => undefined);
+  const service = await stat(serviceSocketDir).catch(() => undefined);
   if (service === undefined) return;
   // The established connection counts: by now, the real agent may be the listener again.
   const row = new RegExp(`${end(remotePort)} ${end(localPort)} 01 \\S+ \\S+ \\S+ +(\\d+)`);

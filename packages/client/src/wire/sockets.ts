@@ -2,8 +2,8 @@ import { existsSync, lstatSync, readlinkSync } from 'node:fs';
 import { isIP } from 'node:net';
 
 /** Where the systemd unit of tserf has its socket. Only root can create this directory, and it stays when the service stops. */
-export const systemConfigDir = '/run/tserf';
-const serviceSocket = `${systemConfigDir}/rpc.sock`;
+export const serviceSocketDir = '/run/tserf';
+const serviceSocket = `${serviceSocketDir}/rpc.sock`;
 
 export const defaultAddress = '127.0.0.1:7373';
 
