@@ -152,6 +152,8 @@ const readElsewhere = {
   'docs/docker.md': 'test/docker/commands.test.ts',
   'packages/docker-tools/README.md': 'test/docker/commands.test.ts',
   'docs/commands.md': 'test/packages/global.test.ts',
+  'packages/rollout/README.md': 'test/packages/install.test.ts',
+  'packages/signing/README.md': 'test/packages/install.test.ts',
   'packages/command/README.md': 'test/packages/install.test.ts',
   'docs/embedding.md': 'test/quick/embedding.test.ts',
   'docs/dashboard.md': 'test/browser/real-agent.test.ts',

@@ -35,7 +35,7 @@ export const command = defineCommand({
   },
   examples: [
     ['tserf dev', 'Run three agents. The screen shows what to try.'],
-    ['tserf dev -use=./greeter.mjs', 'Try a handler plugin while you write it.'],
+    ['tserf dev -use=./greeter/index.js', 'Try a handler plugin while you write it.'],
     ['tserf dev -nodes=5 -profile=lan', 'Run five agents with the timing of a real network.'],
   ],
   check({ flags: { nodes, 'gossip-port': gossip, 'rpc-port': rpc, 'http-port': http } }) {
