@@ -139,6 +139,7 @@ const readings: readonly Reading[] = [
 /** Pages that this suite does not run, each with the reason or the test that runs it. */
 const readElsewhere = {
   'docs/architecture.md': 'has a diagram only',
+  'docs/decisions.md': 'has no blocks',
   'docs/differences.md': 'has no blocks',
   'docs/glossary.md': 'has no blocks',
   'docs/security.md': 'has no blocks',
