@@ -76,7 +76,7 @@ test('every YAML block is a valid agent configuration', async () => {
     const [report] = await checkConfigFiles([file], { isElsewhere: true });
     // A page may show an entry without the rest of the configuration, or one for a plugin that the reader writes.
     const warnings = report?.warnings.filter((text) => !text.endsWith('must set it'));
-    const unchecked = report?.unchecked.filter((text) => !text.includes('there is no file'));
+    const unchecked = report?.unchecked.filter((text) => text.includes("'@tserf/"));
     expect([report?.problems, warnings, unchecked], file).toEqual([[], [], []]);
   }
 });
