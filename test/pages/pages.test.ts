@@ -59,6 +59,7 @@ const readings: readonly Reading[] = [
     page: 'docs/plugins.md',
     left: { '"name": "tserf-greeter"': 'the package.json of a plugin; nothing prints it' },
   },
+  { page: 'docs/testing-plugins.md' },
   { page: 'packages/handlers/README.md' },
   {
     page: 'docs/handlers.md',
