@@ -17,6 +17,9 @@ const sizeLimitBytes = 4 * 1024 * 1024;
  */
 export const temporaryPrefix = /^\.tmp-[^.]+\./;
 
+/** npm creates them when a plugin is installed beside the configuration. */
+const npmFiles = ['package.json', 'package-lock.json'];
+
 /** What the files of a program contain. */
 export interface ConfigFormat<Settings> {
   /** The decoder throws a `SourceSyntaxError` for text that is not valid YAML or JSON. */
@@ -46,7 +49,7 @@ export interface ReadFile<Settings extends object> {
  * Reads the files and directories that `-config-file` and `-config-dir` name, in order (protocol/agent §2.1), and goes
  * on after a bad one. A file may have any name; of a directory only `.json`, `.yaml` and `.yml` are read, in byte order
  * of their names. A directory may contain other files of the agent too: files that a setting names, such as the
- * keyring, the JSON Schema for editors and temporary copies are not configuration. `ofFlags` are the settings of the command line.
+ * keyring, the JSON Schema for editors, npm's files and temporary copies are not configuration. `ofFlags` are the settings of the command line.
  */
 export async function readConfigFiles<Settings extends object>(
   paths: readonly string[],
@@ -96,7 +99,7 @@ async function configFilesAt(path: string): Promise<string[]> {
   return entries
     .filter((entry) => !entry.isDirectory() && /(?<!\.schema)\.(json|yaml|yml)$/.test(entry.name))
     .map((entry) => entry.name)
-    .filter((name) => !temporaryPrefix.test(name))
+    .filter((name) => !temporaryPrefix.test(name) && !npmFiles.includes(name))
     .sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)))
     .map((name) => join(path, name));
 }

@@ -80,6 +80,14 @@ test('files of a directory that a setting names are not read as configuration', 
   expect(mergeLayers(layers).role).toBeUndefined();
 });
 
+test('the files that npm creates beside the configuration are not read as configuration', async () => {
+  await write('agent.yaml', 'bind: a');
+  await write('package.json', '{"dependencies":{"tserf-backup":"^1.0.0"}}');
+  await write('package-lock.json', '{"lockfileVersion":3}');
+
+  expect(await read([dir])).toEqual({ bind: 'a' });
+});
+
 test('a keyring that is given as a configuration file is an error', async () => {
   const keyring = await write('keyring.json', '[]');
   const config = await write('agent.yaml', `keyring_file: ${keyring}`);
