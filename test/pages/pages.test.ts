@@ -55,10 +55,7 @@ const readings: readonly Reading[] = [
     mayFail: { 'notify test': 'there is no internet' },
     left: { 'NODE   SERVICE': 'the form of the numbers depends on the moment' },
   },
-  {
-    page: 'docs/plugins.md',
-    left: { '"name": "tserf-greeter"': 'the package.json of a plugin; nothing prints it' },
-  },
+  { page: 'docs/plugins.md' },
   { page: 'docs/testing-plugins.md' },
   { page: 'packages/handlers/README.md' },
   {

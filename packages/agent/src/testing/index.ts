@@ -1,7 +1,8 @@
 /** The entry point `@tserf/agent/testing`: runs plugins in tests, with any test runner. */
 
+export type { SentQuery } from './sent-queries.js';
 export { TestCluster, type TestClusterOptions, type TestNodeOptions } from './test-cluster.js';
-export { type SentQuery, TestHandler, type TestHandlerOptions } from './test-handler.js';
+export { TestHandler, type TestHandlerOptions } from './test-handler.js';
 export { testMember } from './test-member.js';
 export type { TestNode } from './test-node.js';
 export { type CommandFields, type Signing, TestOperator } from './test-operator.js';

@@ -16,12 +16,9 @@ import {
 } from '@tserf/client';
 import {
   callBody,
-  decodeQuery,
   decodeReply,
   encodeFailure,
   encodeQuery,
-  encodeSuccess,
-  parseWireName,
   requestOutput,
   wireName,
 } from '@tserf/client/protocol';
@@ -33,12 +30,10 @@ import {
   type Query,
   QueryEvent,
   type QueryOptions,
-  QueryResponse,
   type SerfMember,
   type Tags,
   UserEvent,
 } from '@tserf/core';
-import { after, RunningQuery } from '@tserf/core/internal';
 import type { AuditRecord } from '@tserf/signing';
 import { signatureProblems } from '../handlers/check-settings.js';
 import { handlerConfig } from '../handlers/handler-config.js';
@@ -52,6 +47,7 @@ import { defaultEvents, definitionProblem, isOfPattern, shapeOf } from '../plugi
 import { forbidExit } from '../plugins/process-guard.js';
 import { type HandlerOperators, openHandlerOperators } from './handler-operators.js';
 import { refuseUnknownKeys } from './option-keys.js';
+import { answeredQuery, encodeReplies, readSentQuery, type SentQuery } from './sent-queries.js';
 import { testMember } from './test-member.js';
 import { type Signing, signedCommandOf, type TestOperator } from './test-operator.js';
 
@@ -79,25 +75,11 @@ export interface TestHandlerOptions<Input> {
   readonly dir?: string;
 }
 
-/** A declared query that the plugin has sent with `ask` or `tell`. */
-export interface SentQuery {
-  readonly plugin: string;
-  readonly name: string;
-  /** As JSON carries it. */
-  readonly input: unknown;
-  readonly bytes: Uint8Array;
-  /** Undefined if it went to all members. */
-  readonly nodes: readonly string[] | undefined;
-}
-
 /** How a declared query arrives at the plugin. */
 interface ArrivalOptions extends Signing {
   /** The member that sent it. Default: `asker`. */
   readonly from?: string;
 }
-
-/** How long a query of the plugin waits for this node's own reply, as in a small cluster. */
-const defaultTimeoutMs = 3_200;
 
 /**
  * Runs one copy of a plugin as an agent does, among members that exist only in the test. It uses no network, so it works with fake
@@ -386,34 +368,18 @@ export class TestHandler {
 
   /** The plugin sends a query. */
   async #send(name: string, payload: Payload, options: QueryOptions): Promise<Query> {
-    const { filterNodes: nodes, timeoutMs } = options;
-    const query = new RunningQuery(name, () => {});
-    const add = (from: string, payload: Payload) => query.add(new QueryResponse({ from, payload }));
-    const address = parseWireName(name);
-    const body = payload instanceof Uint8Array ? decodeQuery(payload) : undefined;
-    if (address === undefined || body === undefined) {
+    const sent = readSentQuery(name, payload, options);
+    if (sent === undefined) {
       this.queries.push({ name, payload });
-      for (const [from, answer] of Object.entries(this.#given.answer?.(name, payload) ?? {}))
-        add(from, answer);
-      query.done(true);
-      return query;
+      return answeredQuery(name, this.#given.answer?.(name, payload) ?? {});
     }
-    const input = body.json.length === 0 ? undefined : JSON.parse(textOf(body.json) ?? '');
-    const sent = { plugin: address.plugin, name: address.name, input, bytes: body.bytes, nodes };
     this.asked.push(sent);
-    for (const [from, output] of Object.entries(this.#given.reply?.(sent) ?? {}))
-      add(from, output instanceof CallError ? encodeFailure(output) : encodeSuccess(output));
-    const isForSelf =
-      sent.plugin === this.#definition.name && (nodes?.includes(this.#node) ?? true);
-    // Not awaited: the plugin may ask during its `setup`, and its own reply waits for that.
-    const own = isForSelf ? this.#reply(name, payload, this.#node) : Promise.resolve(undefined);
-    const timer = after(timeoutMs ?? defaultTimeoutMs, () => query.done(false));
-    void own.then((reply) => {
-      timer.cancel();
-      if (reply !== undefined) add(this.#node, reply);
-      query.done(true);
-    });
-    return query;
+    const replies = encodeReplies(this.#given.reply?.(sent) ?? {});
+    const from = this.#node;
+    if (sent.plugin !== this.#definition.name || sent.nodes?.includes(from) === false)
+      return answeredQuery(name, replies);
+    const own = { from, reply: this.#reply(name, payload, from), timeoutMs: options.timeoutMs };
+    return answeredQuery(name, replies, own);
   }
 
   #change(

@@ -1,0 +1,71 @@
+// The queries that the plugin of a `TestHandler` sends, and their replies.
+import { CallError } from '@tserf/client';
+import { decodeQuery, encodeFailure, encodeSuccess, parseWireName } from '@tserf/client/protocol';
+import { type Payload, type Query, type QueryOptions, QueryResponse } from '@tserf/core';
+import { after, RunningQuery } from '@tserf/core/internal';
+
+/** A declared query that the plugin has sent with `ask` or `tell`. */
+export interface SentQuery {
+  readonly plugin: string;
+  readonly name: string;
+  /** As JSON carries it. */
+  readonly input: unknown;
+  readonly bytes: Uint8Array;
+  /** Undefined if it went to all members. */
+  readonly nodes: readonly string[] | undefined;
+}
+
+/** The reply that the plugin is about to give to its own query. */
+interface OwnReply {
+  readonly from: string;
+  readonly reply: Promise<Uint8Array | undefined>;
+  readonly timeoutMs: number | undefined;
+}
+
+/** As in a small cluster. */
+const defaultTimeoutMs = 3_200;
+
+/** Undefined for an ordinary query. */
+export function readSentQuery(
+  name: string,
+  payload: Payload,
+  { filterNodes }: QueryOptions,
+): SentQuery | undefined {
+  const address = parseWireName(name);
+  const body = payload instanceof Uint8Array ? decodeQuery(payload) : undefined;
+  if (address === undefined || body === undefined) return undefined;
+  const { json, bytes } = body;
+  const input = json.length === 0 ? undefined : JSON.parse(Buffer.from(json).toString());
+  return { plugin: address.plugin, name: address.name, input, bytes, nodes: filterNodes };
+}
+
+/** Encodes the outputs and `CallError`s that a test gives, by member. */
+export function encodeReplies(outputs: Readonly<Record<string, unknown>>): Record<string, Payload> {
+  const entries = Object.entries(outputs).map(([from, output]) => [
+    from,
+    output instanceof CallError ? encodeFailure(output) : encodeSuccess(output),
+  ]);
+  return Object.fromEntries(entries);
+}
+
+/** A query with these answers, by member. It ends at once, or when `own` has arrived or timed out. */
+export function answeredQuery(
+  name: string,
+  answers: Readonly<Record<string, Payload>>,
+  own?: OwnReply,
+): Query {
+  const query = new RunningQuery(name, () => {});
+  for (const [from, payload] of Object.entries(answers))
+    query.add(new QueryResponse({ from, payload }));
+  if (own === undefined) {
+    query.done(true);
+    return query;
+  }
+  const timer = after(own.timeoutMs ?? defaultTimeoutMs, () => query.done(false));
+  void own.reply.then((payload) => {
+    timer.cancel();
+    if (payload !== undefined) query.add(new QueryResponse({ from: own.from, payload }));
+    query.done(true);
+  });
+  return query;
+}
