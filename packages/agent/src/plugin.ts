@@ -55,12 +55,8 @@ export {
   type NodeReport,
   nodeReportQuery,
 } from './handlers/report-protocol.js';
-export {
-  type TimelineEntry,
-  type TimelineNote,
-  timelineEntrySchema,
-  timelineQuery,
-} from './node/timeline.js';
+export type { TimelineEntry, TimelineNote } from './node/timeline.js';
+export { timelineEntrySchema, timelineQuery } from './node/timeline-protocol.js';
 
 // Processes, threads and files.
 

@@ -3,7 +3,7 @@ import { defineProtocol, type HandlerRecord } from '@tserf/client';
 import { serviceLimit, servicesQuery } from '../health/protocol.js';
 import type { Agent } from '../node/agent.js';
 import { agentPlugin } from '../node/declared-queries.js';
-import { timelineQuery } from '../node/timeline.js';
+import { timelineQuery } from '../node/timeline-protocol.js';
 import type { QueryTarget } from '../plugins/answer-query.js';
 import { dispatcher, failure, protocolShape } from '../plugins/calls.js';
 import type { Handlers } from './handlers.js';

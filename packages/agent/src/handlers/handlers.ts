@@ -8,9 +8,10 @@ import {
   matchesEvent,
   parseEventPattern,
 } from '../node/events/event-pattern.js';
+import type { PluginConfig } from '../plugins/load-plugin.js';
 import type { PluginHost, PluginRunner } from '../plugins/plugin-runner.js';
 import { defaultEvents, missingFunction } from '../plugins/plugin-shape.js';
-import { type PreparedPlugin, preparePlugin } from '../plugins/prepare-plugin.js';
+import type { PreparedPlugin } from '../plugins/prepare-plugin.js';
 import { EventGate } from './event-gate.js';
 import { parseEventHandler } from './event-handler.js';
 import { EventJournal } from './event-journal.js';
@@ -104,7 +105,7 @@ export class Handlers {
       })),
     );
     const loaded = await Promise.all(
-      config.handlers.map(({ runs }) => (isPlugin(runs) ? preparePlugin(runs) : undefined)),
+      config.handlers.map(({ runs }) => (isPlugin(runs) ? prepare(runs) : undefined)),
     );
     if (this.#ending.signal.aborted) return;
 
@@ -335,4 +336,10 @@ function serfForm(script: string, timeoutMs: number | undefined): HandlerConfig 
     timeoutMs,
     queueLimit: waitingLimit,
   };
+}
+
+/** The plugin host needs zod, so an agent without plugins doesn't load it. */
+async function prepare(config: PluginConfig): Promise<PreparedPlugin> {
+  const { preparePlugin } = await import('../plugins/prepare-plugin.js');
+  return preparePlugin(config);
 }

@@ -1,16 +1,13 @@
 import { randomBytes } from 'node:crypto';
-import { defineProtocol } from '@tserf/client';
 import { printable } from '@tserf/core/internal';
-import { z } from 'zod';
 
 /** Texts are truncated to these lengths, and lists to these sizes. */
-const limits = { text: 200, nodes: 100, details: 10, detailText: 1_000 };
+export const limits = { text: 200, nodes: 100, details: 10, detailText: 1_000 };
 
 /** The oldest entries are dropped beyond either bound. All of them fit into one reply. */
-const kept = { entries: 200, bytes: 500_000 };
+export const kept = { entries: 200, bytes: 500_000 };
 
-const text = z.string().max(limits.text);
-const levels = ['info', 'warning', 'error'] as const;
+export const levels = ['info', 'warning', 'error'] as const;
 
 /** Something that happened, for the dashboard's timeline. It must contain no secret: everyone who can open a dashboard sees it. */
 export interface TimelineNote {
@@ -27,35 +24,19 @@ export interface TimelineNote {
 }
 
 /** A `TimelineNote` as the agent has recorded it. */
-export const timelineEntrySchema = z.object({
+export interface TimelineEntry {
   /** Random, and the same each time the entry is fetched. */
-  id: z.string().regex(/^[\da-f]{16}$/),
+  readonly id: string;
   /** Milliseconds since the epoch, by the clock of the node that recorded it. */
-  atMs: z.int().nonnegative().max(8.64e15),
+  readonly atMs: number;
   /** The name of the handler that added it. */
-  handler: text,
-  title: text,
-  level: z.enum(levels),
-  nodes: z.array(text).max(limits.nodes),
-  by: text.optional(),
-  details: z
-    .record(text, z.string().max(limits.detailText))
-    .refine((details) => Object.keys(details).length <= limits.details, 'too many details'),
-});
-
-export type TimelineEntry = z.output<typeof timelineEntrySchema>;
-
-/** Asks agents for the recent timeline entries of their plugins, oldest first. Agents keep them in memory only. */
-export const timelineQuery = defineProtocol({
-  plugin: 'tserf',
-  queries: {
-    timeline: {
-      permission: 'member',
-      input: z.object({ sinceMs: z.number().default(0) }),
-      output: z.array(timelineEntrySchema).max(kept.entries),
-    },
-  },
-}).queries.timeline;
+  readonly handler: string;
+  readonly title: string;
+  readonly level: (typeof levels)[number];
+  readonly nodes: string[];
+  readonly by?: string | undefined;
+  readonly details: Readonly<Record<string, string>>;
+}
 
 /**
  * Completes and truncates what a plugin wants to add.

@@ -8,7 +8,7 @@ import { TestKey } from '../../../signing/test/keys.js';
 import { handlerConfig } from '../../src/handlers/handler-config.js';
 import { servicesQuery } from '../../src/health/protocol.js';
 import { startAgent } from '../../src/main/start-agent.js';
-import { timelineQuery } from '../../src/node/timeline.js';
+import { timelineQuery } from '../../src/node/timeline-protocol.js';
 
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 const soon = { timeout: 30_000 };
