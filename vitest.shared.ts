@@ -1,5 +1,8 @@
 import { isNightly } from './tools/suites.mjs';
 
+// Nx sets this, and it would change the output of the processes that tests start.
+delete process.env['FORCE_COLOR'];
+
 /** `test('…', { tags: ['nightly'] }, …)` runs only in `npm run test:nightly`. `describe` takes the same option. */
 export const tags = [
   { name: 'nightly', description: 'Too slow for every change.', skip: !isNightly },

@@ -36,7 +36,8 @@ test('an agent ends soon after its leave, even if a file never answers', async (
   agent.process.signal('SIGINT');
 
   // Older versions of Node can only be killed.
-  expect(await agent.process.exited).toBe('execve' in process ? 0 : 137);
+  const execve = execFileSync(tserf.command, ['-p', 'typeof process.execve'], { encoding: 'utf8' });
+  expect(await agent.process.exited).toBe(execve.includes('function') ? 0 : 137);
 });
 
 test('a misbehaving plugin stops neither the agent nor the other plugins', async () => {

@@ -14,7 +14,6 @@ import {
   streaming,
 } from '../running.js';
 
-// Most of the time is spent waiting.
 vi.setConfig({ testTimeout: 120_000, maxConcurrency: 4 });
 
 /** The profile `local` gives a join one second, which a busy machine can exceed. This one gives it 30. */
@@ -28,7 +27,8 @@ function accepts(port: number): Promise<boolean> {
   });
 }
 
-describe.concurrent('a start', () => {
+// Not concurrent: each thread compiles its sources, so several starts at once starve each other on a busy machine.
+describe('a start', () => {
   test("prints exactly Serf's lines, and then the log", async () => {
     const agent = new RunningAgent({ ...local('web-1'), tag: ['role=web'] });
     await agent.until(streaming);
