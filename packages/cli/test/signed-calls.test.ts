@@ -119,6 +119,6 @@ test('a request is signed for the connected agent only', async () => {
     },
   });
 
-  expect(await invokeCommand(command, [], { env })).toMatchObject({ code: 0, stdout: 'ada\n' });
+  expect(await invokeCommand(command, ['db'], { env })).toMatchObject({ code: 0, stdout: 'ada\n' });
   expect(JSON.stringify(cluster.node('a.1').auditLog.at(-1))).toMatch(/name\\":\\"a\\+\.1/);
 });

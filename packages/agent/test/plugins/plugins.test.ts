@@ -98,7 +98,7 @@ describe('a plugin', () => {
     });
 
     expect(await callPlugin(handlers, 'probe', 'where')).toMatch(/data.releases$/);
-    await logged("WARN agent: Plugin 'probe' does nothing at user:deploy, member-failed");
+    await logged("WARN agent: Plugin 'releases' does nothing at user:deploy, member-failed");
   });
 
   test.each([
