@@ -106,6 +106,9 @@ beforeAll(async () => {
   const entries = { bare: [], main: [{}], thread: [{ thread: true }] };
   for (const [node, handlers] of Object.entries(entries))
     agents.set(node, await start(node, handlers));
+  // Member events that arrive during `setup` are counted, which would disturb the tests of the counters.
+  for (const node of ['main', 'thread'])
+    await vi.waitFor(() => expect(agentOf(node).handlers()[0]?.state).toBe('idle'), soon);
   for (const node of ['main', 'thread'])
     await agentOf(node).join([`127.0.0.1:${agentOf('bare').bindAddress.port}`]);
   for (const agent of agents.values())
