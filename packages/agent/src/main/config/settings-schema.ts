@@ -7,7 +7,7 @@ import { settingRows, settingsByKey } from './agent-config.js';
 
 /*
  * The schema of configuration files, made from the table of settings. Nothing is converted: a number in quotes is a text.
- * This module is loaded only when there is a file to check: zod takes a sixth of the whole start.
+ * This module is loaded only when there is a file to check.
  */
 
 const schemas: Readonly<Record<Exclude<Setting['type'], 'entries'>, z.ZodType>> = {
