@@ -13,7 +13,7 @@ export const fileContentSchema = z.strictObject({
   file: fileRefSchema,
   /** Liquid, rendered on each node from the list of members. */
   isTemplate: z.boolean(),
-  /** Present if the file is encrypted: the hints at the keys of its targets. */
+  /** Present if the file is encrypted: hints at the keys of its recipients. */
   secretFor: z.string().optional(),
   /** Octal digits. Default: 600 for a secret, else the mode of the existing file, or 644. */
   mode: z

@@ -134,7 +134,7 @@ class FileResource implements Resource {
   async #refusesSecret(path: string, { secretFor, isTemplate, mode }: FileContent) {
     if (secretFor === undefined) return undefined;
     const { context, key } = this.#host;
-    // Otherwise, any member could spec the same secret with another owner, or other commands.
+    // Otherwise, any member could roll out the same secret with another owner, or other commands.
     if (context.options.unsigned || context.operators?.policy.signatures !== 'require')
       return "this node takes no secrets, because it accepts unsigned commands (set 'signatures: require')";
     if (isTemplate) return 'a secret cannot be a template';

@@ -2,7 +2,7 @@ import { type HandlerContext, runJob } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import type { render } from './render.js';
 
-/** The template has limits of its own. This one ends a thread that does not get to them. */
+/** The template has limits of its own. This one stops a thread that never reaches them. */
 const timeoutMs = 30_000;
 
 /** With these, a member could end a line, a string or a statement of the file, and add its own. */

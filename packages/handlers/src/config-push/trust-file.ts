@@ -7,7 +7,7 @@ import type { Options } from './options.js';
 
 type Context = Pick<HandlerContext<Options>, 'options' | 'operators'>;
 
-/** Which of the files that say who may give specs is at this path; undefined for any other file. Only admins change them. */
+/** Which of the files that define the operators is at this path; undefined for any other file. Only admins change them. */
 export function trustFileAt(path: string, context: Context): keyof TrustFiles | undefined {
   const files = context.operators?.policy.files;
   const names = ['operators', 'revokedKeys'] as const;

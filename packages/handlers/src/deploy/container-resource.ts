@@ -28,10 +28,10 @@ const noCheck = checkSchema.parse('true');
 /** Images may have gigabytes. */
 const downloadLimitMs = 60 * 60_000;
 
-/** For commands that only their time limit ends. */
+/** For commands that are stopped only by their time limit. */
 const noSignal = new AbortController().signal;
 
-/** Docker restarts a container that ends. One that ends again and again never gets so old. */
+/** Docker restarts a container that exits. One in a crash loop never gets this old. */
 const startedMs = 3_000;
 
 /**

@@ -24,7 +24,7 @@ export type Release = Readonly<z.output<typeof releaseSchema>>;
 
 export interface ReleaseListOptions {
   readonly path: string;
-  /** So many good releases are kept. */
+  /** Number of good releases to keep. */
   readonly keep: number;
   /** What identifies a release: its version, or its image. */
   keyOf(release: Version): string;

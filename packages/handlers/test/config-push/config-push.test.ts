@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { TestHandler, testMember } from '@tserf/agent/testing';
 import { expect, test, vi } from 'vitest';
 import configPush from '../../src/config-push/index.js';
+import { kind } from '../../src/config-push/protocol.js';
 
 test('a template is pushed to a node, and rendered again when a member joins', async () => {
   const root = mkdtempSync(join(tmpdir(), 'tserf-config-push-'));
@@ -11,26 +12,25 @@ test('a template is pushed to a node, and rendered again when a member joins', a
     options: { root, unsigned: true, quiet_period: '20ms', files: [{ path: '/*.conf' }] },
     members: [testMember({ name: 'web-1' })],
   });
-  const ask = async (command: object, content = '') =>
-    JSON.parse((await handler.request(`${JSON.stringify(command)}\n${content}`)) ?? 'null');
+  const { requests } = kind.protocol;
   const rendered = () => readFileSync(join(root, 'a.conf'), 'utf8');
 
-  await ask(
+  await handler.call(requests.update,
     {
-      type: 'spec',
+      file: { type: 'inline' },
       resource: '/a.conf',
       to: { name: 'self' },
       by: 'ada',
       version: '1',
       plan: { canary: 1, batch: '1', maxFailures: 0 },
-      file: { isTemplate: true, overwrites: false },
+      content: { isTemplate: true, overwrites: false },
     },
-    '{% for member in members %}{{ member.name }} {% endfor %}',
+    { bytes: Buffer.from('{% for member in members %}{{ member.name }} {% endfor %}') },
   );
   const limits = { timeout: 60_000 };
   await vi.waitFor(async () => {
-    const { end } = await ask({ type: 'progress', resource: '/a.conf' });
-    expect(end).toMatchObject({ result: 'succeeded' });
+    const progress = await handler.call(requests.progress, { resource: '/a.conf' });
+    expect(progress?.end).toMatchObject({ result: 'succeeded' });
   }, limits);
   expect(rendered()).toBe('self web-1 ');
   await handler.join(testMember({ name: 'web-2' }));

@@ -5,8 +5,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { TestHandler, testMember } from '@tserf/agent/testing';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import configPush from '../../src/config-push/index.js';
 import deploy from '../../src/deploy/index.js';
+import { kind } from '../../src/deploy/protocol.js';
+
+const { requests } = kind.protocol;
+const plan = { canary: 1, batch: '1', maxFailures: 0 };
 
 let folder: string;
 beforeEach(() => {
@@ -23,61 +26,59 @@ test('a node deploys to itself, reports a dead app, and starts it again when the
   const app = { dir: join(folder, 'shop'), after, health, healthy_for: '1ms' };
   const options = { apps: { shop: app }, unsigned: true };
   const handler = await TestHandler.start(deploy, { options, dir: data });
-  const ask = async (command: object, bytes: Uint8Array = new Uint8Array()) => {
-    const line = Buffer.from(`${JSON.stringify(command)}\n`);
-    return JSON.parse((await handler.request(Buffer.concat([line, bytes]))) ?? 'null');
-  };
-  const spec = async (version: string, artifact?: object, resource = 'shop') => {
-    const plan = { canary: 1, batch: '1', maxFailures: 0 };
-    const about = { type: 'spec', resource, to: {}, by: 'ada', plan };
-    const { id } = await ask({ ...about, version, artifact });
+  const update = async (version: string, file?: { type: 'upload'; id: string }, resource = 'shop', sha256?: string) => {
+    const request = { resource, version, file, sha256, to: {}, by: 'ada', plan };
+    const { id } = await handler.call(requests.update, request);
     return vi.waitFor(
       async () => {
-        const progress = await ask({ type: 'progress', resource });
+        const progress = await handler.call(requests.progress, { resource });
         expect(progress).toMatchObject({ id, end: {} });
-        return progress.end;
+        return progress?.end;
       },
       { timeout: 60_000 },
     );
   };
   const upload = async (text: string) => {
-    const name = randomUUID();
+    const id = randomUUID();
     writeFileSync(join(folder, 'text'), text);
     const archive = execFileSync('tar', ['-cz', '-C', folder, 'text']);
-    await ask({ type: 'upload', name, offset: 0 }, archive);
-    return { upload: name };
+    await handler.call(requests.upload, { id, offset: 0 }, { bytes: archive });
+    return { type: 'upload', id } as const;
   };
 
-  expect(await spec('1', await upload('one'))).toMatchObject({ result: 'succeeded' });
-  expect(await spec('2', await upload('two'))).toMatchObject({ result: 'succeeded' });
-  expect(await spec('1')).toMatchObject({ result: 'succeeded' });
+  expect(await update('1', await upload('one'))).toMatchObject({ result: 'succeeded' });
+  expect(await update('2', await upload('two'))).toMatchObject({ result: 'succeeded' });
+  expect(await update('1')).toMatchObject({ result: 'succeeded' });
 
   expect(readlinkSync(join(folder, 'shop', 'current'))).toBe('releases/1');
-  expect(await spec('3')).toMatchObject({
+  expect(await update('3')).toMatchObject({
     result: 'failed',
     reason: 'no node has kept shop 3: send it with -artifact',
   });
-  expect(await spec('3', undefined, 'shpo')).toMatchObject({
+  expect(await update('3', undefined, 'shpo')).toMatchObject({
     result: 'failed',
     reason: "no node has an app 'shpo' (there are: shop)",
   });
-  expect(await spec('3', await upload('three'), 'shpo')).toMatchObject({
+  expect(await update('3', await upload('three'), 'shpo')).toMatchObject({
     result: 'failed',
     reason: "self says: this node has no app shpo in its option 'apps'",
   });
-  for (const type of ['rollback', 'forget'])
-    await expect(
-      ask({ type, resource: 'shpo', by: 'ada', plan: { canary: 0, batch: '1', maxFailures: 0 } }),
-    ).rejects.toThrow('shpo has no version yet');
+  expect(await update('3', await upload('three'), 'shop', 'a'.repeat(64))).toMatchObject({
+    result: 'failed',
+    reason: expect.stringMatching(/has the checksum sha256:\w{64}, not/),
+  });
+  await expect(update('../3')).rejects.toThrow('version must have');
+  for (const request of [requests.rollback, requests.forget])
+    await expect(handler.call(request, { resource: 'shpo', by: 'ada', plan })).rejects.toThrow('shpo has no version yet');
   expect(handler.counters).not.toHaveProperty('failed');
 
   rmSync(isAlive);
   const tags = () => handler.member('self').tags;
   await vi.waitFor(() => expect(tags()).toEqual({ down: 'shop' }), { timeout: 20_000 });
   const problem = expect.stringContaining('its service is down');
-  expect(await ask({ type: 'status' })).toMatchObject([{ nodes: [{ isCurrent: true, problem }] }]);
+  expect(await handler.call(requests.status, {})).toMatchObject([{ nodes: [{ isCurrent: true, problem }] }]);
 
-  expect(await spec('1')).toMatchObject({ result: 'succeeded' });
+  expect(await update('1')).toMatchObject({ result: 'succeeded' });
   expect(existsSync(isAlive)).toBe(true);
   await handler.stop();
 
@@ -87,18 +88,14 @@ test('a node deploys to itself, reports a dead app, and starts it again when the
   const restarted = await TestHandler.start(deploy, { options: patient, dir: data });
   const down = { down: 'shop' };
   await vi.waitFor(() => expect(restarted.member('self').tags).toEqual(down), { timeout: 20_000 });
-  const [shop] = JSON.parse((await restarted.query('_serf_tserf_uptime')) ?? '').services;
+  const [shop] = restarted.services;
   expect(shop).toMatchObject({
     name: 'shop',
     state: 'down',
     reason: expect.stringContaining('exit status 1'),
   });
-  expect(shop.day).toBeLessThan(1);
+  expect(shop?.day).toBeLessThan(1);
   await restarted.stop();
-});
-
-test('readers cannot ask for the progress, which has the output of failed steps', () => {
-  for (const { reads } of [deploy, configPush]) expect(reads).not.toContain('progress');
 });
 
 test('a member that reports many apps neither blocks the status nor hides the real ones', async () => {
@@ -109,10 +106,10 @@ test('a member that reports many apps neither blocks the status nor hides the re
   await using handler = await TestHandler.start(deploy, {
     options: { apps: { shop: { dir: join(folder, 'shop') } }, unsigned: true },
     members: [testMember({ name: 'evil' })],
-    answer: () => ({ evil: JSON.stringify({ resources }) }),
+    reply: () => ({ evil: { resources } }),
   });
 
-  const report = JSON.parse((await handler.request('{"type":"status"}')) ?? '');
+  const report = await handler.call(requests.status, {});
 
   expect(report).toHaveLength(10_000);
   expect(report.at(-1)).toMatchObject({ resource: 'shop' });

@@ -49,7 +49,7 @@ export interface FetchOptions {
    * get the file from each other, and the first one, which must have it, sends it only twice.
    */
   readonly from: readonly string[];
-  /** Ends the fetch. The next one continues where it ended. */
+  /** Aborts the fetch. The next one resumes it. */
   readonly signal: AbortSignal;
   /** Called whenever a part has arrived, with the number of bytes that are here. */
   readonly onProgress?: (bytes: number) => void;

@@ -13,7 +13,7 @@ import {
 } from '../protocol/spec.js';
 import type { RolloutRequest } from './rollout.js';
 
-/** Turns what an operator asks of this node into wishes for new specs. Its errors are for the operator. */
+/** Turns an operator's commands into rollout requests. Its errors are meant for the operator. */
 export class Admission {
   readonly #host: RolloutHost;
   readonly #store: SpecStore;
@@ -31,7 +31,7 @@ export class Admission {
     return signatures && { signatures, action: this.#host.action(resource) };
   }
 
-  /** Rolls back from the newest spec to the previous version it. A second rollback changes nothing. */
+  /** Rolls back from the newest spec to its previous version. A second rollback changes nothing. */
   rollback({ resource, by, plan }: Pick<Spec, 'resource' | 'by' | 'plan'>): RolloutRequest {
     const newest = this.#newest(resource);
     const target = newest.isRollback ? newest : newest.before;
@@ -95,7 +95,7 @@ export class Admission {
     return { ...spec, by: signer, signed: spec, receipt };
   }
 
-  /** @throws {Error} when there is no spec: probably, the name is misspelt */
+  /** @throws {Error} If there is no spec, which usually means that the name is misspelled. */
   #newest(resource: string): Spec {
     const newest = this.#store.newest(resource);
     if (newest === undefined) throw new Error(`${resource} has no version yet`);

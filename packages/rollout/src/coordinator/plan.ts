@@ -18,7 +18,7 @@ export interface Limits {
   readonly undoes: boolean;
 }
 
-/** What to do next: tell these nodes to begin a step (none while the rollout has to wait), or end. */
+/** What to do next: start a step on these nodes (none while the rollout has to wait), or finish. */
 export type Decision =
   | { readonly type: 'prepare' | 'apply' | 'check' | 'undo'; readonly nodes: readonly string[] }
   | { readonly type: 'end'; readonly result: 'succeeded' | 'failed' };
@@ -33,7 +33,7 @@ const isBusy = ({ state }: PlannedNode) => busyStates.has(state);
 
 const isAbsent = ({ state }: PlannedNode) => state === 'absent';
 
-/** Decides how a rollout goes on. The nodes stand in the order in which they change. */
+/** Decides the next step of a rollout. `nodes` are in the order in which they are updated. */
 export function decide(limits: Limits, nodes: readonly PlannedNode[]): Decision {
   const named = (...states: readonly NodeState[]) =>
     nodes.filter(({ state }) => states.includes(state)).map(({ name }) => name);

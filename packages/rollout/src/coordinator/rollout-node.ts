@@ -33,17 +33,17 @@ export class RolloutNode {
   reason: string | undefined;
   /** What a command or the service printed. */
   output: string | undefined;
-  /** Its last answer; undefined if the last question got none. */
+  /** Its last report; undefined if the last message got no answer. */
   report: Report | undefined;
   /** The specs in this answer. */
   actual: Spec | undefined;
   desired: Spec | undefined;
-  /** Whether the last question got an answer, even if it cannot be read. */
+  /** Whether the last message got an answer, even an unreadable one. */
   hasAnswered = false;
-  /** Its service is unavailable, or may be at any moment, because it still carries out a change that this rollout has not asked for. */
+  /** Its service is unavailable, or may become so at any moment because it is still applying another rollout's change. */
   isUnavailable = false;
   fencingToken = '';
-  /** When it last obeyed this rollout. */
+  /** When its lease was last renewed. */
   heardMs = Number.NEGATIVE_INFINITY;
   readonly #rollout: string;
   #startedMs: number;
@@ -93,7 +93,7 @@ export class RolloutNode {
     this.hasAnswered = answer !== undefined;
     this.fencingToken = this.report?.fencingToken ?? this.fencingToken;
     if (this.holdsLease) this.heardMs = nowMs;
-    // A lost answer does not bring a node back into use.
+    // A lost answer does not make a node available again.
     if (this.report !== undefined)
       this.isUnavailable = this.report.isUnavailable || this.#changesForOthers(this.report);
   }
@@ -103,12 +103,12 @@ export class RolloutNode {
     return step?.result === 'running' && rollout !== this.#rollout && name !== 'prepare';
   }
 
-  /** Whether it obeyed this rollout a short while ago. */
+  /** Whether its lease was renewed recently. */
   hasFreshLease(nowMs: number): boolean {
     return nowMs - this.heardMs < leaseTtlMs / 2;
   }
 
-  /** Ends the step if the last report says so. */
+  /** Finishes the step if the last report says so. */
   follow(): void {
     const { key, result, phase = '', reason = 'it failed', output } = this.report?.step ?? {};
     if (key !== `${this.#rollout} ${this.step}`) return;
@@ -123,14 +123,14 @@ export class RolloutNode {
     // A coordinator that has just started takes all other members for failed ones.
     const isGone = hasFailed && Number.isFinite(this.heardMs);
     if (!isGone && !isLost) return;
-    // A dead node must not keep its place in the batch.
+    // A dead node must not keep its slot in the batch.
     this.isUnavailable = false;
     // Nothing has changed there, and it gets the version when it returns.
     if (this.step === 'prepare') this.leaveOut(this.silence);
     else this.finish(this.silence);
   }
 
-  /** Ends the step. */
+  /** Finishes the step. */
   finish(problem?: string): void {
     const { step } = this;
     if (step === undefined) return;
@@ -143,8 +143,8 @@ export class RolloutNode {
 }
 
 /**
- * The nodes to ask in a round. Questions slow down nodes that fetch and unpack, and the rollout has to wait for all of them anyway. So
- * they are asked in turn, one in each round, unless a step has just begun or ended (`hasChanged`).
+ * The nodes to poll in a round. Polling slows down nodes that fetch and unpack, and the rollout waits for all of them anyway. So they
+ * are polled round-robin, unless a step has just started or finished (`hasChanged`).
  */
 export function toAsk(nodes: readonly RolloutNode[], hasChanged: boolean): readonly RolloutNode[] {
   // A restarted coordinator sends its first renewal before it has met the members. The leases may not last until the next one.

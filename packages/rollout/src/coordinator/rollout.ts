@@ -16,16 +16,16 @@ import {
 import { decide, nodeCount } from './plan.js';
 import { RolloutNode, savedNodeSchema, toAsk } from './rollout-node.js';
 
-/** Between two rounds of questions. */
+/** Maximum interval between two rounds of polling. */
 const roundMs = 500;
 
-/** The same when steps have just begun, because many are short, or when the next ones may begin. The pause doubles with each round. */
+/** The interval right after steps have started or finished, because many are short. It doubles with each round. */
 const firstRoundMs = 50;
 
 /** How many members are asked at the same time: a thousand answers at once would get lost. */
 const askLimit = 100;
 
-/** A question may have 60 kB. If there are more nodes, those without a place in the list are asked for nothing. */
+/** Maximum number of sources in a message, which is limited to 60 kB. Nodes beyond it serve no chunks. */
 const sourcesLimit = 200;
 
 /** The reason of a failure comes from a node, and must fit into the last message to the others. */
@@ -36,7 +36,7 @@ const leaseTries = 5;
 /** How long to repeat the last message to nodes that do not answer. They get the spec later, from other members. */
 const endLimitMs = 4_000;
 
-/** What a new spec shall say. */
+/** The parameters of a new rollout. */
 export type RolloutRequest = Pick<
   Spec,
   'resource' | 'to' | 'by' | 'plan' | 'version' | 'isRollback'
@@ -51,7 +51,7 @@ export type RolloutRequest = Pick<
 
 type Result = HistoryEntry['result'];
 
-/** Ends a rollout early. The message is for the operator. */
+/** Aborts a rollout. The message is for the operator. */
 class RolloutAborted extends Error {
   override readonly name = 'EarlyEnd';
   readonly result: Result;
@@ -75,13 +75,13 @@ const savedSchema = z.object({
   nodes: z.array(savedNodeSchema),
 });
 
-/** Under which name the host saves a rollout that runs. */
+/** Prefix of the key under which a running rollout is saved. */
 const savedPrefix = 'rollout ';
 
-/** After a restart, the messages continue behind all those that were sent after the last save. */
+/** Added to `seq` after a restart, to skip the numbers that were used since the last save. */
 const seqReserve = 1_000_000;
 
-/** Changes the targets of a spec in batches. */
+/** Coordinates one rollout: updates the targets of a spec in batches. */
 export class Rollout {
   readonly #action: HistoryEntry['action'];
   readonly #host: RolloutHost;
@@ -95,12 +95,12 @@ export class Rollout {
   #away: readonly string[] = [];
   #seq = 0;
   #spec: Spec | undefined;
-  /** How long the agent was away, if its end has interrupted this rollout. */
+  /** How long the agent was down, if a restart has interrupted this rollout. */
   #awayMs = 0;
   #entry: HistoryEntry | undefined;
   #isStopped = false;
 
-  /** The rollouts that the end of the agent has interrupted. Nodes that need a reconciliation ask for another one. */
+  /** The rollouts that a restart of the agent has interrupted. Reconciliations are not saved: nodes request them again. */
   static saved(host: RolloutHost, store: SpecStore): readonly Rollout[] {
     return [...host.saved].flatMap(([name, text]) => {
       const saved = name.startsWith(savedPrefix) ? readJson(savedSchema, text) : undefined;
@@ -120,7 +120,7 @@ export class Rollout {
     });
   }
 
-  /** With a spec that has succeeded, it is a reconciliation: for the nodes that lack what this spec wants. */
+  /** Given a spec that has already succeeded, this is a reconciliation of the nodes that lack its version. */
   constructor(host: RolloutHost, store: SpecStore, request: RolloutRequest, spec?: Spec) {
     this.#action = spec !== undefined ? 'reconcile' : request.isRollback ? 'rollback' : 'update';
     this.#host = host;
@@ -161,7 +161,7 @@ export class Rollout {
   /** Resolves when the rollout is over, whatever its result. Rejects when the plugin stops. */
   async run(): Promise<HistoryEntry> {
     try {
-      // The others do not wait for it for ever, and then return to the desired state.
+      // The leases have expired by now, and the nodes have returned to the desired state.
       if (this.#awayMs > leaseTtlMs)
         throw new RolloutAborted('interrupted', 'its coordinator was away for too long');
       if (this.#nodes.length === 0) await this.#begin();
@@ -173,7 +173,7 @@ export class Rollout {
     }
   }
 
-  /** Ends the rollout before its next step. */
+  /** Stops the rollout before its next step. */
   stop(): void {
     this.#isStopped = true;
   }
@@ -186,7 +186,7 @@ export class Rollout {
     const targets = (status: Member['status']) =>
       this.#host.members().filter((member) => member.status === status && isTarget(member));
     const names = targets('alive').map(({ name }) => name);
-    // This node changes last, because it has to look after the others.
+    // The coordinator is updated last, because it has to supervise the others.
     const isLast = (name: string) => Number(name === self.name);
     names.sort((one, other) => isLast(one) - isLast(other) || (one < other ? -1 : 1));
     this.#nodes = names.map((name) => new RolloutNode(name, this.#id, this.#host.nowMs()));
@@ -208,7 +208,7 @@ export class Rollout {
     await this.#invite(this.#spec);
   }
 
-  /** Asks the nodes for their tokens, and leaves out members that do not have the resource. */
+  /** Collects the fencing tokens, and leaves out members that do not have the resource. */
   async #meet(): Promise<void> {
     await this.#work(this.#nodes);
     if (Object.keys(this.#request.to).length === 0) {
@@ -227,7 +227,7 @@ export class Rollout {
     throw new RolloutAborted('failed', reason);
   }
 
-  /** Takes the leases: that of the first node before the others, so that one of two rollouts that begin at the same time wins. */
+  /** Acquires the first node's lease before the others, so that one of two concurrent rollouts wins. */
   async #lease(): Promise<void> {
     for (let tries = 0; tries < leaseTries; tries += 1) {
       const missing = this.#nodes.filter((node) => !node.holdsLease);
@@ -239,7 +239,7 @@ export class Rollout {
     this.#refuseTaken();
   }
 
-  /** Ends this rollout if another one has a node. A spec takes the lease of a reconciliation. */
+  /** Aborts if another rollout holds a lease. An operator's rollout preempts a reconciliation. */
   #refuseTaken(): void {
     const isReconcile = this.#action === 'reconcile';
     for (const { name, report } of this.#nodes) {
@@ -284,7 +284,7 @@ export class Rollout {
         node.leaveOut(`a newer spec requires ${desired.version} here`);
       else if (isReconcile && report.inBackoff)
         node.leaveOut('it has just failed here, and is tried again later');
-      // A spec also repairs what somebody has changed on the node, and starts a service that is down.
+      // An operator's rollout also repairs drift, and restarts a service that is down.
       else if (
         isSame(actual, spec) &&
         !node.isUnavailable &&
@@ -317,7 +317,7 @@ export class Rollout {
       const decision = decide(limits, this.#nodes);
       if (decision.type === 'end') return decision.result;
       const nowMs = this.#host.nowMs();
-      // When this node is cut off from the majority, others may have the leases.
+      // Without a quorum, another coordinator may hold the leases.
       const isHeard =
         this.#nodes.filter((node) => node.hasFreshLease(nowMs)).length > this.#nodes.length / 2;
       if (isHeard) quorumAtMs = nowMs;

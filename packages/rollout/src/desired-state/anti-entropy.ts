@@ -2,10 +2,10 @@ import type { RolloutHost } from '../host/host.js';
 import type { DigestMessage } from '../protocol/messages.js';
 import type { SpecStore } from './spec-store.js';
 
-/** How long a member waits before it tells the others what it knows. Meanwhile, another one may do it for all. */
+/** Delay before a member announces its digest. Another member may announce the same one meanwhile. */
 const waitMs = { least: 1_000, perMember: 10 };
 
-/** Even without news: some member may have missed them. */
+/** Interval at which the digest is announced even without changes, because a member may have missed it. */
 const repeatMs = 600_000;
 
 /** A member that claims to know more specs is not asked any further. */
@@ -13,21 +13,21 @@ const specsLimit = 1_000_000;
 
 const comparedLimit = 1_000;
 
-/** Everybody hears news at the same time, but should not ask at the same time. */
+/** All members receive a digest at the same time, so their requests are spread out. */
 const spreadPerMemberMs = 2;
 
 /**
- * Brings all members to the same specs. A member tells the others a digest of what it knows. Those that know something else ask it for its
- * specs, and tell what they know if that is more.
+ * Makes the desired state converge. A member announces a digest of its specs. Members with a different digest fetch its specs, and
+ * announce their own digest if they know more.
  */
 export class AntiEntropy {
   readonly #host: RolloutHost;
   readonly #store: SpecStore;
-  /** The last ones. */
+  /** The most recent digest from another member. */
   #heard: DigestMessage | undefined;
   #isComparing = false;
   #isTelling = false;
-  /** Pairs of digests. Members of different versions of tserf may never agree, and must not tell that all the time. */
+  /** Pairs of digests that were already compared. Different versions of tserf may never agree, and must not announce that forever. */
   readonly #compared = new Set<string>();
 
   constructor(host: RolloutHost, store: SpecStore) {
@@ -35,7 +35,7 @@ export class AntiEntropy {
     this.#store = store;
   }
 
-  /** Tells what this member knows from time to time. Never resolves. */
+  /** Announces the digest periodically. Never resolves. */
   async run(): Promise<void> {
     for (;;) {
       await this.#host.pause(repeatMs * (0.5 + this.#host.random()));
@@ -50,7 +50,7 @@ export class AntiEntropy {
       this.#host.tellAll({ type: 'digest', from: this.#host.self.name, digest });
   }
 
-  /** Tells the others what this member knows, unless somebody else does it first. */
+  /** Announces the digest after a random delay, unless another member announces the same one first. */
   async tellSoon(): Promise<void> {
     if (this.#isTelling) return;
     this.#isTelling = true;
@@ -61,7 +61,7 @@ export class AntiEntropy {
     if (this.#heard === before || this.#heard?.digest !== this.#store.digest) this.tell();
   }
 
-  /** Several news at the same time are compared one after another, and old ones not at all. */
+  /** Digests are processed serially; superseded ones are skipped. */
   async hear(message: DigestMessage): Promise<void> {
     this.#heard = message;
     if (this.#isComparing) return;

@@ -15,13 +15,13 @@ const savedSchema = z.object({
   specs: z.array(z.string()),
 });
 
-/** The specs that have succeeded, as this member knows them, by resource. All members come to know the same ones. */
+/** The desired state: the specs that have succeeded, by resource. Anti-entropy replicates it to all members. */
 export class SpecStore {
   readonly #host: RolloutHost;
   readonly #verifier: Verifier;
   readonly #specs = new Map<string, readonly Spec[]>();
   readonly #selectors = new WeakMap<Spec, MemberSelector>();
-  /** By resource: the highest number that counts. It protects from impossible ones. */
+  /** The highest plausible spec number of each resource. See `admit`. */
   readonly #highest = new Map<string, number>();
   #digest: string | undefined;
 
@@ -89,7 +89,7 @@ export class SpecStore {
     return fitting(this.all.slice(offset).map(({ text }) => text));
   }
 
-  /** Takes specs of other members, which may be anything. Resolves to whether there was a new one, after the write. */
+  /** Stores untrusted specs from other members. Resolves, after the write, to whether any was new. */
   async learn(texts: readonly string[]): Promise<boolean> {
     if (!(await this.#add(texts, (spec) => this.#verifier.acceptsSuccess(spec)))) return false;
     const highest = Object.fromEntries(this.#highest);

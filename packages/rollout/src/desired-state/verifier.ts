@@ -14,7 +14,7 @@ import {
   withoutBasis,
 } from '../protocol/spec.js';
 
-/** So many specs of a resource are remembered: the newest. */
+/** Maximum number of specs that are remembered for a resource. The newest are kept. */
 const seenLimit = 100;
 
 /** An answer has room for this many specs. */
@@ -63,7 +63,7 @@ export class Verifier {
     return true;
   }
 
-  /** Why this node does not obey a message with this spec; undefined if it does. `desired` is the newest spec that has succeeded. */
+  /** Why this node refuses a message with this spec; undefined if it accepts it. `desired` is the newest spec that has succeeded. */
   async refusal(message: WorkMessage, spec: Spec, desired?: Spec): Promise<string | undefined> {
     const { operators } = this.#host;
     const { rollout, isReconcile, step } = message;
@@ -80,7 +80,7 @@ export class Verifier {
     // Rolling back belongs to the spec, even if its key has been revoked since it began.
     if (seen.text === spec.text && (step === undefined || step === 'undo')) return undefined;
     if (seen.end === 'failed') return 'the command has failed before';
-    // Otherwise a coordinator that ends neither of two specs could switch between them for ever.
+    // Otherwise a coordinator that finishes neither of two rollouts could switch between them forever.
     if (this.#seenOf(spec.resource).some(({ number, end }) => number > spec.number && !end))
       return 'a newer rollout has started here';
     return (await this.check(spec)).refusal;
@@ -142,7 +142,7 @@ export class Verifier {
       .slice(-originalsLimit);
   }
 
-  /** Of these specs, which may be anything, the first one in which an operator has signed this version with the content at hand. */
+  /** The first of these untrusted specs in which an operator who had the content has signed this version. */
   originalOf(
     resource: string,
     version: Version,

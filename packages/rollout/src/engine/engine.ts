@@ -19,7 +19,7 @@ import { hasSameTargets, readSpec, type Spec, writeSpec } from '../protocol/spec
 import type { ResourceHealth } from '../resource/resource.js';
 import { HistoryStore } from './history-store.js';
 
-/** So many resources of which only the name is known can be locked at the same time. */
+/** Maximum number of leases on unknown resources. */
 const blankLimit = 1_000;
 
 /** A service to check between rollouts. `unknown` means that a rollout is changing it. */
@@ -28,8 +28,8 @@ export type WatchedService = ResourceHealth['watch'] & {
 };
 
 /**
- * The engine on one node. It remembers what each node of the cluster should have, carries out specs on this node, and coordinates the
- * rollouts that begin here. It knows nothing of archives or files: see `Resource`.
+ * The engine on one node. It stores the desired state, executes specs on this node, and coordinates the rollouts that start here. It
+ * knows nothing about content: see `Resource`.
  */
 export class Engine {
   readonly admission: Admission;
@@ -40,7 +40,7 @@ export class Engine {
   readonly #antiEntropy: AntiEntropy;
   readonly #reconciler: Reconciler;
   readonly #executors = new Map<string, Executor>();
-  /** The resources whose targets were created last. */
+  /** The resources whose executors were created most recently. */
   readonly #newest: string[] = [];
   /** By resource: the last one that began here. */
   readonly #rollouts = new Map<string, Rollout>();
@@ -65,7 +65,7 @@ export class Engine {
     });
   }
 
-  /** Goes on with what the last end of the agent has interrupted, and keeps this node at the desired state. */
+  /** Resumes what a restart has interrupted, and starts anti-entropy and reconciliation. */
   start(): void {
     for (const resource of savedResources(this.#host)) this.#executor(resource);
     for (const rollout of Rollout.saved(this.#host, this.#store))
@@ -155,7 +155,7 @@ export class Engine {
     for (const executor of this.#executors.values()) executor.forgetFailure();
   }
 
-  /** Carries out the last specs again where they have another result now, because members have changed. */
+  /** Applies the current specs again where they are stale. */
   refresh(): void {
     for (const executor of this.#executors.values()) this.#inBackground(executor.refresh());
   }
@@ -180,11 +180,7 @@ export class Engine {
     return new Map(services);
   }
 
-  /**
-   * Begins a rollout, which goes on when nobody looks at it.
-   *
-   * @throws {Error} when this node coordinates another one for the resource, or needs a signature
-   */
+  /** Starts a rollout in the background. Throws if this node is coordinating another one for the resource, or requires a signature. */
   begin(request: RolloutRequest): Rollout {
     this.#refuseUnsigned(request);
     const last = this.#rollouts.get(request.resource)?.progress;
@@ -297,7 +293,7 @@ export class Engine {
     if (action === 'reconcile')
       this.#host.log.debug(`reconcile ${resource} ${version} ${result} ${reason}`);
     const hasChanged = entry.nodes.length > 0;
-    // A failure before any node got the spec, such as a misspelt name, concerns only the person who sees it.
+    // A failure before any node got the spec, such as a misspelled name, concerns only the person who ran the command.
     const hasFailed = result !== 'succeeded' && rollout.progress.spec !== undefined;
     if (action !== 'reconcile' && (hasChanged || hasFailed)) this.#host.ended(entry);
     if (hasChanged || action === 'update') await this.#history.add(entry);

@@ -15,7 +15,7 @@ import { type ResourceHealth, StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
 import { type Attempt, type ChangeContext, ResourceChanger } from './resource-changer.js';
 
-/** A version that failed is tried again after a minute, then after two, and so on up to an hour. */
+/** Exponential backoff for a version that has failed. */
 const retryMs = { first: 60_000, longest: 3_600_000 };
 
 interface Failure {
@@ -28,7 +28,7 @@ interface Failure {
 
 type CurrentStep = { -readonly [Key in keyof StepReport]: StepReport[Key] };
 
-/** A resource on this node, as the rollouts see it: it obeys one of them, does one step at a time, and ends what it has begun. */
+/** Executes rollouts of one resource on this node: it grants one lease, runs one step at a time, and finishes what it has started. */
 export class Executor {
   readonly changer: ResourceChanger;
   readonly #name: string;
@@ -102,7 +102,7 @@ export class Executor {
     return id === desired?.id && !isSame(this.changer.actual, desired) ? reason : undefined;
   }
 
-  /** Tries versions that have failed without a pause, because the configuration has changed. */
+  /** Resets the backoff, because the configuration has changed. */
   forgetFailure(): void {
     this.#failure = undefined;
   }
@@ -140,7 +140,7 @@ export class Executor {
     return work;
   }
 
-  /** Carries out the last spec again if it has another result now. */
+  /** Applies the current spec again if it is stale. */
   async refresh(): Promise<void> {
     const { actual } = this.changer;
     const resource = this.#host.resource(this.#name);
@@ -154,7 +154,7 @@ export class Executor {
     return this.#last;
   }
 
-  /** Says also whether this node accepts a spec: if none is given, the one that is wanted. */
+  /** Also reports whether this node accepts a spec, by default the desired one. */
   async report(spec = this.#desired()): Promise<Report> {
     const problem = await this.#problem();
     const resource = this.#host.resource(this.#name);
@@ -190,7 +190,7 @@ export class Executor {
     };
   }
 
-  /** Why this node has not the desired state, or not what it should have, or why the service of the desired state is down. */
+  /** Why the actual state differs from the desired one, or why the service is down. */
   async #problem(): Promise<string | undefined> {
     const { actual } = this.changer;
     if (!isSame(actual, this.#desired())) return this.failure;

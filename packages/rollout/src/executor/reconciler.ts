@@ -7,10 +7,10 @@ import type { Executor } from './executor.js';
 /** A node that has just started knows neither the members nor the newest specs. */
 export const startMs = 5_000;
 
-/** Between two comparisons of what a node has with the desired state. */
+/** Average interval between two comparisons of the actual and the desired state. */
 const lookMs = 2_000;
 
-/** Between two calls for help. The pause doubles each time. */
+/** Exponential backoff between two requests for a reconciliation. */
 const callMs = { first: 10_000, longest: 120_000 };
 
 /** Others may lack the same, for example after a power cut. */
@@ -27,23 +27,23 @@ export interface ReconcilerOptions {
   readonly host: RolloutHost;
   readonly store: SpecStore;
   executor(resource: string): Executor;
-  /** Runs a rollout for the nodes that lack what this spec wants. Resolves when it is over. */
+  /** Runs a rollout for the nodes that lack this spec's version. Resolves when it has finished. */
   run(spec: Spec): Promise<unknown>;
 }
 
-/** Brings the desired versions to nodes that were away or are new. A node that lacks a version asks another member for a reconciliation. */
+/** Converges nodes that were down or are new. A node that lacks the desired version asks a member to coordinate a reconciliation. */
 export class Reconciler {
   readonly #options: ReconcilerOptions;
   /** By resource. */
   readonly #calls = new Map<string, Call>();
-  /** The resources that this node looks after at the moment. */
+  /** The resources whose reconciliation this node is coordinating. */
   readonly #inProgress = new Set<string>();
 
   constructor(options: ReconcilerOptions) {
     this.#options = options;
   }
 
-  /** Compares what this node has with the desired state. Never resolves. */
+  /** Continuously compares the actual with the desired state. Never resolves. */
   async run(): Promise<void> {
     const { host, store } = this.#options;
     await Promise.all(host.resources().map((resource) => this.#drainEmpty(resource)));
@@ -61,7 +61,7 @@ export class Reconciler {
     }
   }
 
-  /** Another node, or this one, lacks what this spec wants. */
+  /** Coordinates a reconciliation, because some node lacks this spec's version. */
   async help(spec: Spec): Promise<void> {
     const { resource } = spec;
     if (this.#inProgress.has(resource) || this.#options.executor(resource).isBusy) return;

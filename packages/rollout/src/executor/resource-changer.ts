@@ -42,7 +42,7 @@ const firstTry = (spec: Spec | undefined, isRollingBack = false): PendingChange 
   isRollingBack,
 });
 
-/** Specs are texts, as everywhere outside of the memory. */
+/** Specs are saved as their signed text. */
 const recordSchema = z.object({
   actual: z.string().optional(),
   before: z.string().optional(),
@@ -57,7 +57,7 @@ export interface ChangeContext extends EngineStep {
 
 const savedPrefix = 'resource ';
 
-/** Under which name the host saves the state of a resource. */
+/** The key under which the state of a resource is saved. */
 const savedName = (resource: string) => `${savedPrefix}${resource}`;
 
 /** The resources of which this node had something at its last start. */
@@ -129,8 +129,8 @@ export class ResourceChanger {
   }
 
   /**
-   * Goes on after a crash. A command that was interrupted runs once more, never a third time. If the agent was stopped in an orderly way
-   * meanwhile, maybe by the command itself, the command is not repeated.
+   * Resumes after a crash. An interrupted command runs once more, never a third time. After a graceful stop of the agent, which the
+   * command itself may have caused, it is not repeated.
    */
   async resume(change: ChangeContext): Promise<void> {
     const pending = this.#pending;
@@ -184,7 +184,7 @@ export class ResourceChanger {
       try {
         await resource.start(version, step);
       } finally {
-        // A command that ends the agent, such as 'systemctl restart tserf', has done its work.
+        // A command that stops the agent, such as 'systemctl restart tserf', has done its work.
         if (this.#host.signal.aborted) await enter('check', 0);
       }
     }

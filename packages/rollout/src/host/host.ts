@@ -7,7 +7,7 @@ import type { ManagedResource } from './managed-resource.js';
 
 export type Member = Pick<SerfMember, 'name' | 'tags' | 'status'>;
 
-/** Everything that the engine needs of the world, so that whole clusters of it run in virtual time. */
+/** All I/O of the engine, so that whole clusters of it can run in virtual time. */
 export interface RolloutHost {
   readonly log: HandlerLog;
   readonly self: Member;
@@ -23,9 +23,9 @@ export interface RolloutHost {
   resource(name: string): ManagedResource | string;
   /** Undefined when the member does not answer in time. This node can ask itself. */
   ask(member: string, message: Message): Promise<Answer | undefined>;
-  /** Sends a message to all members, and expects no answers. */
+  /** Gossips a digest to all members. */
   tellAll(message: DigestMessage): void;
-  /** A spec or a rollback that this node coordinated is over. */
+  /** An update or a rollback that this node coordinated has finished. */
   ended(entry: HistoryEntry): void;
   /** Why resources of this node are not what they should be. */
   report(problems: readonly string[]): void;
@@ -33,7 +33,7 @@ export interface RolloutHost {
   failure(resource: string): string | undefined;
   /** The clock of this node, in milliseconds since the epoch. It may be wrong. */
   clockMs(): number;
-  /** Milliseconds since some moment. Never jumps. */
+  /** A monotonic clock, in milliseconds. */
   nowMs(): number;
   /** Rejects when the plugin stops. */
   pause(ms: number): Promise<void>;

@@ -5,7 +5,7 @@ import { createDir, oneAtATime, readJson, replaceFile, z } from '@tserf/agent/pl
 
 const entrySchema = z.object({ name: z.string(), text: z.string() });
 
-/** Texts by name, each in a file of its own that is replaced atomically. */
+/** A durable key-value store with one file for each key. Files are replaced atomically. */
 export class StateFiles {
   /** What was there when the store was opened. */
   readonly saved = new Map<string, string>();

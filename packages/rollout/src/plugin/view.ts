@@ -44,7 +44,7 @@ function hereOf({
   return { version, desired, state, problem: rest.problem };
 }
 
-/** A spec says itself who gave it, but its signature proves it. The dashboard asks often, so each spec is checked once. */
+/** `by` is only a claim; the signature proves who issued a spec. The dashboard polls, so each spec is verified once. */
 const signers = new WeakMap<Spec, string>();
 
 async function specOf(spec: Spec, { verifier }: Engine): Promise<ResourceView['spec']> {

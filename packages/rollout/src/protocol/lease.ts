@@ -3,9 +3,9 @@ import type { LeaseMessage } from './messages.js';
 /** A rollout that has been silent for this long loses its leases. It renews them three times as often. */
 export const leaseTtlMs = 30_000;
 
-/** Which rollout a node obeys. A free lease is only a token. */
+/** The right of one rollout to change a resource on a node. A free lease has only a fencing token. */
 export interface Lease {
-  /** A random text that changes whenever the lease is taken or freed. A request must contain it, so recorded requests fail. */
+  /** Changes whenever the lease is acquired or released. A message must contain it, so replayed messages fail. */
   readonly fencingToken: string;
   readonly owner?: Owner;
 }
@@ -20,7 +20,10 @@ interface Moment {
   readonly newToken: string;
 }
 
-/** The lease after a message, and whether its sender has it now. A spec takes the lease of a reconciliation, but never that of a spec. */
+/**
+ * The lease after a message, and whether its sender now holds it. An operator's rollout preempts a reconciliation, and nothing else
+ * does.
+ */
 export function leaseAfter(
   old: Lease,
   {
@@ -47,7 +50,7 @@ export function leaseAfter(
   };
 }
 
-/** The lease without an owner that has been silent for too long. */
+/** The lease at this moment: free, if it has expired. */
 export function leaseNow(lease: Lease, { nowMs, newToken }: Moment): Lease {
   const isOver = lease.owner !== undefined && nowMs - lease.owner.renewedMs > leaseTtlMs;
   return isOver ? { fencingToken: newToken } : lease;

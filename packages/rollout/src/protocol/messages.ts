@@ -18,7 +18,7 @@ const leaseSchema = z.object({
   coordinator: nameSchema,
   /** The version that it brings. */
   version: versionSchema.shape.version.optional(),
-  /** Brings nodes to the desired state already. */
+  /** Whether the rollout is a reconciliation, whose spec has already succeeded. */
   isReconcile: z.boolean(),
   /** Rises with each message of a rollout. */
   seq: z.int().nonnegative(),
@@ -30,7 +30,7 @@ const stepNameSchema = z.enum(['prepare', 'apply', 'check', 'undo']);
 
 export type StepName = z.output<typeof stepNameSchema>;
 
-/** The end of a rollout, for `tserf history`. */
+/** A finished rollout, for `tserf history`. */
 export const historyEntrySchema = z.object({
   /** The rollout. */
   id: idSchema,
@@ -57,8 +57,8 @@ export const digestSchema = z.object({
 });
 
 /**
- * What one member asks another. Each says what shall be, so it can be repeated until it is answered. Members with different versions of
- * tserf understand each other as long as new fields are optional, here and in the answers.
+ * What one member asks another. Every message is idempotent, so it can be repeated until it is answered. Different versions of tserf
+ * understand each other as long as new fields are optional, here and in the answers.
  */
 export const messageSchema = z.discriminatedUnion('type', [
   /** Takes or renews the lease, and starts the step unless it has begun. */
@@ -78,7 +78,7 @@ export const messageSchema = z.discriminatedUnion('type', [
   }),
   /** Frees the lease of any rollout, which does not get it again. */
   z.object({ type: z.literal('unlock'), resource: resourceSchema }),
-  /** "I lack what this spec wants." */
+  /** Asks for a reconciliation, because the sender lacks this spec's version. */
   z.object({ type: z.literal('behind'), resource: resourceSchema, spec: specTextSchema }),
   digestSchema,
   /** Asks for all specs that have succeeded, from the `offset`-th. */
@@ -129,11 +129,11 @@ const reportSchema = z.object({
   step: stepSchema.optional(),
   /** The service is unavailable, for whatever rollout. */
   isUnavailable: z.boolean(),
-  /** The wanted version has just failed here, and is tried again later. */
+  /** The desired version has failed here recently, and will be retried later. */
   inBackoff: z.boolean(),
   /** Why the node does not accept the resource. */
   refuses: textSchema.optional(),
-  /** Why the node has not the desired state, or not what it should have. */
+  /** Why the actual state differs from the desired one, or why the service is down. */
   problem: textSchema.optional(),
 });
 
@@ -148,7 +148,7 @@ const resourceStateSchema = z.object({
   isCurrent: z.boolean(),
   /** What it does now. */
   phase: textSchema.optional(),
-  /** The member whose rollout it obeys. */
+  /** The coordinator of the rollout that holds the lease. */
   coordinator: nameSchema.optional(),
   problem: textSchema.optional(),
 });

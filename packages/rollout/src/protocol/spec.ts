@@ -3,7 +3,7 @@ import { readJson, z } from '@tserf/agent/plugin';
 import { payloadHash, signedTextLimit } from '@tserf/signing';
 import { jsonBytes } from './message-size.js';
 
-/** So many specs of one resource, for different targets, are stored: the newest. */
+/** Maximum number of specs, for different targets, that are stored for a resource. The newest are kept. */
 export const specsLimit = 100;
 
 export const versionSchema = z.object({
@@ -44,7 +44,7 @@ export const specSchema = versionSchema.extend({
   to: z
     .record(z.string(), z.string())
     .refine((to) => Object.keys(to).length <= 20, 'has too many patterns'),
-  /** Who gave it, such as `ada@laptop`. */
+  /** Who issued it, such as `ada@laptop`. */
   by: z.string().max(256),
   plan: planSchema,
   /** Where a rollback leads. A rollback has none, so that a second one changes nothing. */
@@ -52,11 +52,11 @@ export const specSchema = versionSchema.extend({
   isRollback: z.boolean().optional(),
   /** The signer did not have the content, and took its hash from the cluster. */
   isKept: z.boolean().optional(),
-  /** The hash of the receipt: a random word that only the coordinator gets from the signer. It publishes the word after a success. */
+  /** The hash of the receipt: a random secret that only the coordinator gets from the signer, and publishes after a success. */
   receiptSha256: z.string().optional(),
 });
 
-/** "The members with these tags shall have this version of this resource." */
+/** The desired state of one resource: "the members with these tags should have this version". */
 export type Spec = Readonly<z.output<typeof specSchema>> & {
   /**
    * The spec as a line of JSON. A line with its signature may follow, and then the earlier signed specs that it is based on. After a
@@ -117,7 +117,7 @@ export function isSame(one: Version | undefined, other: Version | undefined): bo
   return one?.version === other?.version && isDeepStrictEqual(one?.content, other?.content);
 }
 
-/** Where a rollback from `next` will lead, if its targets want these specs now. To spec a version again does not change that. */
+/** Where a rollback from `next` will lead, given the desired specs of its targets. Repeating a version does not change that. */
 export function versionBefore(next: Version, desired: readonly Spec[]): Version | undefined {
   const newest = [...desired].sort(compare).at(-1);
   return newest && (isSame(newest, next) ? newest.before : versionSchema.parse(newest));

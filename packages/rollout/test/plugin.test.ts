@@ -1,0 +1,123 @@
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFile, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { defineProtocol, z } from '@tserf/agent/plugin';
+import { TestCluster, TestHandler, TestOperator } from '@tserf/agent/testing';
+import { text } from '@tserf/command';
+import { invokeCommand } from '@tserf/command/testing';
+import { expect, test } from 'vitest';
+import { command as history } from '../src/commands/history.js';
+import { defineRolloutCommand } from '../src/commands.js';
+import { defineRolloutKind, defineRolloutPlugin, fileRefSchema } from '../src/index.js';
+
+const kind = defineRolloutKind({
+  plugin: 'banners',
+  command: 'banner',
+  noun: 'banner',
+  content: z.strictObject({ color: z.enum(['red', 'blue']), file: fileRefSchema }),
+});
+
+const plugin = defineRolloutPlugin({
+  kind,
+  options: z.strictObject({ dir: z.string() }),
+  files: { limitBytes: 2_000_000 },
+  resource: (name, { options }) => ({
+    async activate(spec, step) {
+      const path = join(options.dir, name);
+      if (spec === undefined) return rm(path, { force: true });
+      const banner = await readFile(await step.fetchFile(), 'utf8');
+      await writeFile(path, `${spec.content.color} ${banner.trim()}`);
+      if (banner === 'broken') throw new Error('the banner is broken');
+    },
+  }),
+});
+
+const command = defineRolloutCommand(kind, {
+  flags: { color: text('COLOR', 'The color.', 'red'), file: text('FILE', 'The text.', '') },
+  update: ({ flags }) => ({ content: { color: flags.color as 'red' }, file: { path: flags.file } }),
+});
+
+test('a kind with only `activate` gets signed rollouts, files, rollback, status and history', async () => {
+  const ada = new TestOperator('ada', { roles: ['banner.top@tserf'] });
+  await using cluster = await TestCluster.start(plugin, {
+    nodes: ['a', 'b', { name: 'other', hasPlugin: false }],
+    optionsFor: ({ dir }) => ({ dir }),
+    operators: [ada],
+  });
+  const a = cluster.node('a');
+  const env = a.env(ada);
+  const file = join(a.dir, 'upload');
+  const run = (...args: string[]) => invokeCommand(command, args, { env });
+  const update = (resource: string, version: string, content: string, ...args: string[]) => {
+    writeFileSync(file, content);
+    return run(resource, version, `-file=${file}`, ...args);
+  };
+  const banners = () => ['a', 'b'].map((name) => readFileSync(join(cluster.node(name).dir, 'top'), 'utf8'));
+
+  // The file has two chunks.
+  expect(await update('top', '1', 'one'.padEnd(1_500_000))).toMatchObject({ code: 0 });
+  expect(await update('top', '2', 'two', '-color=blue')).toMatchObject({ code: 0 });
+  expect(banners()).toEqual(['blue two', 'blue two']);
+
+  expect(await update('top', '3', 'broken')).toMatchObject({ code: 1, stdout: expect.stringContaining('the banner is broken') });
+  expect(await update('top', '4', 'four', '-color=pink')).toMatchObject({ code: 1, stdout: expect.stringContaining('invalid content: color') });
+  expect(banners()).toEqual(['blue two', 'blue two']);
+  expect(await update('side', '1', 'no role')).toMatchObject({ code: 1 });
+  expect(existsSync(join(a.dir, 'side'))).toBe(false);
+
+  expect(await run('rollback', 'top')).toMatchObject({ code: 0 });
+  expect(banners()).toEqual(['red one', 'red one']);
+  expect((await run('status')).stdout).toContain('top: in sync on 2 of 2 nodes');
+  const { stdout } = await invokeCommand(history, ['-format=json'], { env });
+  expect(JSON.parse(stdout)).toMatchObject([
+    { command: 'banner', by: 'ada', version: '1', result: 'succeeded' },
+    { version: '2', result: 'succeeded' },
+    { version: '3', result: 'failed' },
+    { action: 'rollback', version: '1', result: 'succeeded' },
+  ]);
+  expect(await a.ask(kind.protocol.queries.view, {}, { nodes: ['b'] })).toMatchObject([
+    { output: { kind: { command: 'banner', noun: 'banner' }, resources: [{ name: 'top', here: { version: '1' } }] } },
+  ]);
+
+  expect(await run('forget', 'top')).toMatchObject({ code: 0 });
+}, 180_000);
+
+test('a signed spec with content cannot become the desired state without a rollout', async () => {
+  const ada = new TestOperator('ada');
+  await using handler = await TestHandler.start(plugin, { options: { dir: '/' }, operators: [ada] });
+  const atMs = Date.now();
+  const plan = { canary: 0, batch: '1', maxFailures: 0 };
+  const fields = { action: 'banner', resource: 'top', atMs, number: atMs, version: '1', by: 'ada', plan };
+  const { retire, start, update } = kind.protocol.requests;
+
+  await expect(handler.call(retire, { specs: [ada.sign({ ...fields, content: {} })] })).rejects.toThrow('needs a rollout');
+  await expect(handler.call(start, { spec: ada.sign(fields) })).rejects.toThrow('no content');
+  await expect(handler.call(update, { ...fields, to: {} })).rejects.toThrow('signed');
+});
+
+test('a plugin without `files` accepts no upload, and has only the option `unsigned`', async () => {
+  const plain = defineRolloutPlugin({ kind, resource: () => ({ activate() {} }) });
+  await using handler = await TestHandler.start(plain, { options: { unsigned: true } });
+  const part = { id: crypto.randomUUID(), offset: 0 };
+
+  await expect(handler.call(kind.protocol.requests.upload, part)).rejects.toThrow('accepts no files');
+  await expect(TestHandler.start(plain, { options: { unsigned: true, other: 1 } })).rejects.toThrow('other');
+});
+
+test('readers may ask only for the status and the history, which have no output of failed steps', () => {
+  const { requests, queries } = kind.protocol;
+  const calls = [...Object.values(requests), ...Object.values(queries)];
+
+  const readable = calls.filter(({ permission }) => permission === 'read');
+
+  expect(readable.map(({ name }) => name)).toEqual(['status', 'history']);
+});
+
+test('a kind cannot take over a reserved role or a built-in request', () => {
+  const status = { permission: 'read', input: z.object({}) } as const;
+  const protocol = defineProtocol({ plugin: 'banners', requests: { status } });
+  const setup = () => ({ resource: () => 'none', requests: { status() {} } });
+
+  expect(() => defineRolloutKind({ plugin: 'admin', noun: 'thing' })).toThrow("invalid action 'admin'");
+  expect(() => defineRolloutPlugin({ kind, protocol, setup })).toThrow("'status' is one of the requests");
+});
