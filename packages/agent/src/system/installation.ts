@@ -31,7 +31,9 @@ let hasHook = false;
  */
 export async function shareInstallation(url: string): Promise<void> {
   installed ??= findInstalled();
-  const dir = dirname(realpathSync(fileURLToPath(url)));
+  const path = fileURLToPath(url);
+  // A loader may serve a module that has no file of this name, such as `job.js` from `job.ts`.
+  const dir = dirname(existsSync(path) ? realpathSync(path) : path);
   await checkVersions(dir, installed);
   if (hasHook || installed.every((each) => findPackage(dir, each.name) === each.dir)) return;
   registerHook(installed);
