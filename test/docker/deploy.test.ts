@@ -15,7 +15,12 @@ import { endAll, Running } from '../harness/processes.ts';
 const app = `shop-${process.pid}`;
 const folder = mkdtempSync(join(tmpdir(), 'tserf-containers-'));
 const { signal } = new AbortController();
-const context: StepContext = { signal, sources: [], enter: () => {}, fetchFile: () => Promise.reject(new Error('an image has no file')) };
+const context: StepContext = {
+  signal,
+  sources: [],
+  enter: () => {},
+  fetchFile: () => Promise.reject(new Error('an image has no file')),
+};
 let image: string;
 let port: number;
 

@@ -171,7 +171,15 @@ export class BusySite extends Site {
   async settles(version: string): Promise<void> {
     const isSettled = async () => {
       const { code, result } = await this.run(balancer, 'deploy', 'status', 'shop');
-      const nodes = webs.map((name) => ({ name, version, desired: version, current: true, phase: null, coordinator: null, problem: null }));
+      const nodes = webs.map((name) => ({
+        name,
+        version,
+        desired: version,
+        current: true,
+        phase: null,
+        coordinator: null,
+        problem: null,
+      }));
       expect({ code, nodes: result[0].nodes }, this.report()).toEqual({ code: 0, nodes });
       const members = await this.agent(balancer).members();
       expect(members.filter(({ tags }) => 'drain' in tags || 'down' in tags)).toEqual([]);

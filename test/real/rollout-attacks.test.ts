@@ -73,7 +73,14 @@ test('recorded messages change nothing, also after a restart of the agent', asyn
     nodes = (await site.run('web-1', 'deploy', 'status', 'shop')).result[0].nodes;
     expect(nodes).toHaveLength(names.length);
   }, generous);
-  const current = { version: '1.1', desired: '1.1', current: true, phase: null, coordinator: null, problem: null };
+  const current = {
+    version: '1.1',
+    desired: '1.1',
+    current: true,
+    phase: null,
+    coordinator: null,
+    problem: null,
+  };
   expect(nodes).toEqual(names.map((name) => ({ name, ...current })));
   expect(await site.answers(...names)).toEqual(names.map(() => '1.1 hello'));
 });
@@ -89,7 +96,8 @@ test('a file can be read by its targets only', async () => {
   expect(await chunks()).toEqual(names.map(() => ({ output: 'missing', attached: '' })));
 
   await evil.updateTags({ set: { role: 'web' } });
-  const reads = async () => expect(await chunks()).toContainEqual({ output: 'sent', attached: 'secret' });
+  const reads = async () =>
+    expect(await chunks()).toContainEqual({ output: 'sent', attached: 'secret' });
   await eventually(reads, generous);
   await evil.updateTags({ delete: ['role'] });
 });
@@ -109,7 +117,9 @@ test('an impossible number and a false lease of one member stop nobody', async (
   const answers = await ask('deploy', { ...lease, rollout: 'x', fencingToken: '' });
   const fencingTokens = answers.flatMap(({ output }) => output.reports?.shop.fencingToken ?? []);
   const taking = { ...lease, rollout: 'x', seq: Number.MAX_SAFE_INTEGER };
-  await Promise.all(fencingTokens.map((fencingToken) => ask('deploy', { ...taking, fencingToken })));
+  await Promise.all(
+    fencingTokens.map((fencingToken) => ask('deploy', { ...taking, fencingToken })),
+  );
   const refused = await site.run('web-1', 'deploy', 'shop', '1.2');
   expect(refused.result.reason).toContain('which evil coordinates');
   await site.run('web-1', 'deploy', 'unlock', 'shop');

@@ -12,7 +12,12 @@ export function encodeReply(output: unknown): string {
 }
 
 /** Sends a query from `memberQuery`. Resolves to the successful replies, with their attached bytes as text. */
-export async function askMembers(member: Cluster, name: string, input: object, options: QueryOptions) {
+export async function askMembers(
+  member: Cluster,
+  name: string,
+  input: object,
+  options: QueryOptions,
+) {
   const query = await member.query(name, `{}\n${JSON.stringify(input)}\n`, options);
   const replies = [];
   for await (const { text } of query.responses()) {

@@ -129,9 +129,7 @@ test('a secret is in no output and no other file, whichever command prints it', 
     expect(read('db-1')).toBe('swordfish');
     seen.push(failed);
   }
-  expect((await push('swordfish', '-secret', '-mode=644')).result.reason).toContain(
-    'all users',
-  );
+  expect((await push('swordfish', '-secret', '-mode=644')).result.reason).toContain('all users');
 
   seen.push(await site.run('web', 'history'), await site.run('web', 'push', 'status'));
   seen.push(lastWords([site.agent('web'), site.agent('db-1')], Number.POSITIVE_INFINITY));

@@ -52,15 +52,22 @@ test('a kind with only `activate` gets signed rollouts, files, rollback, status 
     writeFileSync(file, content);
     return run(resource, version, `-file=${file}`, ...args);
   };
-  const banners = () => ['a', 'b'].map((name) => readFileSync(join(cluster.node(name).dir, 'top'), 'utf8'));
+  const banners = () =>
+    ['a', 'b'].map((name) => readFileSync(join(cluster.node(name).dir, 'top'), 'utf8'));
 
   // The file has two chunks.
   expect(await update('top', '1', 'one'.padEnd(1_500_000))).toMatchObject({ code: 0 });
   expect(await update('top', '2', 'two', '-color=blue')).toMatchObject({ code: 0 });
   expect(banners()).toEqual(['blue two', 'blue two']);
 
-  expect(await update('top', '3', 'broken')).toMatchObject({ code: 1, stdout: expect.stringContaining('the banner is broken') });
-  expect(await update('top', '4', 'four', '-color=pink')).toMatchObject({ code: 1, stdout: expect.stringContaining('invalid content: color') });
+  expect(await update('top', '3', 'broken')).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining('the banner is broken'),
+  });
+  expect(await update('top', '4', 'four', '-color=pink')).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining('invalid content: color'),
+  });
   expect(banners()).toEqual(['blue two', 'blue two']);
   expect(await update('side', '1', 'no role')).toMatchObject({ code: 1 });
   expect(existsSync(join(a.dir, 'side'))).toBe(false);
@@ -76,7 +83,12 @@ test('a kind with only `activate` gets signed rollouts, files, rollback, status 
     { action: 'rollback', version: '1', result: 'succeeded' },
   ]);
   expect(await a.ask(kind.protocol.queries.view, {}, { nodes: ['b'] })).toMatchObject([
-    { output: { kind: { command: 'banner', noun: 'banner' }, resources: [{ name: 'top', here: { version: '1' } }] } },
+    {
+      output: {
+        kind: { command: 'banner', noun: 'banner' },
+        resources: [{ name: 'top', here: { version: '1' } }],
+      },
+    },
   ]);
 
   expect(await run('forget', 'top')).toMatchObject({ code: 0 });
@@ -84,13 +96,26 @@ test('a kind with only `activate` gets signed rollouts, files, rollback, status 
 
 test('a signed spec with content cannot become the desired state without a rollout', async () => {
   const ada = new TestOperator('ada');
-  await using handler = await TestHandler.start(plugin, { options: { dir: '/' }, operators: [ada] });
+  await using handler = await TestHandler.start(plugin, {
+    options: { dir: '/' },
+    operators: [ada],
+  });
   const atMs = Date.now();
   const plan = { canary: 0, batch: '1', maxFailures: 0 };
-  const fields = { action: 'banner', resource: 'top', atMs, number: atMs, version: '1', by: 'ada', plan };
+  const fields = {
+    action: 'banner',
+    resource: 'top',
+    atMs,
+    number: atMs,
+    version: '1',
+    by: 'ada',
+    plan,
+  };
   const { retire, start, update } = kind.protocol.requests;
 
-  await expect(handler.call(retire, { specs: [ada.sign({ ...fields, content: {} })] })).rejects.toThrow('needs a rollout');
+  await expect(
+    handler.call(retire, { specs: [ada.sign({ ...fields, content: {} })] }),
+  ).rejects.toThrow('needs a rollout');
   await expect(handler.call(start, { spec: ada.sign(fields) })).rejects.toThrow('no content');
   await expect(handler.call(update, { ...fields, to: {} })).rejects.toThrow('signed');
 });
@@ -100,8 +125,12 @@ test('a plugin without `files` accepts no upload, and has only the option `unsig
   await using handler = await TestHandler.start(plain, { options: { unsigned: true } });
   const part = { id: crypto.randomUUID(), offset: 0 };
 
-  await expect(handler.call(kind.protocol.requests.upload, part)).rejects.toThrow('accepts no files');
-  await expect(TestHandler.start(plain, { options: { unsigned: true, other: 1 } })).rejects.toThrow('other');
+  await expect(handler.call(kind.protocol.requests.upload, part)).rejects.toThrow(
+    'accepts no files',
+  );
+  await expect(TestHandler.start(plain, { options: { unsigned: true, other: 1 } })).rejects.toThrow(
+    'other',
+  );
 });
 
 test('readers may ask only for the status and the history, which have no output of failed steps', () => {
@@ -118,6 +147,10 @@ test('a kind cannot take over a reserved role or a built-in request', () => {
   const protocol = defineProtocol({ plugin: 'banners', requests: { status } });
   const setup = () => ({ resource: () => 'none', requests: { status() {} } });
 
-  expect(() => defineRolloutKind({ plugin: 'admin', noun: 'thing' })).toThrow("invalid action 'admin'");
-  expect(() => defineRolloutPlugin({ kind, protocol, setup })).toThrow("'status' is one of the requests");
+  expect(() => defineRolloutKind({ plugin: 'admin', noun: 'thing' })).toThrow(
+    "invalid action 'admin'",
+  );
+  expect(() => defineRolloutPlugin({ kind, protocol, setup })).toThrow(
+    "'status' is one of the requests",
+  );
 });

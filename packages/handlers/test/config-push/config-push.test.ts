@@ -15,7 +15,8 @@ test('a template is pushed to a node, and rendered again when a member joins', a
   const { requests } = kind.protocol;
   const rendered = () => readFileSync(join(root, 'a.conf'), 'utf8');
 
-  await handler.call(requests.update,
+  await handler.call(
+    requests.update,
     {
       file: { type: 'inline' },
       resource: '/a.conf',

@@ -26,7 +26,12 @@ test('a node deploys to itself, reports a dead app, and starts it again when the
   const app = { dir: join(folder, 'shop'), after, health, healthy_for: '1ms' };
   const options = { apps: { shop: app }, unsigned: true };
   const handler = await TestHandler.start(deploy, { options, dir: data });
-  const update = async (version: string, file?: { type: 'upload'; id: string }, resource = 'shop', sha256?: string) => {
+  const update = async (
+    version: string,
+    file?: { type: 'upload'; id: string },
+    resource = 'shop',
+    sha256?: string,
+  ) => {
     const request = { resource, version, file, sha256, to: {}, by: 'ada', plan };
     const { id } = await handler.call(requests.update, request);
     return vi.waitFor(
@@ -69,14 +74,18 @@ test('a node deploys to itself, reports a dead app, and starts it again when the
   });
   await expect(update('../3')).rejects.toThrow('version must have');
   for (const request of [requests.rollback, requests.forget])
-    await expect(handler.call(request, { resource: 'shpo', by: 'ada', plan })).rejects.toThrow('shpo has no version yet');
+    await expect(handler.call(request, { resource: 'shpo', by: 'ada', plan })).rejects.toThrow(
+      'shpo has no version yet',
+    );
   expect(handler.counters).not.toHaveProperty('failed');
 
   rmSync(isAlive);
   const tags = () => handler.member('self').tags;
   await vi.waitFor(() => expect(tags()).toEqual({ down: 'shop' }), { timeout: 20_000 });
   const problem = expect.stringContaining('its service is down');
-  expect(await handler.call(requests.status, {})).toMatchObject([{ nodes: [{ isCurrent: true, problem }] }]);
+  expect(await handler.call(requests.status, {})).toMatchObject([
+    { nodes: [{ isCurrent: true, problem }] },
+  ]);
 
   expect(await update('1')).toMatchObject({ result: 'succeeded' });
   expect(existsSync(isAlive)).toBe(true);

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { decide } from '../../src/coordinator/plan.js';
-import type { NodeState } from '../../src/protocol/progress.js';
 import { type Lease, leaseAfter, leaseTtlMs } from '../../src/protocol/lease.js';
+import type { NodeState } from '../../src/protocol/progress.js';
 import { admit, remember, type Spec, specsLimit, writeSpec } from '../../src/protocol/spec.js';
 
 const limits = { canary: 1, batch: 2, maxFailures: 0, undoes: true };
