@@ -30,11 +30,31 @@ test('an agent with plugins and HTTP loads one copy of zod and of each part of t
   const flags = [`-config-file=${file}`];
   const agent = await Agent.start(listingModules(tserf), { node: 'a', flags });
   // The dashboard's server is loaded for the first request.
-  await fetch(`http://${http}/api/session`);
+  await fetch(`http://${http}/api/state`);
 
   const copies = countCopies(await loadedModules(agent.process));
 
   expect(copies).toEqual({ zod: 1, engine: 1, core: 1, agent: 1, signing: 1 });
+});
+
+test('an agent loads the dashboard only for http_addr, and before a request only its recorder', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'tserf-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const file = join(dir, 'agent.json');
+  const config = { data_dir: join(dir, 'data'), http_addr: `127.0.0.1:${await freePort()}` };
+  writeFileSync(file, JSON.stringify(config));
+  const dashboardModules = async (node: string, flags: string[]) => {
+    const agent = await Agent.start(listingModules(tserf), { node, flags });
+    const files = await loadedModules(agent.process);
+    return files.flatMap((path) => path.split('/packages/dashboard/dist/server/')[1] ?? []).sort();
+  };
+
+  expect(await dashboardModules('a', [])).toEqual([]);
+  expect(await dashboardModules('b', [`-config-file=${file}`])).toEqual([
+    'dashboard.js',
+    'timeline/recorder.js',
+    'timeline/timeline-file.js',
+  ]);
 });
 
 test("an agent without a configuration file doesn't load zod", async () => {

@@ -43,7 +43,7 @@ function askToStop(resource: Resource, { id, version }: Rollout): void {
   const goesBack = spec !== undefined && spec.version !== version;
   openDialog({
     title: `Stop the rollout of ${releaseName(name, version)}?`,
-    text: `Nodes finish their current step.${goesBack ? ` Those that have ${version} then return to ${spec.version}.` : ''}`,
+    text: `Nodes finish their current step.${goesBack ? ` Those that have ${version} then return to ${spec.version}, which may restart services.` : ''}`,
     command: kindCommand(resource.kind.command, ['unlock'], name),
     action: action(goesBack ? 'Stop and roll back' : 'Stop the rollout', 'stop', {
       kind: resource.kind.plugin,
@@ -60,7 +60,7 @@ function askToRollBack(resource: Resource, { id, version, previous }: Spec): voi
   const nodes = count(changing.length);
   openDialog({
     title: `Roll ${resource.name} back to ${previous}?`,
-    text: `This replaces ${version}, the last version whose rollout succeeded. It changes ${nodes}, a few at a time.`,
+    text: `This replaces ${version}, the last version whose rollout succeeded. It changes ${nodes}, a few at a time, and may restart services.`,
     command: kindCommand(resource.kind.command, ['rollback'], resource.name),
     action: action(`Roll back on ${nodes}`, 'rollback', {
       kind: resource.kind.plugin,
@@ -81,8 +81,9 @@ function askToRestart({ name, kind }: Resource, rollout: Rollout): void {
     title: `Try ${releaseName(name, version)} again?`,
     text: (
       <>
-        The same content is rolled out again to up to {nodes}, a few at a time. To do this in a
-        terminal, add the arguments of the original rollout to this command:
+        The same content is rolled out again to up to {nodes}, a few at a time, which may restart
+        services. To do this in a terminal, add the arguments of the original rollout to this
+        command:
       </>
     ),
     command: kindCommand(kind.command, flags),
