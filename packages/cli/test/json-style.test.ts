@@ -24,7 +24,7 @@ beforeAll(async () => {
     dataDir: join(home, 'data'),
     operators,
     trustDomain: 'test',
-    handlers: [handlerConfig({ name: 'uptime', use: '@tserf/handlers/uptime' })],
+    handlers: [handlerConfig({ on: 'user:greet', script: 'true' })],
   });
 });
 afterAll(async () => {
@@ -50,7 +50,6 @@ const lines = [
   'token new ci -permissions=read',
   'token temporary',
   'top',
-  'uptime',
   'version',
   'leave',
 ];
@@ -60,18 +59,16 @@ const asInSerf = ['info', 'query'];
 
 /** These need more than one plain agent, and are left to their own tests. */
 const testedElsewhere =
-  /^(aws|docker|deploy|push|history|exec|notify|dashboard|init|join|keys|monitor)\b/;
+  /^(aws|docker|deploy|push|history|exec|notify|uptime|dashboard|init|join|keys|monitor)\b/;
 
 test.each(lines)('tserf %s -format=json prints keys in snake_case', async (line) => {
   const env = { TSERF_RPC_ADDR: `${agent.rpcAddress.host}:${agent.rpcAddress.port}` };
 
   const { stdout, stderr } = await run([...line.split(' '), '-format=json'], { env });
 
-  // `event -wait` adds a line after the document when no handler took the event.
-  const document = stdout.replace(/\nError: .*\n$/, '');
-  expect(document, stderr).toMatch(/^[[{]/);
+  expect(stdout, stderr).toMatch(/^[[{]/);
   // The keys of `origins` in `config show` are paths of settings, such as `mdns.interface`.
-  const keys = nonSnakeCaseKeys(JSON.parse(document));
+  const keys = nonSnakeCaseKeys(JSON.parse(stdout));
   expect(keys.filter((path) => !/^origins\.[a-z0-9_.]+$/.test(path))).toEqual([]);
 });
 
