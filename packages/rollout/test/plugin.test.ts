@@ -154,3 +154,16 @@ test('a kind cannot take over a reserved role or a built-in request', () => {
     "'status' is one of the requests",
   );
 });
+
+test('a misspelled option is reported with a suggestion, even if the schema would drop it', async () => {
+  const options = z.object({ drain: z.string().optional() });
+  const lenient = defineRolloutPlugin({ kind, options, resource: () => 'none' });
+
+  const started = TestHandler.start(lenient, { options: { unsigned: true, drian: '3s' } });
+
+  await expect(started).rejects.toThrow("did you mean 'drain'?");
+});
+
+test('the help of a command without examples has no heading for them', async () => {
+  expect(await command.help()).not.toContain('Examples');
+});

@@ -54,13 +54,13 @@ export function defineRolloutCommand<
 
 function updateCommand(kind: RolloutKind, definition: Definition): Command {
   const { command, noun } = kind;
-  const { argument, review } = definition;
+  const { argument, examples, review } = definition;
   return defineAgentCommand({
     usage: `${command} [options] ${definition.arguments ?? `${noun} version`}`,
     description:
       definition.description ??
       `Rolls out a version of one ${noun}, a batch of nodes at a time. If a node fails, all nodes roll back. Nodes that are down, or join later, get the version by themselves.`,
-    examples: definition.examples ?? [],
+    ...(examples !== undefined && { examples }),
     flags: { ...definition.flags, ...updateFlags },
     ...(argument !== undefined && { argument }),
     failure: definition.failure ?? 'Error starting the rollout',

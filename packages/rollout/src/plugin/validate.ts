@@ -21,6 +21,8 @@ const unsignedSchema = z.looseObject({ unsigned: z.boolean().default(false) });
 /** A complete Standard Schema, as the agent needs it for options. */
 export type OptionsSchema<Options> = Schema<unknown, Options> & {
   readonly '~standard': { readonly version: 1; readonly vendor: string };
+  /** The keys of a zod object. The agent uses them to detect and correct misspelled options. */
+  readonly shape: object | undefined;
 };
 
 /** Adds the option `unsigned` to the options of a plugin, whatever library their schema is from. */
@@ -34,5 +36,9 @@ export function withUnsigned<Options>(
     const inner = await own['~standard'].validate(rest);
     return inner.issues === undefined ? { value: { ...inner.value, unsigned } } : inner;
   }
-  return { '~standard': { version: 1, vendor: 'tserf', validate } };
+  const { shape } = own as { readonly shape?: object };
+  return {
+    '~standard': { version: 1, vendor: 'tserf', validate },
+    shape: shape && { ...shape, ...unsignedSchema.shape },
+  };
 }
