@@ -3,7 +3,7 @@ import { displaced } from '../auth/displaced.js';
 
 const limit = 100;
 
-/** Of all that a client sends on one connection. Browsers send about 20. */
+/** Maximum number of lines that a client may send on one connection. Browsers send about 20. */
 const lineLimit = 256;
 
 /** Limits the number of open connections, and what each one sends. */

@@ -4,7 +4,7 @@ import type { Access } from '../auth/access.js';
 import type { Action, Rights } from '../auth/rights.js';
 import { HttpError } from './exchange.js';
 
-/** Of every answer. There are none for CORS. */
+/** Sent with every response. There are deliberately no CORS headers. */
 export const securityHeaders = {
   'content-security-policy': [
     ...['default-src', 'base-uri', 'form-action', 'frame-ancestors'].map(
@@ -18,7 +18,7 @@ export const securityHeaders = {
   'cache-control': 'no-store',
 };
 
-/** Browsers say which website causes a request. Other programs send neither header. */
+/** Browsers say which website causes a request. Other clients send neither header. */
 export function refuseOtherSites({ origin, host, ...headers }: IncomingHttpHeaders): void {
   const site = headers['sec-fetch-site'] ?? 'none';
   const isOwn = [undefined, `http://${host}`, `https://${host}`].includes(origin);
@@ -32,7 +32,7 @@ export function hasLocalHost({ host = '' }: IncomingHttpHeaders): boolean {
   return isLoopback(name) || name.endsWith('.localhost');
 }
 
-/** The rights of a request's token. Only a local request may come without one. */
+/** The permissions of a request's token. Only a local request may come without one. */
 export function rightsOf(access: Access, headers: IncomingHttpHeaders, isLocal: boolean): Rights {
   const [, token] = /^Bearer +(.+)$/i.exec(headers.authorization ?? '') ?? [];
   const isDirect = isLocal && (headers.forwarded ?? headers['x-forwarded-for']) === undefined;

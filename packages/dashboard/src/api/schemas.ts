@@ -70,12 +70,14 @@ export const resourceNodeSchema = localViewSchema.extend({
 export const resourceSchema = z.object({
   name: name.describe('For example, the name of an app or the path of a file.'),
   kind: kindSchema,
-  spec: specSchema.optional().describe('What is desired: the newest spec that has succeeded.'),
+  spec: specSchema.optional().describe('The desired state: the newest spec that has succeeded.'),
   nodes: z.array(resourceNodeSchema),
-  rollout: rolloutSchema.optional().describe('The one that runs, or else the last one.'),
+  rollout: rolloutSchema.optional().describe('The running rollout, or else the most recent one.'),
 });
 
-const afterMs = z.number().describe('Milliseconds from the sending to the arrival at this agent.');
+const afterMs = z
+  .number()
+  .describe('Milliseconds from sending until the reply reached this agent.');
 
 export const runSchema = z.object({
   id: z.string(),
@@ -126,14 +128,16 @@ export const stateSchema = z.object({
   at: time,
   isComplete: z
     .boolean()
-    .describe('False in the first second: resources and loads may be missing.'),
+    .describe('False until the first replies arrive: resources and loads may be missing.'),
   refusals: z
     .partialRecord(z.enum(['ping', 'query', 'event', 'rollouts', 'stop', 'log']), z.string())
     .describe('What this client may not do, with the reason.'),
   nodes: z.array(nodeSchema),
   kinds: z.array(kindSchema),
   resources: z.array(resourceSchema),
-  runs: z.array(runSchema).describe('The last ones of this interface, newest first, no answers.'),
+  runs: z
+    .array(runSchema)
+    .describe('The most recent runs sent through this API, newest first, without answers.'),
 });
 
 export const changeSchema = z.object({
@@ -144,18 +148,14 @@ export const changeSchema = z.object({
   kinds: z.array(kindSchema).optional().describe('All of them, if one has changed.'),
   resources: z.array(resourceSchema).optional().describe('All of them, if one has changed.'),
   runs: z.array(runSchema).optional().describe('All of them, if one has changed.'),
-  entries: z.array(entrySchema).optional().describe('New in the history, newest first.'),
+  entries: z.array(entrySchema).optional().describe('New timeline entries, newest first.'),
 });
 
 export const historyRequestSchema = z.strictObject({
-  before: z.string().optional().describe('The `id` of the last entry of the page before.'),
+  before: z.string().optional().describe('The `id` of the last entry of the previous page.'),
   kind: z.string().max(100).optional().describe('Kinds of entries, separated by commas.'),
   node: z.string().optional().describe('Only entries about this node.'),
-  text: z
-    .string()
-    .max(200)
-    .optional()
-    .describe('Words that must all occur, in upper or lower case.'),
+  text: z.string().max(200).optional().describe('Words that must all occur, ignoring case.'),
   limit: z.coerce.number().int().min(1).max(1_000).default(100),
 });
 

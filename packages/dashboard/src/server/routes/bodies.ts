@@ -3,10 +3,10 @@ import { HttpError } from '@tserf/agent/http';
 
 const bodyLimitBytes = 64 * 1_024;
 
-/** A client that has not read this much of a stream loses its connection. The state of 5,000 nodes fits in. */
+/** A client that is this far behind on a stream is disconnected. The state of 5,000 nodes fits. */
 const unreadLimitBytes = 4 * 1_024 * 1_024;
 
-/** Forms of other websites cannot send this type of content. */
+/** Requires the JSON content type, which forms on other websites cannot send. */
 export async function readBody(request: IncomingMessage): Promise<unknown> {
   if (!/^application\/json\s*(;|$)/i.test(request.headers['content-type'] ?? ''))
     throw new HttpError(415, 'send the header "Content-Type: application/json"');
@@ -23,9 +23,9 @@ export async function readBody(request: IncomingMessage): Promise<unknown> {
   }
 }
 
-/** Sends a server-sent event. The first one begins the stream. */
+/** Sends a server-sent event. The first one starts the stream. */
 export function sendEvent(response: ServerResponse, event: string, data: unknown): void {
-  // Without the second header, nginx holds events back.
+  // Without the second header, nginx buffers the events.
   if (!response.headersSent)
     response.writeHead(200, { 'content-type': 'text/event-stream', 'x-accel-buffering': 'no' });
   if (response.writableLength > unreadLimitBytes) response.destroy();

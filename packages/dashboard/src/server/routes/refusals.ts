@@ -15,7 +15,7 @@ const needs = {
 /** A plugin that hangs must not delay the state. */
 const pluginMs = 200;
 
-/** What a client need not try. It is only advice: each action is checked when it is requested. */
+/** The actions that would be denied, with the reasons. This is advisory: each action is checked when it is requested. */
 export async function refusalsOf({ host, client }: Call): Promise<State['refusals']> {
   const refused = Object.entries(needs).filter(
     ([, action]) => !client.hasPermissionForAnyName(action),

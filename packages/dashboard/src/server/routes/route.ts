@@ -6,23 +6,23 @@ import type { Recorder } from '../timeline/recorder.js';
 import type { Runs } from '../view/runs.js';
 import type { Viewers } from '../view/viewers.js';
 
-/** What a route works with. */
+/** The context of one request. */
 export interface Call {
   readonly host: HttpHost;
   readonly recorder: Recorder;
   readonly runs: Runs;
   readonly viewers: Viewers;
   readonly client: HttpClient;
-  /** The client, for the history. */
+  /** Names the client in the timeline. */
   readonly by: string;
   readonly response: ServerResponse;
-  /** All calls share it. */
+  /** Serializes work across all requests. */
   readonly inTurn: InTurn;
 }
 
-/** An operation of the interface. The checks of requests and the OpenAPI document follow from it. */
+/** An operation of the API. Input validation and the OpenAPI document are derived from it. */
 export interface Route<Input = unknown, Output = unknown> {
-  /** `GET` needs the right `read`. Other routes check the rights themselves. */
+  /** `GET` needs the permission `read`. Other routes check permissions themselves. */
   readonly method: 'GET' | 'POST';
   /** It may end with `{name}`. */
   readonly path: string;

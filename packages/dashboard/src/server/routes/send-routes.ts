@@ -5,7 +5,7 @@ import { carrierOf } from '../view/runs.js';
 import { sendEvent } from './bodies.js';
 import { type Call, defineRoute } from './route.js';
 
-/** Between two events. The times in them are exact nevertheless. */
+/** Interval between progress events. It does not affect the measured times. */
 const reportMs = 100;
 
 const stream = { method: 'POST', events: { run: runSchema } } as const;

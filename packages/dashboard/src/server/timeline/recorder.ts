@@ -112,7 +112,7 @@ export class Recorder {
   }
 
   #takeMembers({ type, members }: MemberEvent): void {
-    /** Members to which the same has happened share an entry. */
+    /** Members with the same change share an entry. */
     const groups = new Map<string, { change: Change; members: SerfMember[] }>();
     for (const member of members) {
       const old = this.#known.get(member.name);

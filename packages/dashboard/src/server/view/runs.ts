@@ -17,7 +17,7 @@ export function carrierOf(kind: Run['kind'], name: string) {
 export class Runs {
   readonly #host: HttpHost;
   readonly #recorder: Recorder;
-  /** Those that are over, the newest first. Their answers were only for the client that asked. */
+  /** Finished runs, newest first. Their answers were only for the client that asked. */
   latest: Run[] = [];
 
   constructor(host: HttpHost, recorder: Recorder) {
@@ -26,7 +26,7 @@ export class Runs {
   }
 
   /**
-   * Resolves when the message was sent. `run` then grows until `over` resolves; `stop` ends it early.
+   * Resolves when the message was sent. `run` then grows until `over` resolves; `stop` closes it early.
    *
    * @throws {Error} with a message for the client, for example when no node is selected
    */
@@ -60,7 +60,7 @@ export class Runs {
         await collect(run, query, sentMs);
         this.#remember(run, payload, by);
       })
-      // The caller learns of a failure to send. Later ones mean that the agent ends.
+      // The caller learns of a failure to send. Later ones mean that the agent is shutting down.
       .catch(() => {})
       .finally(() => {
         run.isOver = true;
@@ -90,14 +90,17 @@ export class Runs {
 async function collect(run: Run, query: Query, sentMs: number): Promise<void> {
   const unconfirmed = new Set(run.targets);
   const unanswered = new Set(run.kind === 'query' ? run.targets : []);
-  const room = Math.min(limits.answerCharacters, limits.allCharacters / run.targets.length);
+  const maxLength = Math.min(limits.answerCharacters, limits.allCharacters / run.targets.length);
   for await (const update of query) {
     const arrival = { node: update.from, ms: Number((performance.now() - sentMs).toFixed(2)) };
     // An answer confirms the query, too: the packet with the confirmation may be lost.
     if (unconfirmed.delete(update.from)) run.confirmed.push(arrival);
     if (update.type === 'response' && unanswered.delete(update.from)) {
       const { text } = update;
-      run.answers.push({ ...arrival, text: text.length > room ? `${text.slice(0, room)}…` : text });
+      run.answers.push({
+        ...arrival,
+        text: text.length > maxLength ? `${text.slice(0, maxLength)}…` : text,
+      });
     }
     if (unconfirmed.size + unanswered.size === 0) query.close();
   }

@@ -5,13 +5,13 @@ import { newestFirst } from '../timeline/search.js';
 import { ClusterView } from './cluster-view.js';
 import type { Runs } from './runs.js';
 
-/** The view stays for this long after its last use, so that a page that is loaded again is complete at once. */
+/** The view stays for this long after its last use, so that a reloaded page is complete at once. */
 const lingerMs = 10_000;
 
 /** A change is sent at least this often, so that clients notice a dead connection. */
 const heartbeatMs = 4_000;
 
-/** Older ones are only in the history. */
+/** Maximum number of entries in one change. Clients get older ones from `/api/history`. */
 const entriesLimit = 200;
 
 /** What the listeners know, as JSON, and the entries that they lack. */
@@ -46,7 +46,7 @@ export class Viewers {
     this.#runs = runs;
   }
 
-  /** Resolves when the nodes have had the time to answer. */
+  /** Resolves when the nodes have had time to reply. */
   async completeView(): Promise<ClusterView> {
     const view = this.#view();
     await view.complete;
@@ -60,7 +60,7 @@ export class Viewers {
     return { self, at: Date.now(), isComplete, nodes, kinds, resources, runs };
   }
 
-  /** Calls `listener` with all changes from the present `state()` on, until the returned function is called. */
+  /** Calls `listener` with all changes after the current `state()`, until the returned function is called. */
   listen(listener: (change: Change) => void): () => void {
     this.#publish();
     this.#listeners.add(listener);
