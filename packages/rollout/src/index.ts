@@ -1,7 +1,11 @@
 /** The entry point `@tserf/rollout`: the plugin of a rollout kind. */
 
 export type { FetchOptions } from './content/fetch.js';
-export { defineRolloutPlugin, type RolloutPluginDefinition } from './plugin/define-plugin.js';
+export {
+  defineRolloutPlugin,
+  type RolloutPlugin,
+  type RolloutPluginDefinition,
+} from './plugin/define-plugin.js';
 export type {
   FileSettings,
   ProposedUpdate,

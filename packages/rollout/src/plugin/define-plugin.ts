@@ -63,6 +63,9 @@ type FunctionsOf<Own extends Protocol, Part extends 'requests' | 'queries'> = [
   ? unknown
   : { readonly [_ in Part]: CallFunctions<Own[Part]> };
 
+/** A handler plugin that `defineRolloutPlugin` has created. */
+export interface RolloutPlugin extends HandlerDefinition {}
+
 type NoProtocol = Protocol<Record<never, never>, Record<never, never>>;
 
 /**
@@ -86,7 +89,7 @@ export function defineRolloutPlugin<
   C extends Content,
   Options extends object = Record<never, never>,
   Own extends Protocol = NoProtocol,
->(definition: RolloutPluginDefinition<Options, C, Own>): HandlerDefinition {
+>(definition: RolloutPluginDefinition<Options, C, Own>): RolloutPlugin {
   // The types guide the author. The engine validates content at run time, and treats all kinds alike.
   const untyped = definition as unknown as RolloutPluginDefinition<object, Content, Protocol>;
   const { kind, options = z.strictObject({}) } = untyped;

@@ -1,4 +1,4 @@
-import { defineProtocol, type Schema } from '@tserf/agent/plugin';
+import { defineProtocol, type Protocol, type Schema } from '@tserf/agent/plugin';
 import { rolloutQueries } from './queries.js';
 import { rolloutRequests } from './requests.js';
 
@@ -6,16 +6,17 @@ import { rolloutRequests } from './requests.js';
 export const rolloutTrait = 'rollout';
 
 /** The requests and queries that every rollout plugin has, addressed to the plugin with this name. */
-export function rolloutProtocol(plugin: string) {
+export function rolloutProtocol(plugin: string): RolloutProtocol {
+  // The cast keeps the literal permissions, which `defineProtocol` widens.
   return defineProtocol({
     plugin,
     traits: [rolloutTrait],
     requests: rolloutRequests,
     queries: rolloutQueries,
-  });
+  }) as RolloutProtocol;
 }
 
-export type RolloutProtocol = ReturnType<typeof rolloutProtocol>;
+export type RolloutProtocol = Protocol<typeof rolloutRequests, typeof rolloutQueries>;
 
 /** What a version consists of, as JSON. It is part of the signed spec, so keep it to a few kilobytes and put the rest into a file. */
 export type Content = Readonly<Record<string, unknown>>;
