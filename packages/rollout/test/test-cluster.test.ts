@@ -29,6 +29,7 @@ const command = defineRolloutCommand(kind, {
 
 const versionOn = ({ dir }: TestNode) => readFileSync(join(dir, 'beta'), 'utf8');
 
+// From source, each of the four agents takes seconds to start on a busy machine.
 test('a signed rollout reaches three nodes, rolls back when one fails, and reaches a new node', async () => {
   const ada = new TestOperator('ada', { roles: ['flag.beta@tserf'] });
   const bob = new TestOperator('bob', { roles: ['flag.other@tserf'] });
@@ -53,4 +54,4 @@ test('a signed rollout reaches three nodes, rolls back when one fails, and reach
 
   const added = await cluster.add('node-4');
   await waitFor(() => versionOn(added) === 'on');
-});
+}, 180_000);
