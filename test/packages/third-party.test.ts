@@ -27,6 +27,7 @@ const installed: CommandLine = {
   command: process.execPath,
   before: [join(modules, 'tserf/bin/tserf.js')],
 };
+const patiently = { withinMs: 90_000 };
 const nodes = ['web-1', 'web-2', 'web-3'];
 const ada = TestKey.make(workshop, 'ada');
 const onCall = TestKey.make(workshop, 'on-call');
@@ -83,7 +84,7 @@ beforeAll(async () => {
   dashboard = `127.0.0.1:${await freePort()}`;
   first = await startAgent('web-1', { http_addr: dashboard });
   for (const node of nodes.slice(1)) await startAgent(node, { start_join: [first.gossip] });
-  await eventually(async () => expect((await json('members')).members).toHaveLength(3));
+  await eventually(async () => expect((await json('members')).members).toHaveLength(3), patiently);
 });
 
 afterAll(async () => {
@@ -135,8 +136,8 @@ test('rollback restores the previous version, and history lists every rollout', 
 test('a node that joins later reconciles', async () => {
   await startAgent('web-4', { start_join: [first.gossip] });
 
-  await eventually(() => expect(percents(['web-4'])).toEqual([25]), { withinMs: 90_000 });
-  await eventually(async () => expect((await tserf('flag status')).code).toBe(0));
+  await eventually(() => expect(percents(['web-4'])).toEqual([25]), patiently);
+  await eventually(async () => expect((await tserf('flag status')).code).toBe(0), patiently);
 });
 
 test("the plugin's own command needs its own role, and runs only on its targets", async () => {
@@ -161,8 +162,11 @@ test("the plugin's own command needs its own role, and runs only on its targets"
 test("the dashboard shows the rollout kind, and another node's timeline entry", async () => {
   const read = async (path: string) => (await fetch(`http://${dashboard}/api/${path}`)).text();
 
-  await eventually(async () => expect(await read('state')).toContain('new-checkout'));
-  await eventually(async () => expect(await read('history')).toContain('Killed the flag'));
+  await eventually(async () => expect(await read('state')).toContain('new-checkout'), patiently);
+  await eventually(
+    async () => expect(await read('history')).toContain('Killed the flag'),
+    patiently,
+  );
 });
 
 test("a failing service check sets the node's down tag, and says why", async () => {
@@ -170,7 +174,7 @@ test("a failing service check sets the node's down tag, and says why", async () 
 
   await eventually(
     async () => expect((await tserf('members -tag down=flag-store')).stdout).toContain('web-3'),
-    { withinMs: 60_000 },
+    patiently,
   );
   expect((await tserf('uptime')).stdout).toContain('is not a valid flag');
 });

@@ -3,9 +3,6 @@
 const hosts =
   /^packages\/((core|client|signing|agent|command|rollout)\/src|dashboard\/src\/server|cli\/src\/(main|discovery))\//;
 
-/** It knows common actions only to warn about misspelled roles. Verification does not depend on it. */
-const spellingDictionary = 'packages/signing/src/trust/role-mistakes.ts';
-
 /** Words that only sound like a plugin: Node's own API, and the Domain Name System. */
 const homonyms = [
   { plugin: 'exec', identifier: /^exec(File|FileSync|Path|Argv)?$/ },
@@ -22,7 +19,7 @@ const homonyms = [
  * @param plugins Names such as `config-push`.
  */
 export function pluginNameProblems({ file, words }, plugins) {
-  if (!hosts.test(file) || file === spellingDictionary) return [];
+  if (!hosts.test(file)) return [];
   const problems = words.flatMap((word) => {
     if (/\s/.test(word.text)) return [];
     const parts = kebabCase(word.text);

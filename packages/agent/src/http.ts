@@ -3,7 +3,7 @@
  * the agent. See docs/http.md, "Mount your own app".
  */
 
-export type { Action as Permission } from './auth/rights.js';
+export type { Action as Permission } from './auth/permissions.js';
 export type { HttpApp, HttpClient, HttpExchange, HttpHost, StartHttpApp } from './http/app.js';
 export { closed, HttpError, sendJson } from './http/exchange.js';
 export { downServices, downTag } from './node/tags/down-tag.js';

@@ -1,6 +1,6 @@
 export { readKeyringFile } from '@tserf/core/internal';
 export { newToken } from './auth/access.js';
-export { isRight, unknownRight } from './auth/rights.js';
+export { isPermission, unknownPermission } from './auth/permissions.js';
 export { ConfigError, type ConfigErrorCode } from './config/config-error.js';
 export { type FindOptions, findAddresses } from './discovery/providers/find-addresses.js';
 export { handlerConfig } from './handlers/handler-config.js';

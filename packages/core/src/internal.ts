@@ -28,7 +28,7 @@ export {
   type MemberSelector,
   memberMismatch,
   memberSelector,
-  selectReceivers,
+  selectTargets,
 } from './common/member-selector.js';
 export { nearestWord } from './common/nearest-word.js';
 export { type InTurn, oneAtATime } from './common/one-at-a-time.js';

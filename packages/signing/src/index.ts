@@ -1,4 +1,4 @@
-/** The entry point `@tserf/signing`: the format of signed orders, for programs that give or check them. */
+/** The entry point `@tserf/signing`: the format of signed commands, for code that creates or verifies them. */
 
 export {
   commandLifetimeMs,

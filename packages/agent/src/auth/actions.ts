@@ -8,12 +8,12 @@ import {
 import type { QueryOptions } from '@tserf/core';
 import { carriedEvent, onlyTserf } from '@tserf/core/internal';
 import { operatorsQuery } from '@tserf/signing';
-import type { Action, Rights } from './rights.js';
+import type { Action, Permissions } from './permissions.js';
 
 /** Without a payload, these queries change nothing, start no script and return no secret. */
 const readingQueries: ReadonlySet<string> = new Set(['_serf_ping', handlersQuery, operatorsQuery]);
 
-/** The right that sending a query needs. */
+/** The permission that sending a query needs. */
 export function queryAction(
   name: string,
   payload: Uint8Array | undefined,
@@ -43,9 +43,11 @@ export function pluginAction(permission: Permission, plugin: string): Action {
 
 /** Whether a client may receive an event. Payloads can be secrets, so `read` only shows the changes of members. */
 export function maySee(
-  rights: Rights,
+  permissions: Permissions,
   { type, name = '' }: { readonly type: string; readonly name?: string },
 ): boolean {
-  if (rights.may('monitor')) return true;
-  return type === 'query' ? rights.may(`respond:${name}`) : type !== 'user' && rights.may('read');
+  if (permissions.allows('monitor')) return true;
+  return type === 'query'
+    ? permissions.allows(`respond:${name}`)
+    : type !== 'user' && permissions.allows('read');
 }

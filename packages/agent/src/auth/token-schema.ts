@@ -1,11 +1,11 @@
 import * as z from 'zod';
-import { type Action, isRight, unknownRight } from './rights.js';
+import { type Action, isPermission, unknownPermission } from './permissions.js';
 
 /** The `permissions:` of a token or of a script. */
 export const rightsSchema = z.array(
-  z
-    .string()
-    .refine(isRight, { error: ({ input }) => unknownRight(String(input)) }) as z.ZodType<Action>,
+  z.string().refine(isPermission, {
+    error: ({ input }) => unknownPermission(String(input)),
+  }) as z.ZodType<Action>,
   { error: 'a list of permissions' },
 );
 

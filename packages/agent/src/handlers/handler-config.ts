@@ -1,5 +1,5 @@
 import type { Tags } from '@tserf/core';
-import type { Action } from '../auth/rights.js';
+import type { Action } from '../auth/permissions.js';
 import type { PluginConfig } from '../plugins/load-plugin.js';
 import type { HandlerSettings } from './handler-schema.js';
 
@@ -21,7 +21,7 @@ export interface HandlerConfig {
   readonly once: boolean;
   /** Of the living members that match `where`, the one with the lowest name handles each event. */
   readonly single: boolean;
-  /** The rights of a script's token. Undefined: the default of `scriptTokens`. */
+  /** The permissions of a script's token. Undefined: the default of `scriptTokens`. */
   readonly permissions: readonly Action[] | undefined;
   /** Counted from the start of a run. Undefined: no limit. */
   readonly timeoutMs: number | undefined;

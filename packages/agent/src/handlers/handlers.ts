@@ -184,7 +184,7 @@ export class Handlers {
 
   /** Never waits. */
   take(arrived: ClusterEvent): void {
-    const { event, order } = unwrapEvent(arrived);
+    const { event, signedCommand } = unwrapEvent(arrived);
     const handled = [this.#ordered.take(event)];
     const signed: Handler[] = [];
     for (const handler of this.#handlers) {
@@ -195,7 +195,7 @@ export class Handlers {
       else handled.push(gate.take(event).then((isFinished) => [{ queue, isFinished }]));
     }
     if (signed.length > 0 && !('members' in event))
-      handled.push(this.#signed.take(event, order, signed));
+      handled.push(this.#signed.take(event, signedCommand, signed));
     this.results.add(event, handled);
   }
 

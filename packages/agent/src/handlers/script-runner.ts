@@ -1,7 +1,7 @@
 import { TextDecoder } from 'node:util';
 import type { ClusterEvent, LogLevel, Tags } from '@tserf/core';
 import { after, errorText } from '@tserf/core/internal';
-import type { ScriptRights } from '../auth/script-tokens.js';
+import type { ScriptPermissions } from '../auth/script-tokens.js';
 import {
   failureText,
   type ProcessEnd,
@@ -34,12 +34,12 @@ export interface HandlerHost {
   /** Name and tags as they are now. */
   localNode(): { readonly name: string; readonly tags: Tags };
   /** For one run. */
-  rpc(script: ScriptRights): RpcAccess;
+  rpc(script: ScriptPermissions): RpcAccess;
   log(level: LogLevel, text: string): void;
 }
 
 export interface Script
-  extends ScriptRights,
+  extends ScriptPermissions,
     Pick<ProcessOptions, 'hasOwnGroup' | 'waitsForOutput' | 'outputLimitBytes'> {
   /** Names it in the log. */
   readonly name: string;

@@ -16,11 +16,11 @@ interface SignedHandler {
 /** How many events may wait for their check. Further ones are dropped and counted. */
 const waitingLimit = 1_024;
 
-/** Separates an event from the signed order in its payload. `order` is empty if there is none. */
-export function unwrapEvent(event: ClusterEvent): { event: ClusterEvent; order: string } {
+/** Separates an event from the signed command in its payload. `signedCommand` is empty if there is none. */
+export function unwrapEvent(event: ClusterEvent): { event: ClusterEvent; signedCommand: string } {
   const signed = 'members' in event ? undefined : unwrapPayload(event.payload);
-  if ('members' in event || signed === undefined) return { event, order: '' };
-  return { event: copyOf(event, { payload: signed.payload }), order: signed.text };
+  if ('members' in event || signed === undefined) return { event, signedCommand: '' };
+  return { event: copyOf(event, { payload: signed.payload }), signedCommand: signed.text };
 }
 
 function copyOf(event: Message, fields: Partial<Pick<Message, 'payload' | 'signer'>>): Message {

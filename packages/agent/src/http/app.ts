@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Asker, Client, HandlerRecord } from '@tserf/client';
 import type { ClusterEvent, Coordinate, Query, QueryOptions, SerfMember } from '@tserf/core';
-import type { Action } from '../auth/rights.js';
+import type { Action } from '../auth/permissions.js';
 import type { Log } from '../system/log/log-record.js';
 
 /**

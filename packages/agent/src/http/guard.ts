@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { isLoopback } from '@tserf/core/internal';
 import type { Access } from '../auth/access.js';
-import type { Action, Rights } from '../auth/rights.js';
+import type { Action, Permissions } from '../auth/permissions.js';
 import { HttpError } from './exchange.js';
 
 /** Sent with every response. There are deliberately no CORS headers. */
@@ -33,11 +33,15 @@ export function hasLocalHost({ host = '' }: IncomingHttpHeaders): boolean {
 }
 
 /** The permissions of a request's token. Only a local request may come without one. */
-export function rightsOf(access: Access, headers: IncomingHttpHeaders, isLocal: boolean): Rights {
+export function rightsOf(
+  access: Access,
+  headers: IncomingHttpHeaders,
+  isLocal: boolean,
+): Permissions {
   const [, token] = /^Bearer +(.+)$/i.exec(headers.authorization ?? '') ?? [];
   const isDirect = isLocal && (headers.forwarded ?? headers['x-forwarded-for']) === undefined;
-  const rights = token ? access.rightsOf(token) : isDirect ? access.anonymous : undefined;
-  if (rights !== undefined && rights.list.length > 0) return rights;
+  const permissions = token ? access.rightsOf(token) : isDirect ? access.anonymous : undefined;
+  if (permissions !== undefined && permissions.list.length > 0) return permissions;
   const problem = token ? 'the token is wrong or has expired' : 'a token is needed';
   throw new HttpError(
     401,
@@ -45,6 +49,6 @@ export function rightsOf(access: Access, headers: IncomingHttpHeaders, isLocal: 
   );
 }
 
-export function demand(rights: Rights, action: Action): void {
-  if (!rights.may(action)) throw new HttpError(403, rights.refusal(action));
+export function demand(permissions: Permissions, action: Action): void {
+  if (!permissions.allows(action)) throw new HttpError(403, permissions.refusal(action));
 }

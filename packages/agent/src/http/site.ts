@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { errorText } from '@tserf/core/internal';
 import { queryAction } from '../auth/actions.js';
 import { Budget } from '../auth/budget.js';
-import type { Rights } from '../auth/rights.js';
+import type { Permissions } from '../auth/permissions.js';
 import type { Agent } from '../node/agent.js';
 import type { HttpApp, HttpClient } from './app.js';
 import type { Connections } from './connections.js';
@@ -63,28 +63,29 @@ export class Site {
     if (!serveOwn && isGet && (await app?.servePublic?.(exchange))) return;
 
     refuseOtherSites(headers);
-    const rights = rightsOf(agent.access, headers, isLocal);
-    connections.assign(request.socket, rights.holder);
+    const permissions = rightsOf(agent.access, headers, isLocal);
+    connections.assign(request.socket, permissions.holder);
     // Most requests cause work on other members.
-    const isRateLimited = rights.isReadOnly || (method !== 'POST' && !rights.may('all'));
+    const isRateLimited =
+      permissions.isReadOnly || (method !== 'POST' && !permissions.allows('all'));
     if (isRateLimited && path !== '/healthz')
-      await this.#budget.clusterWide(rights.holder, closeSignal(response));
-    if (app && !serveOwn) return app.serve(exchange, this.#clientOf(rights, response));
-    demand(rights, 'read');
+      await this.#budget.clusterWide(permissions.holder, closeSignal(response));
+    if (app && !serveOwn) return app.serve(exchange, this.#clientOf(permissions, response));
+    demand(permissions, 'read');
     if (!serveOwn) throw new HttpError(404, 'no such page: try /metrics or /healthz');
     await serveOwn(agent, response);
   }
 
-  #clientOf(rights: Rights, response: ServerResponse): HttpClient {
+  #clientOf(permissions: Permissions, response: ServerResponse): HttpClient {
     return {
-      name: rights.name,
-      hasPermission: (permission) => rights.may(permission),
-      hasPermissionForAnyName: (permission) => rights.maySome(permission),
-      denial: (permission) => rights.refusal(permission),
-      requirePermission: (permission) => demand(rights, permission),
+      name: permissions.name,
+      hasPermission: (permission) => permissions.allows(permission),
+      hasPermissionForAnyName: (permission) => permissions.allowsSome(permission),
+      denial: (permission) => permissions.refusal(permission),
+      requirePermission: (permission) => demand(permissions, permission),
       requireQueryPermission: (name, options) =>
-        demand(rights, queryAction(name, undefined, options)),
-      withinBudget: (work) => this.#budget.local(rights.holder, closeSignal(response), work),
+        demand(permissions, queryAction(name, undefined, options)),
+      withinBudget: (work) => this.#budget.local(permissions.holder, closeSignal(response), work),
     };
   }
 }

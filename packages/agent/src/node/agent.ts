@@ -27,7 +27,7 @@ import { errorText, goQuote, printable, statsOf } from '@tserf/core/internal';
 import { auditQuery, unwrapPayload } from '@tserf/signing';
 import { Access } from '../auth/access.js';
 import { pluginAction } from '../auth/actions.js';
-import type { Action } from '../auth/rights.js';
+import type { Action } from '../auth/permissions.js';
 import type { AccessConfig } from '../auth/settings.js';
 import type { Log } from '../system/log/log-record.js';
 import type { LogRing } from '../system/log/log-ring.js';
@@ -82,7 +82,7 @@ export class Agent<Config = unknown> {
   /** Writes a log record. `text` begins with its component: `agent: …`. */
   readonly log: Log;
   readonly telemetry: Telemetry;
-  /** The rights of clients. The methods of the agent do not check them: the service that takes a request does. */
+  /** The permissions of clients. The methods of the agent do not check them: the service that takes a request does. */
   readonly access: Access;
   /** Resolves when the agent has ended, for whatever reason. */
   readonly closed: Promise<AgentEnd>;

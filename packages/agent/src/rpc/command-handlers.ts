@@ -21,7 +21,7 @@ import { errorText, GoRegexError, printable, wireMember } from '@tserf/core/inte
 import { auditQuery } from '@tserf/signing';
 import { maySee } from '../auth/actions.js';
 import type { Budget } from '../auth/budget.js';
-import type { Rights } from '../auth/rights.js';
+import type { Permissions } from '../auth/permissions.js';
 import type { Agent } from '../node/agent.js';
 import { type EventFilter, parseEventFilter } from '../node/events/event-pattern.js';
 import type { PluginRequest } from '../node/service.js';
@@ -50,10 +50,10 @@ export interface Session {
   readonly budget: Budget;
   /** For lines that the client can cause at will. */
   readonly log: Log;
-  /** Of this connection. For a client without all rights: of all connections with its token. */
+  /** Of this connection. For a client without all permissions: of all connections with its token. */
   readonly held: (what: 'streamCount' | 'queryCount') => number;
   hasShakenHands: boolean;
-  rights: Rights;
+  permissions: Permissions;
 }
 
 /** Throws a DecodeError for a request with invalid fields. */
@@ -72,7 +72,7 @@ export const bodilessCommands: ReadonlySet<string> = new Set([
   'handlers',
 ]);
 
-/** All commands (protocol/rpc §8). The connection has already checked the client's rights: see `needed-rights.ts`. */
+/** All commands (protocol/rpc §8). The connection has already checked the client's permissions: see `needed-permissions.ts`. */
 export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
   Object.entries<CommandHandler>({
     handshake({ Version }, session) {
@@ -83,15 +83,15 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
     },
 
     auth({ AuthKey }, session) {
-      const { host, subscriptions, rights: before } = session;
+      const { host, subscriptions, permissions: before } = session;
       const token = text(AuthKey);
       if (token === '' && before.list.length > 0) return {};
-      const rights = host.access.rightsOf(token);
+      const permissions = host.access.rightsOf(token);
       // After the right token, a wrong one does not lock the client out.
-      if (rights === undefined) return { error: refusals.invalidToken };
+      if (permissions === undefined) return { error: refusals.invalidToken };
       // Otherwise a monitor would outlast the token that has opened it, or count for the limits of another token.
-      if (!rights.may('all')) subscriptions.stopAll();
-      session.rights = rights;
+      if (!permissions.allows('all')) subscriptions.stopAll();
+      session.permissions = permissions;
       return {};
     },
 
@@ -140,7 +140,7 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
       if (subscriptions.hasStream(seq)) return { error: refusals.streamExists };
       if (session.held('streamCount') >= heldLimit)
         return { error: `More than ${heldLimit} streams at once` };
-      const passes: EventFilter = (event) => maySee(session.rights, event) && filter(event);
+      const passes: EventFilter = (event) => maySee(session.permissions, event) && filter(event);
       return { whenQueued: () => subscriptions.openStream(seq, passes) };
     },
 
@@ -170,7 +170,7 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
       };
     },
 
-    async query(request, { subscriptions, rights, held }, seq) {
+    async query(request, { subscriptions, permissions, held }, seq) {
       const name = text(request['Name']);
       const payload = bytes(request['Payload']);
       const options = {
@@ -178,7 +178,7 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
         filterTags: map(request['FilterTags'], text),
         requestAck: bool(request['RequestAck']),
         relayFactor: count(request['RelayFactor'], 0xff),
-        timeoutMs: queryTimeoutMs(number(request['Timeout']) / 1e6, rights),
+        timeoutMs: queryTimeoutMs(number(request['Timeout']) / 1e6, permissions),
         early: bool(request['Early']),
       };
       if (isReserved(name, payload)) return { error: refusals.reservedQueryName };
@@ -220,20 +220,20 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
         (sections = {}) => sections,
       ),
 
-    'handler-request': (message, { host, budget, rights }) =>
+    'handler-request': (message, { host, budget, permissions }) =>
       attempt(
         () => {
           const request = readPluginRequest(message);
           const answer = () => host.answerRequest(request);
-          return rights.may('all') ? answer() : budget.ofPlugin(rights.holder, answer);
+          return permissions.allows('all') ? answer() : budget.ofPlugin(permissions.holder, answer);
         },
         (reply) => ({ Payload: reply }),
       ),
 
-    token: ({ Permissions, TTL }, { host, rights }) =>
+    token: ({ Permissions, TTL }, { host, permissions }) =>
       attempt(
-        async () => host.access.issue(rights, list(Permissions, text), number(TTL) / 1e6),
-        (made) => ({ Permissions: made?.rights.list, Token: made?.token }),
+        async () => host.access.issue(permissions, list(Permissions, text), number(TTL) / 1e6),
+        (made) => ({ Permissions: made?.permissions.list, Token: made?.token }),
       ),
 
     handlers: (_request, { host }) => ({ reply: { Handlers: host.handlers() } }),
@@ -315,7 +315,7 @@ function reportOf(error: unknown): KeyReport {
 }
 
 /** 0 means the default. Below a second, a reader could make every member log that its answer is too late. */
-function queryTimeoutMs(askedMs: number, { isReadOnly }: Rights): number {
+function queryTimeoutMs(askedMs: number, { isReadOnly }: Permissions): number {
   return isReadOnly && askedMs !== 0 ? Math.min(Math.max(askedMs, 1_000), 60_000) : askedMs;
 }
 

@@ -14,7 +14,7 @@ import {
 import { freeBytes } from '@tserf/core/free-bytes';
 import { after, errorText, printable } from '@tserf/core/internal';
 import type { Budget } from '../auth/budget.js';
-import type { Action, Rights } from '../auth/rights.js';
+import type { Action, Permissions } from '../auth/permissions.js';
 import type { Agent } from '../node/agent.js';
 import type { Log } from '../system/log/log-record.js';
 import {
@@ -24,14 +24,14 @@ import {
   type Session,
 } from './command-handlers.js';
 import { InOrder } from './in-order.js';
-import { neededRights } from './needed-rights.js';
+import { neededPermissions } from './needed-permissions.js';
 import { Outbox } from './outbox.js';
 import { Subscriptions } from './subscriptions.js';
 
 /** All that a client may send until it has authenticated. */
 const strangerLimitBytes = 4 * 1_024;
 
-/** For clients that only read, and for others without all rights. The largest query has 60,000 bytes. */
+/** For clients that only read, and for others without all permissions. The largest query has 60,000 bytes. */
 const readerLimitBytes = 8 * 1_024;
 const guestLimitBytes = 64 * 1_024;
 
@@ -66,7 +66,7 @@ const clusterCommands: ReadonlySet<string> = new Set([
 export interface RpcConnectionOptions {
   readonly host: Agent;
   /** Until the client shows a token. */
-  readonly rights: Rights;
+  readonly permissions: Permissions;
   readonly budget: Budget;
   /** All of the server, including this one. */
   readonly connections: () => Iterable<RpcConnection>;
@@ -107,19 +107,19 @@ export class RpcConnection {
   #isClosing = false;
   #isUploadRefused = false;
   #requestCount = 0;
-  /** The rights at the last request, on which its streams may depend. */
-  #usedRights: readonly Action[] = [];
+  /** The permissions at the last request, on which its streams may depend. */
+  #usedPermissions: readonly Action[] = [];
   readonly #closed = new AbortController();
 
   constructor(socket: Socket, options: RpcConnectionOptions) {
-    const { host, budget, rights, log, client, authTimeoutMs, stallTimeoutMs } = options;
+    const { host, budget, permissions, log, client, authTimeoutMs, stallTimeoutMs } = options;
     this.#socket = socket;
     this.#options = options;
     this.#outbox = new Outbox(socket);
     const subscriptions = new Subscriptions(host, this.#outbox, client);
     const held: Session['held'] = (what) =>
       this.#sharing.reduce((sum, each) => sum + each.#session.subscriptions[what], 0);
-    this.#session = { host, subscriptions, budget, held, rights, log, hasShakenHands: false };
+    this.#session = { host, subscriptions, budget, held, permissions, log, hasShakenHands: false };
 
     socket.on('data', (chunk) => {
       // Nothing more is read until this is answered, so a client that sends too much has to wait.
@@ -148,17 +148,21 @@ export class RpcConnection {
 
   /** Whether the client has authenticated, or shaken hands when no token is configured. */
   get isReady(): boolean {
-    return this.#session.hasShakenHands && this.rights.list.length > 0;
+    return this.#session.hasShakenHands && this.permissions.list.length > 0;
   }
 
-  get rights(): Rights {
-    return this.#session.rights;
+  get permissions(): Permissions {
+    return this.#session.permissions;
   }
 
-  /** Disconnects a client that has lost a right, because its token has ended or the configuration has changed. */
-  checkRights(): void {
-    if (this.#isClosing || this.#usedRights.every((right) => this.rights.may(right))) return;
-    this.disconnect(`${this.rights.name} has lost permissions`);
+  /** Disconnects a client that has lost a permission, because its token has ended or the configuration has changed. */
+  checkPermissions(): void {
+    if (
+      this.#isClosing ||
+      this.#usedPermissions.every((permission) => this.permissions.allows(permission))
+    )
+      return;
+    this.disconnect(`${this.permissions.name} has lost permissions`);
   }
 
   /** Sends pending data, then disconnects. */
@@ -187,7 +191,7 @@ export class RpcConnection {
       if (
         this.isReady &&
         this.#request?.command === 'handler-request' &&
-        !this.rights.maySome('plugin')
+        !this.permissions.allowsSome('plugin')
       )
         return this.#refuseUpload(this.#request);
       const what =
@@ -212,20 +216,20 @@ export class RpcConnection {
 
   /** The connections that count together for the limits of streams and queries. */
   get #sharing(): RpcConnection[] {
-    if (this.rights.may('all')) return [this];
+    if (this.permissions.allows('all')) return [this];
     return [...this.#options.connections()].filter(
-      ({ rights }) => rights.holder === this.rights.holder,
+      ({ permissions }) => permissions.holder === this.permissions.holder,
     );
   }
 
   get #limitBytes(): number {
     if (!this.isReady) return strangerLimitBytes;
-    if (this.rights.isReadOnly) return readerLimitBytes;
+    if (this.permissions.isReadOnly) return readerLimitBytes;
     const command = this.#request?.command;
-    if (command === 'handler-request' && this.rights.maySome('plugin'))
+    if (command === 'handler-request' && this.permissions.allowsSome('plugin'))
       return pluginRequestLimitBytes;
-    const isAnswer = command === 'respond' && this.rights.maySome('respond');
-    return isAnswer || this.rights.may('all') ? requestLimitBytes : guestLimitBytes;
+    const isAnswer = command === 'respond' && this.permissions.allowsSome('respond');
+    return isAnswer || this.permissions.allows('all') ? requestLimitBytes : guestLimitBytes;
   }
 
   async #take(object: unknown, size: number): Promise<void> {
@@ -263,8 +267,8 @@ export class RpcConnection {
     const execute = () => this.#executeIfAllowed({ command, seq }, body);
     // A client that is about to show its token does not wait behind those without one.
     const isGreeting = this.#requestCount++ < greetings.size && greetings.has(command);
-    if (!this.rights.may('all') && !isGreeting) {
-      const { holder, isReadOnly } = this.rights;
+    if (!this.permissions.allows('all') && !isGreeting) {
+      const { holder, isReadOnly } = this.permissions;
       // The start of such a query counts, because every member spends about as much time on its patterns.
       const hasPatterns = command === 'query' && Object.keys(body['FilterTags'] ?? {}).length > 0;
       if (!clusterCommands.has(command) || (hasPatterns && !isReadOnly)) {
@@ -283,20 +287,24 @@ export class RpcConnection {
   }
 
   #inTurn<T>(work: () => T | Promise<T>): Promise<T> {
-    return this.#options.budget.local(this.rights.holder, this.#closed.signal, async () => work());
+    return this.#options.budget.local(this.permissions.holder, this.#closed.signal, async () =>
+      work(),
+    );
   }
 
   #executeIfAllowed({ command, seq }: Request, body: Fields): Answer | Promise<Answer> {
-    const needed = this.rights.may('all') ? [] : neededRights(command, body, this.#session);
-    const lacking = needed.find((action) => !this.rights.may(action));
+    const needed = this.permissions.allows('all')
+      ? []
+      : neededPermissions(command, body, this.#session);
+    const lacking = needed.find((action) => !this.permissions.allows(action));
     if (lacking !== undefined) return this.#denial(command, lacking);
     const answer = commandHandlers.get(command)?.(body, this.#session, seq) ?? {};
-    this.#usedRights = this.rights.list;
+    this.#usedPermissions = this.permissions.list;
     return answer;
   }
 
   #denial(command: string, lacking: Action): Answer {
-    const error = this.rights.refusal(lacking);
+    const error = this.permissions.refusal(lacking);
     this.#warnOnce(`agent.ipc: ${error} (ipc.client: ${this.#options.client})`);
     return { error, reply: commandsWithReply.has(command) ? {} : undefined };
   }

@@ -2,7 +2,7 @@ import type { Server, Socket } from 'node:net';
 import { after, errorText, isLoopback, joinHostPort } from '@tserf/core/internal';
 import { Budget } from '../auth/budget.js';
 import { displaced } from '../auth/displaced.js';
-import type { Rights } from '../auth/rights.js';
+import type { Permissions } from '../auth/permissions.js';
 import type { Agent } from '../node/agent.js';
 import type { Log } from '../system/log/log-record.js';
 import { limitedLog, RareLog } from '../system/log/rare-log.js';
@@ -21,7 +21,7 @@ export interface RpcServerOptions {
   readonly stallTimeoutMs?: number;
 }
 
-/** How many clients without all rights may be connected: half of the connections. */
+/** How many clients without all permissions may be connected: half of the connections. */
 const guestLimit = 512;
 
 /** Log lines in a minute about these clients. A flood would make journald drop the agent's other lines, too. */
@@ -46,8 +46,8 @@ export async function startRpc(
     throw new AgentStartError('RPC_FAILED', message, { cause });
   }
   const { host, port } = rpcListener.address;
-  if (access.anonymous.may('read') && !isLoopback(host)) {
-    const what = access.anonymous.may('all') ? 'controls' : 'can read the state of';
+  if (access.anonymous.allows('read') && !isLoopback(host)) {
+    const what = access.anonymous.allows('all') ? 'controls' : 'can read the state of';
     const risk = `anyone who can connect to it ${what} this agent`;
     agent.log(
       'WARN',
@@ -97,7 +97,7 @@ export class RpcServer {
     await this.#openSocket();
     this.#stopWatching = access.onChange(() => {
       void this.#openSocket();
-      for (const connection of this.#connections.values()) connection.checkRights();
+      for (const connection of this.#connections.values()) connection.checkPermissions();
     });
     this.#logFailures(this.#listener.server);
     this.#listener.serve((socket) =>
@@ -105,13 +105,13 @@ export class RpcServer {
     );
   }
 
-  /** Opens `rpc_socket`. Without one, opens a private socket when the agent's own user has no other way to get all rights. */
+  /** Opens `rpc_socket`. Without one, opens a private socket when the agent's own user has no other way to get all permissions. */
   async #openSocket(): Promise<void> {
     if (this.#socket !== undefined) return;
     const { config, access, log } = this.#host;
     const accept = (socket: Socket) => this.#accept(socket, access.owner, 'socket');
     if (config.rpcSocket !== undefined) this.#socket = RpcSocket.open(config.rpcSocket, accept);
-    else if (config.rpcAuth === '' && !access.anonymous.may('all'))
+    else if (config.rpcAuth === '' && !access.anonymous.allows('all'))
       this.#socket = RpcSocket.openPrivate(this.#listener.address, accept).catch((error) => {
         const remedy = "set 'rpc_socket', or use a token";
         log('WARN', `agent.ipc: Cannot open a socket: ${errorText(error)} (${remedy})`);
@@ -120,10 +120,10 @@ export class RpcServer {
     const socket = await this.#socket;
     if (socket === undefined) return;
     this.#logFailures(socket.server);
-    const [right = 'none'] = access.anonymous.list;
+    const [permission = 'none'] = access.anonymous.list;
     log(
       'INFO',
-      `agent.ipc: Listening on ${socket.path}; permissions over TCP without a token: ${right}`,
+      `agent.ipc: Listening on ${socket.path}; permissions over TCP without a token: ${permission}`,
     );
   }
 
@@ -136,14 +136,14 @@ export class RpcServer {
     );
   }
 
-  #accept(socket: Socket, rights: Rights, client: string): void {
+  #accept(socket: Socket, permissions: Permissions, client: string): void {
     const { authTimeoutMs = 10_000, stallTimeoutMs = 60_000, count = () => {} } = this.#options;
     count('accept');
     this.#makeRoom();
-    const log = rights.may('all') ? this.#host.log : this.#guestLog;
+    const log = permissions.allows('all') ? this.#host.log : this.#guestLog;
     const connection = new RpcConnection(socket, {
       host: this.#host,
-      rights,
+      permissions,
       log,
       client,
       authTimeoutMs,
@@ -160,9 +160,10 @@ export class RpcServer {
   #makeRoom(): void {
     const guests = [...this.#connections]
       .filter(
-        ([socket, { isReady, rights }]) => !socket.destroyed && !(isReady && rights.may('all')),
+        ([socket, { isReady, permissions }]) =>
+          !socket.destroyed && !(isReady && permissions.allows('all')),
       )
-      .map(([, connection]) => [connection, connection.rights.holder] as const);
+      .map(([, connection]) => [connection, connection.permissions.holder] as const);
     if (guests.length >= guestLimit)
       displaced(guests)?.disconnect(
         `more than ${guestLimit} clients without full permissions are connected`,

@@ -6,7 +6,7 @@ import { onlyTserf } from '@tserf/core/internal';
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 import { Access } from '../../src/auth/access.js';
 import { Budget } from '../../src/auth/budget.js';
-import type { Action } from '../../src/auth/rights.js';
+import type { Action } from '../../src/auth/permissions.js';
 import { handlerConfig } from '../../src/handlers/handler-config.js';
 import { defaultConfig } from '../../src/main/config/agent-config.js';
 import { anyRequest } from '../plugins/inline-protocol.js';
@@ -36,13 +36,16 @@ test.each([
   [{ rpcAnonymous: 'all' as const }, true, ['all']],
   [{ rpcAnonymous: 'none' as const }, false, []],
   [{ rpcAnonymous: 'all' as const, rpcAuth: 'secret' }, false, []],
-])('with %j and a privileged plugin: %s, no token gives %j', (config, isPrivileged, rights) => {
-  const access = new Access({ ...defaultConfig, ...config });
-  access.setPrivileged(isPrivileged);
+])(
+  'with %j and a privileged plugin: %s, no token gives %j',
+  (config, isPrivileged, permissions) => {
+    const access = new Access({ ...defaultConfig, ...config });
+    access.setPrivileged(isPrivileged);
 
-  expect(access.anonymous.list).toEqual(rights);
-  expect(access.rightsOf('')).toBeUndefined();
-});
+    expect(access.anonymous.list).toEqual(permissions);
+    expect(access.rightsOf('')).toBeUndefined();
+  },
+);
 
 describe('a client without a token', () => {
   test('reads the state', async () => {
@@ -159,7 +162,7 @@ describe('a client without a token', () => {
 });
 
 describe('a token', () => {
-  test('allows the names in its rights only', async () => {
+  test('allows the names in its permissions only', async () => {
     await using client = await guarded.connectWith('event:deploy', 'event:app-*', 'tags:v');
 
     await client.event('deploy');
@@ -274,24 +277,24 @@ describe('a token', () => {
   test('that is temporary expires, and cannot be renewed by itself', () => {
     vi.useFakeTimers({ toFake: ['setTimeout'] });
     const access = new Access(defaultConfig);
-    const { token, rights } = access.issue(access.owner, ['event'], 1_000);
+    const { token, permissions } = access.issue(access.owner, ['event'], 1_000);
     expect(access.rightsOf(token)?.list).toEqual(['event']);
-    expect(() => access.issue(rights, [], 1_000)).toThrow('cannot make further tokens');
+    expect(() => access.issue(permissions, [], 1_000)).toThrow('cannot make further tokens');
 
     vi.advanceTimersByTime(1_000);
     vi.useRealTimers();
 
-    expect([access.rightsOf(token), rights.list]).toEqual([undefined, []]);
+    expect([access.rightsOf(token), permissions.list]).toEqual([undefined, []]);
   });
 });
 
-test("scripts get the rights of their entry while they run; those in Serf's form keep all", async () => {
+test("scripts get the permissions of their entry while they run; those in Serf's form keep all", async () => {
   const { agent, dir } = guarded;
   const names = ['serf', 'plain', 'tagging'];
   for (const name of names) writeFileSync(join(dir, name), '');
   const script = (name: string) =>
     `cd ${dir}; printf %s $SERF_RPC_AUTH > ${name}; while [ -e serf -a ! -e end ]; do sleep 0.05; done`;
-  const rights = () =>
+  const permissions = () =>
     names.map((name) => agent.access.rightsOf(readFileSync(join(dir, name), 'utf8'))?.list);
   await agent.reload({
     ...agent.config,
@@ -305,7 +308,7 @@ test("scripts get the rights of their entry while they run; those in Serf's form
 
   await agent.event('run', undefined, false);
 
-  await expect.poll(rights, { timeout: 30_000 }).toEqual([['all'], ['read'], ['tags']]);
+  await expect.poll(permissions, { timeout: 30_000 }).toEqual([['all'], ['read'], ['tags']]);
   writeFileSync(join(dir, 'end'), '');
-  await expect.poll(rights, { timeout: 30_000 }).toEqual([['all'], undefined, undefined]);
+  await expect.poll(permissions, { timeout: 30_000 }).toEqual([['all'], undefined, undefined]);
 });

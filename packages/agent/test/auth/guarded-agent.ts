@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Client } from '@tserf/client';
 import { newToken } from '../../src/auth/access.js';
-import type { Action } from '../../src/auth/rights.js';
+import type { Action } from '../../src/auth/permissions.js';
 import { handlerConfig } from '../../src/handlers/handler-config.js';
 import { startAgent } from '../../src/main/start-agent.js';
 import { protocolSource } from '../plugins/inline-protocol.js';

@@ -57,7 +57,7 @@ test('a link, or a directory that is open to others, is not searched for sockets
   expect(isPrivateDir(dir)).toBe(false);
 });
 
-test("the agent's user keeps all rights when a reload restricts TCP", async () => {
+test("the agent's user keeps all permissions when a reload restricts TCP", async () => {
   await using rpc = await startServer();
 
   rpc.host.access.setPrivileged(true);

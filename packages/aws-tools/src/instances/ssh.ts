@@ -22,7 +22,7 @@ export interface SshOptions {
  */
 export async function openSsh(instance: Instance, options: SshOptions = {}): Promise<number> {
   const args = sshArguments(instance, options);
-  // Without the folder, ssh would forget the keys of the instances.
+  // Without the directory, ssh would forget the keys of the instances.
   mkdirSync(join(homedir(), '.ssh'), { recursive: true, mode: 0o700 });
   return new Promise((resolve, reject) => {
     const child = spawn('ssh', args, { stdio: 'inherit' });

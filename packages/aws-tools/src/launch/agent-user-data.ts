@@ -8,7 +8,7 @@ export interface AgentUserData {
   readonly cluster: string;
   /** What npm installs: packages, or addresses of packages. By default tserf and this package in their present version. */
   readonly packages?: readonly string[] | undefined;
-  /** The folder of a release of Node.js. By default the newest one of version 22. */
+  /** The directory of a release of Node.js. By default the newest one of version 22. */
   readonly nodeUrl?: string | undefined;
 }
 

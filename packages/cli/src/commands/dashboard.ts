@@ -80,8 +80,8 @@ async function openBrowser(url: string, io: Io): Promise<void> {
   const desktop = io.env['DISPLAY'] || io.env['WAYLAND_DISPLAY'] ? 'xdg-open' : undefined;
   const program = { darwin: 'open', win32: 'explorer' }[process.platform as string] ?? desktop;
   if (program === undefined) return;
-  const folder = await mkdtemp(join(tmpdir(), 'tserf-'));
-  const file = join(folder, 'dashboard.html');
+  const dir = await mkdtemp(join(tmpdir(), 'tserf-'));
+  const file = join(dir, 'dashboard.html');
   const ending = new AbortController();
   const ignoreSignal = io.onSignal('SIGINT', () => ending.abort());
   try {
@@ -95,6 +95,6 @@ async function openBrowser(url: string, io: Io): Promise<void> {
     await pause(browserMs, ending.signal);
   } finally {
     ignoreSignal();
-    await rm(folder, { recursive: true });
+    await rm(dir, { recursive: true });
   }
 }

@@ -62,8 +62,8 @@ export const command = defineCommand({
     let payload = await readPayload(argument, flags['payload-file'], io);
     return withAgent(context, 'Error sending event', async (client) => {
       if (isSigned(flags)) {
-        const order = { action: 'event', resource: name, to: flags.to };
-        payload = await signPayload(context, client, order, payload);
+        const command = { action: 'event', resource: name, to: flags.to };
+        payload = await signPayload(context, client, command, payload);
       }
       if (flags.wait) return sendAndWait({ name, payload }, client, context);
       if (isForSome(context)) return sendToSome({ name, payload }, client, context);

@@ -72,55 +72,55 @@ export const command = defineCommand({
 
 async function init(context: Context): Promise<Result> {
   const { flags, io } = context;
-  const folder = resolve(flags['config-dir'] || configDir(io.env));
+  const dir = resolve(flags['config-dir'] || configDir(io.env));
   const { readSettings, resolveConfig } = await import('@tserf/agent');
-  const files = { configPaths: [folder] };
+  const files = { configPaths: [dir] };
   const invited = flags.join
     ? decodeInvitation(io.onKey ? '' : await readAll(io.input))
     : undefined;
-  const before = existsSync(folder) ? await readSettings(files) : undefined;
+  const before = existsSync(dir) ? await readSettings(files) : undefined;
   let written: readonly string[] = [];
   if (!before?.encrypt_key && !before?.keyring_file) {
-    const wanted = invited ?? (await newCluster(context, folder));
+    const wanted = invited ?? (await newCluster(context, dir));
     const own = flags.bind ? { address: flags.bind } : await ownAddress(wanted.join[0]);
     // Both throw at mistakes, before anything is written.
     parseTrust(wanted.trust);
     await resolveConfig({ bind: own.address }, () => {});
-    written = await writeSetup(folder, wanted, own, before);
+    written = await writeSetup(dir, wanted, own, before);
   }
   const config = await resolveConfig(files, () => {});
-  const invitation = await invitationOf(config, folder);
+  const invitation = await invitationOf(config, dir);
   const { name, key } = invitation;
   if ((invited?.key ?? key) !== key || (flags['trust-domain'] || name) !== name)
     throw new CommandError(
-      `${folder} is set up for another cluster, '${name}' (to start over, move its files away)`,
+      `${dir} is set up for another cluster, '${name}' (to start over, move its files away)`,
     );
-  const user = serviceUser(folder);
-  return print(context, folder, written, invitation, user && (await signNodeKey(config, user)));
+  const user = serviceUser(dir);
+  return print(context, dir, written, invitation, user && (await signNodeKey(config, user)));
 }
 
-async function newCluster({ flags, io }: Context, folder: string): Promise<Invitation> {
-  const prepared = flags.operator.length > 0 ? undefined : await textOf(join(folder, 'operators'));
+async function newCluster({ flags, io }: Context, dir: string): Promise<Invitation> {
+  const prepared = flags.operator.length > 0 ? undefined : await textOf(join(dir, 'operators'));
   return {
     name: flags['trust-domain'] || `cluster-${randomBytes(4).toString('hex')}`,
     key: randomBytes(32).toString('base64'),
     join: [],
     trust: {
       operators: prepared ?? (await firstOperators(flags.operator, io)),
-      revokedKeys: await textOf(join(folder, 'revoked_keys')),
+      revokedKeys: await textOf(join(dir, 'revoked_keys')),
     },
   };
 }
 
 /** The invitation follows the files, so it has the operators of today. */
-async function invitationOf(config: AgentConfig, folder: string): Promise<Invitation> {
+async function invitationOf(config: AgentConfig, dir: string): Promise<Invitation> {
   const { operators, revokedKeys, trustDomain: name, keyringFile } = config;
   const { readKeyringFile } = await import('@tserf/agent');
   const [primary] = keyringFile ? (await readKeyringFile(keyringFile)).keys : [];
   const key = primary ? Buffer.from(primary).toString('base64') : config.encryptionKey;
   if (!key || !operators || !name || config.cluster)
     throw new CommandError(
-      `${folder} was set up by hand: copy its files to further machines (docs/signed-commands.md tells how to add operators)`,
+      `${dir} was set up by hand: copy its files to further machines (docs/signed-commands.md tells how to add operators)`,
     );
   const { host, port } = config.advertise ?? config.bind;
   const isAny = host === '0.0.0.0' || host === '::';
@@ -129,21 +129,19 @@ async function invitationOf(config: AgentConfig, folder: string): Promise<Invita
     name,
     key,
     join: [...new Set([own, ...config.retryJoin])],
-    trust: await asUser(serviceUser(folder), () => readTrustFiles({ operators, revokedKeys })),
+    trust: await asUser(serviceUser(dir), () => readTrustFiles({ operators, revokedKeys })),
   };
 }
 
 function print(
   context: Context,
-  folder: string,
+  dir: string,
   written: readonly string[],
   about: Invitation,
   secrets: string | undefined,
 ): Result {
-  const isService = serviceUser(folder) !== undefined;
-  const start = isService
-    ? 'systemctl restart tserf'
-    : `tserf agent -config-dir=${shellWord(folder)}`;
+  const isService = serviceUser(dir) !== undefined;
+  const start = isService ? 'systemctl restart tserf' : `tserf agent -config-dir=${shellWord(dir)}`;
   const invitation = encodeInvitation(about);
   // Other users can read the arguments of a program, but echo is a part of the shell.
   const next = `echo ${invitation} | tserf init -join${isService ? ` && ${start}` : ''}`;
@@ -153,8 +151,8 @@ function print(
   }));
   const lines = [
     written.length > 0
-      ? `Wrote ${written.join(', ')} in ${folder}`
-      : `${folder} is set up already; its files were not changed${context.flags.bind ? " (for another address, edit 'bind' in agent.yaml)" : ''}`,
+      ? `Wrote ${written.join(', ')} in ${dir}`
+      : `${dir} is set up already; its files were not changed${context.flags.bind ? " (for another address, edit 'bind' in agent.yaml)" : ''}`,
     `  Cluster:  ${about.name}`,
     `  Address:  ${about.join[0]}`,
     ...operators.map(({ name, key }) => `  Operator: ${name} ${key}`),
@@ -165,6 +163,6 @@ function print(
     lines.push(
       `\nRun this${isService ? ' as root' : ''} on each further machine. It contains the key of the cluster, so keep it secret:\n  ${next}`,
     );
-  const json = { dir: folder, written, operators, invitation, start, next };
+  const json = { dir, written, operators, invitation, start, next };
   return { text: showText(lines.join('\n')), json };
 }

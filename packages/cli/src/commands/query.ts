@@ -93,8 +93,8 @@ export const command = defineCommand({
     return withAgent(context, 'Error sending query', async (client) => {
       const filters = isForSome ? (await findTargets(client, flags.to)).filters : serfFilters;
       if (isSigned(flags)) {
-        const order = { action: 'query', resource: name, to: flags.to };
-        payload = await signPayload(context, client, order, payload);
+        const command = { action: 'query', resource: name, to: flags.to };
+        payload = await signPayload(context, client, command, payload);
         filters.filterTags = { ...filters.filterTags, ...onlyTserf };
       }
       const ask = () =>

@@ -26,11 +26,11 @@ const create = defineCommand({
     ['tserf token new -permissions=read,plugin:deploy ci', 'A token with which CI can deploy.'],
   ],
   async run(context) {
-    const { isRight, newToken, unknownRight } = await import('@tserf/agent');
+    const { isPermission, newToken, unknownPermission } = await import('@tserf/agent');
     const [name = ''] = context.args;
     const permissions = rightsOf(context.flags.permissions);
-    const unknown = permissions.find((right) => !isRight(right));
-    if (unknown !== undefined) throw new CommandError(unknownRight(unknown));
+    const unknown = permissions.find((permission) => !isPermission(permission));
+    if (unknown !== undefined) throw new CommandError(unknownPermission(unknown));
     const { token, sha256 } = newToken();
     const text = `Give this to the client:
 
@@ -41,7 +41,7 @@ Add this to the agent's configuration, and reload the agent:
 tokens:
   - name: ${JSON.stringify(name)}
     sha256: ${sha256}
-    permissions: [${permissions.map((right) => JSON.stringify(right)).join(', ')}]`;
+    permissions: [${permissions.map((permission) => JSON.stringify(permission)).join(', ')}]`;
     return { text, json: { token, entry: { name, sha256, permissions } } };
   },
 });

@@ -132,7 +132,7 @@ function commandRows(nodes: readonly DevNode[], env: Io['env'], paint: Paint): C
   const first = nodes[0]?.spec;
   const last = nodes.at(-1)?.spec;
   if (first === undefined || last === undefined) return [];
-  // With `npm start`, the program is not on the PATH: npx finds it in this folder.
+  // With `npm start`, the program is not on the PATH: npx finds it in this directory.
   const isInstalled = env['npm_lifecycle_event'] === undefined;
   const program = isInstalled ? 'tserf' : 'npx tserf';
   const to = ({ rpcPort }: typeof first) =>

@@ -3,9 +3,9 @@ import { systemConfigDir } from '@tserf/command/signing';
 
 export type User = Readonly<Record<'uid' | 'gid', number>>;
 
-/** The user as which the service runs; undefined if the folder is not that of an installed service. */
-export function serviceUser(folder: string): User | undefined {
-  if (folder !== systemConfigDir) return undefined;
+/** The user as which the service runs; undefined if the directory is not that of an installed service. */
+export function serviceUser(dir: string): User | undefined {
+  if (dir !== systemConfigDir) return undefined;
   try {
     const id = (flag: string) => Number(execFileSync('id', [flag, 'tserf'], { stdio: 'pipe' }));
     return { uid: id('-u'), gid: id('-g') };
@@ -14,7 +14,7 @@ export function serviceUser(folder: string): User | undefined {
   }
 }
 
-/** The user may have put links into its folders, so root works there with the rights of that user only. */
+/** The user may have put links into its directories, so root works there with the rights of that user only. */
 export async function asUser<T>(user: User | undefined, work: () => Promise<T>): Promise<T> {
   if (user === undefined) return work();
   const { uid, gid } = user;

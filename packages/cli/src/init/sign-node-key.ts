@@ -12,15 +12,15 @@ export async function signNodeKey(config: AgentConfig, user: User): Promise<stri
   const { createDir, dataDirOf } = await import('@tserf/agent');
   const secret = await import('@tserf/handlers/config-push/secret');
   const { node, trustDomain: cluster = '', dataDir = serviceState } = config;
-  const folder = dataDirOf({ ...config, dataDir }, entry.name ?? 'config-push');
+  const dir = dataDirOf({ ...config, dataDir }, entry.name ?? 'config-push');
   try {
     const { publicKey: key } = await asUser(user, () => {
-      createDir(folder, 0o700);
-      return secret.nodeKeyIn(folder)();
+      createDir(dir, 0o700);
+      return secret.nodeKeyIn(dir)();
     });
     const statement = secret.keyStatement({ cluster, node, key });
     const signatures = await secret.signAsHost(statement);
-    await asUser(user, () => secret.saveSignatures(folder, statement, signatures));
+    await asUser(user, () => secret.saveSignatures(dir, statement, signatures));
     if (signatures.length === 0) return `${key}, not signed: no SSH host key, or no ssh-keygen`;
     return `${key}, signed for ${node} with the SSH host key`;
   } catch (error) {

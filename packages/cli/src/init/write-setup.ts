@@ -8,7 +8,7 @@ import type { Invitation } from './invitation.js';
 import type { OwnAddress } from './own-address.js';
 import { serviceUser } from './service-user.js';
 
-/** The packages copy this file into the folder of the service. */
+/** The packages copy this file into the directory of the service. */
 const packagedConfig = '/usr/lib/tserf/agent.yaml';
 
 /** The `StateDirectory` of the service. */
@@ -31,27 +31,27 @@ export const textOf = (path: string) => readFile(path, 'utf8').catch(() => undef
 
 /**
  * Writes the files of a new member, and returns their names. Writes nothing if it would have to replace what a person has written. The last
- * argument has the settings that are in the folder already.
+ * argument has the settings that are in the directory already.
  *
  * @throws {CommandError}
  */
 export async function writeSetup(
-  folder: string,
+  dir: string,
   invitation: Invitation,
   own: OwnAddress,
   { handlers = [] }: Awaited<ReturnType<typeof readSettings>> = {},
 ): Promise<string[]> {
-  const user = serviceUser(folder);
-  // The key comes last: a folder with it counts as set up.
+  const user = serviceUser(dir);
+  // The key comes last: a directory with it counts as set up.
   const files = new Map([
     ['operators', invitation.trust.operators],
     ['revoked_keys', invitation.trust.revokedKeys ?? ''],
     ['config-push.yaml', pushYaml],
-    ['agent.yaml', agentYaml(invitation, own, folder, user ? serviceState : folder)],
+    ['agent.yaml', agentYaml(invitation, own, dir, user ? serviceState : dir)],
   ]);
   if (handlers.some(({ use }) => use === pushPlugin)) files.delete('config-push.yaml');
   for (const [name, text] of files) {
-    const path = join(folder, name);
+    const path = join(dir, name);
     const before = await textOf(path);
     if (before === text) files.delete(name);
     else if (
@@ -63,25 +63,25 @@ export async function writeSetup(
       );
   }
   try {
-    const isNew = await mkdir(folder, { recursive: true, mode: 0o700 });
-    if (isNew && user) await share(folder, 0, user.gid, 0o750);
-    // On a signed order, the service replaces its operators. That needs a folder of its own: it must not add to its configuration.
-    const trust = join(folder, 'trust');
+    const isNew = await mkdir(dir, { recursive: true, mode: 0o700 });
+    if (isNew && user) await share(dir, 0, user.gid, 0o750);
+    // On a signed command, the service replaces its operators. That needs a directory of its own: it must not add to its configuration.
+    const trust = join(dir, 'trust');
     if (user) await mkdir(trust, { recursive: true }).then(() => share(trust, 0, user.gid, 0o750));
     for (const [name, text] of files) {
       const isLinked = user !== undefined && !name.endsWith('.yaml');
-      const path = join(isLinked ? trust : folder, name);
+      const path = join(isLinked ? trust : dir, name);
       // The old file may be readable for all.
       await rm(path, { force: true });
       await writeFile(path, text, { flag: 'wx', mode: 0o600, flush: true });
       if (user) await share(path, isLinked ? user.uid : 0, user.gid, 0o640);
       if (!isLinked) continue;
-      await rm(join(folder, name), { force: true });
-      await symlink(join('trust', name), join(folder, name));
+      await rm(join(dir, name), { force: true });
+      await symlink(join('trust', name), join(dir, name));
     }
     if (user) await chown(trust, user.uid, user.gid);
   } catch (error) {
-    throw new CommandError(`cannot write to ${folder}: ${systemErrorText(error)}`);
+    throw new CommandError(`cannot write to ${dir}: ${systemErrorText(error)}`);
   }
   return [...files.keys()];
 }
@@ -91,7 +91,7 @@ async function share(path: string, uid: number, gid: number, mode: number): Prom
   await chmod(path, mode);
 }
 
-function agentYaml(invitation: Invitation, own: OwnAddress, folder: string, state: string): string {
+function agentYaml(invitation: Invitation, own: OwnAddress, dir: string, state: string): string {
   const quote = JSON.stringify;
   return `# Written by "tserf init". All .yaml files in this directory are read, so tags and handlers can have their own.
 # All options: https://github.com/tserf/tserf/blob/main/docs/agent-options.md
@@ -105,8 +105,8 @@ encrypt_key: ${quote(invitation.key)}
 
 # Who may sign commands, such as deploys.
 trust_domain: ${quote(invitation.name)}
-operators: ${quote(join(folder, 'operators'))}
-revoked_keys: ${quote(join(folder, 'revoked_keys'))}
+operators: ${quote(join(dir, 'operators'))}
+revoked_keys: ${quote(join(dir, 'revoked_keys'))}
 
 # Other users of this machine may look at the cluster, but not change it or see the key.
 rpc_anonymous: read

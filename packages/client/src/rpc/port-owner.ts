@@ -3,8 +3,8 @@ import type { Socket } from 'node:net';
 import { RpcError } from '../wire/rpc-error.js';
 
 /**
- * While the service is stopped, any user can listen on its port. So if the folder of the service exists, the other end of this
- * connection to 127.0.0.1 must belong to the owner of that folder, to root, or to this user. Only Linux can tell.
+ * While the service is stopped, any user can listen on its port. So if the directory of the service exists, the other end of this
+ * connection to 127.0.0.1 must belong to the owner of that directory, to root, or to this user. Only Linux can tell.
  *
  * Call it after the first reply: until then, the connection may have no owner.
  *

@@ -1,4 +1,4 @@
-import { errorText, selectReceivers } from '@tserf/core/internal';
+import { errorText, selectTargets } from '@tserf/core/internal';
 import type { RpcClient } from '../connection/rpc-client.js';
 import { type FlagTable, type Patterns, patterns } from '../definition/flags.js';
 import { CommandError } from '../output/output.js';
@@ -17,7 +17,7 @@ export const toFlag = {
  * @throws {CommandError} If a pattern is invalid, or no live member matches.
  */
 export async function findTargets(client: RpcClient, to: Patterns) {
-  return selectReceivers(await client.members(), to).catch((error) => {
+  return selectTargets(await client.members(), to).catch((error) => {
     throw new CommandError(errorText(error));
   });
 }

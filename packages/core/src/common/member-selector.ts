@@ -47,7 +47,7 @@ export async function memberMismatch(to: Tags): Promise<MemberMismatch> {
  *
  * @throws {Error} when there are none, or a pattern is invalid
  */
-export async function selectReceivers(
+export async function selectTargets(
   members: readonly (Candidate & { readonly status: string })[],
   to: Tags,
 ) {

@@ -10,7 +10,7 @@ interface Owner {
 /**
  * Replaces the content of a file, so that a reader sees the old or the new content and never a part, also after a power
  * failure. A symbolic link stays a link, and the file keeps its owner, group and mode. A new file gets `mode` and, when root
- * creates it, the owner of its folder. The file is written in place where it cannot be replaced, such as a file that is
+ * creates it, the owner of its directory. The file is written in place where it cannot be replaced, such as a file that is
  * mounted into a container.
  *
  * Rejects with the system's error. The old content is still there then, unless writing in place failed midway.
@@ -21,14 +21,9 @@ export async function replaceFile(path: string, content: string, mode: number): 
   if (existing?.isDirectory()) throw Object.assign(new Error('is a directory'), { code: 'EISDIR' });
   const draft = `${target}.new`;
   try {
-    await writeDraft(
-      draft,
-      content,
-      existing?.mode ?? mode,
-      existing ?? (await folderOwner(target)),
-    );
+    await writeDraft(draft, content, existing?.mode ?? mode, existing ?? (await dirOwner(target)));
     await rename(draft, target);
-    await syncFolder(dirname(target));
+    await syncDir(dirname(target));
   } catch (error) {
     await rm(draft, { force: true }).catch(() => undefined);
     if (existing === undefined || !isDirRefusal(error)) throw error;
@@ -36,11 +31,11 @@ export async function replaceFile(path: string, content: string, mode: number): 
   }
 }
 
-/** Opens a file to append to it. A new file gets `mode` and, when root creates it, the owner of its folder. */
+/** Opens a file to append to it. A new file gets `mode` and, when root creates it, the owner of its directory. */
 export async function openToAppend(path: string, mode: number): Promise<FileHandle> {
   try {
     const file = await open(path, 'ax+', mode);
-    await setOwner(file, await folderOwner(path));
+    await setOwner(file, await dirOwner(path));
     return file;
   } catch (error) {
     if (errorCode(error) !== 'EEXIST') throw error;
@@ -67,8 +62,8 @@ async function writeDraft(
   }
 }
 
-/** The owner of a new file: a service must be able to use what root creates in the service's folder. */
-async function folderOwner(path: string): Promise<Owner | undefined> {
+/** The owner of a new file: a service must be able to use what root creates in the service's directory. */
+async function dirOwner(path: string): Promise<Owner | undefined> {
   return isRoot() ? stat(dirname(path)) : undefined;
 }
 
@@ -87,11 +82,11 @@ function isRoot(): boolean {
   return process.geteuid?.() === 0;
 }
 
-/** Some systems cannot open a folder. The new name then reaches the disk a little later. */
-async function syncFolder(path: string): Promise<void> {
+/** Some systems cannot open a directory. The new name then reaches the disk a little later. */
+async function syncDir(path: string): Promise<void> {
   try {
-    const folder = await open(path, 'r');
-    await folder.sync().finally(() => folder.close());
+    const dir = await open(path, 'r');
+    await dir.sync().finally(() => dir.close());
   } catch {
     return;
   }

@@ -9,7 +9,7 @@ import {
   type Publishable,
   sharedName,
 } from '../inventory/settings.js';
-import { hasSecrets, secretsFolder, secretsOption, tokenVariable } from './secrets.js';
+import { hasSecrets, secretsDir, secretsOption, tokenVariable } from './secrets.js';
 
 const rpcPort = 7373;
 
@@ -86,9 +86,7 @@ export function containerOptions(
       Init: hasInit,
       NetworkMode: networkName(cluster, settings),
       PortBindings: Object.fromEntries(published.map((port) => [port, [binding]])),
-      Mounts: isSecret
-        ? [{ Type: 'volume', Source: sharedName(cluster), Target: secretsFolder }]
-        : [],
+      Mounts: isSecret ? [{ Type: 'volume', Source: sharedName(cluster), Target: secretsDir }] : [],
       CapDrop: ['ALL'],
       SecurityOpt: ['no-new-privileges'],
       ReadonlyRootfs: true,

@@ -18,14 +18,14 @@ export interface ClusterSecrets {
  * In a volume that all containers of the cluster share. Options and variables would be no place for secrets: everybody who can
  * inspect the containers sees them.
  */
-export const secretsFolder = '/run/tserf-secrets';
+export const secretsDir = '/run/tserf-secrets';
 /** A configuration file for agents of tserf and Serf. */
 const configFile = 'secrets.json';
 /** Only the token, for the commands of tserf in the container. */
 const tokenFile = 'rpc-token';
 
-export const secretsOption = `-config-file=${secretsFolder}/${configFile}`;
-export const tokenVariable = `TSERF_RPC_AUTH_FILE=${secretsFolder}/${tokenFile}`;
+export const secretsOption = `-config-file=${secretsDir}/${configFile}`;
+export const tokenVariable = `TSERF_RPC_AUTH_FILE=${secretsDir}/${tokenFile}`;
 
 export function hasSecrets({ isEncrypted, publish }: ClusterSettings): boolean {
   return isEncrypted === true || publish?.includes('rpc') === true;
@@ -51,7 +51,7 @@ export async function provideSecrets(
   archive.entry({ name: configFile, mode: 0o444 }, JSON.stringify(config));
   if (hasToken) archive.entry({ name: tokenFile, mode: 0o444 }, rpcToken);
   archive.finalize();
-  await container.putArchive(await buffer(archive), { path: secretsFolder });
+  await container.putArchive(await buffer(archive), { path: secretsDir });
 }
 
 /** The secrets that a container of a cluster has got; `undefined` if it has none. */
@@ -60,7 +60,7 @@ export async function readSecrets(
 ): Promise<ClusterSecrets | undefined> {
   const archive = extract();
   try {
-    const path = `${secretsFolder}/${configFile}`;
+    const path = `${secretsDir}/${configFile}`;
     archive.end(await buffer(await container.getArchive({ path })));
   } catch (error) {
     if (statusOf(error) === 404) return undefined;

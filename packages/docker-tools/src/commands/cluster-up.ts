@@ -96,11 +96,11 @@ export const command = defineEngineCommand({
     warnOfOpenPorts(io, settings);
 
     const options = { ...what, ...making, encryptionKey, rpcToken, atOnce: flags.concurrency };
-    const { dir: folder, n } = flags;
+    const { dir, n } = flags;
     const cluster =
-      folder === undefined
+      dir === undefined
         ? await tools.clusterUp(engine, name, n, settings, options)
-        : (await tools.initCluster(engine, name, n, settings, { ...options, dir: folder })).cluster;
+        : (await tools.initCluster(engine, name, n, settings, { ...options, dir })).cluster;
     noteUnchanged(io, name, making);
     const json = { ...clusterJson(cluster), steps: making.steps.map(stepJson) };
     return { text: nodeTable(cluster.nodes), json };

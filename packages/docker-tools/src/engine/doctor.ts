@@ -9,7 +9,7 @@ import type Docker from 'dockerode';
 export interface Machine {
   /** Contents of `/proc/self/status`, which tells what this process may do. Empty on systems without it. */
   readonly processStatus: string;
-  /** Folders with programs, as in the variable PATH. */
+  /** Directories with programs, as in the variable PATH. */
   readonly path: string;
 }
 
@@ -67,12 +67,12 @@ async function checkProgram(
   path: string,
   { program, command }: { readonly program: string; readonly command: string },
 ): Promise<Check> {
-  const folder = path.split(delimiter).find((each) => each && existsSync(join(each, program)));
-  if (folder === undefined) {
+  const dir = path.split(delimiter).find((each) => each && existsSync(join(each, program)));
+  if (dir === undefined) {
     return { isOk: false, text: `${program} is missing, which "tserf docker ${command}" needs` };
   }
   // It tells, for example, which of the two variants of iptables this is.
-  const { stdout } = await promisify(execFile)(join(folder, program), ['--version']).catch(() => {
+  const { stdout } = await promisify(execFile)(join(dir, program), ['--version']).catch(() => {
     return { stdout: '' };
   });
   return { isOk: true, text: stdout.split('\n')[0] || `${program} is installed` };

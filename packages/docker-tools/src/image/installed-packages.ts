@@ -5,7 +5,7 @@ import { OperationError } from '@tserf/core/internal';
 
 /** A package on disk, and where it belongs below the `node_modules` of the image. */
 interface InstalledPackage {
-  readonly folder: string;
+  readonly dir: string;
   /** Such as `zod`, or `yaml/node_modules/zod` if the image has another version of it already. */
   readonly place: string;
 }
@@ -14,8 +14,8 @@ interface InstalledPackage {
  * Finds packages and everything that they depend on, as Node.js would. Works with an installation by npm and with the
  * workspace of this repository, where packages are links.
  */
-export function installedPackages(folders: readonly string[]): readonly InstalledPackage[] {
-  const all = new Map(folders.map((each) => [readManifest(each).name, realpathSync(each)]));
+export function installedPackages(dirs: readonly string[]): readonly InstalledPackage[] {
+  const all = new Map(dirs.map((each) => [readManifest(each).name, realpathSync(each)]));
   for (const [place, source] of all) {
     const { dependencies = {} } = readManifest(source);
     for (const dependency of Object.keys(dependencies)) {
@@ -25,26 +25,26 @@ export function installedPackages(folders: readonly string[]): readonly Installe
       else if (taken !== found) all.set(`${place}/node_modules/${dependency}`, found);
     }
   }
-  return [...all].map(([place, source]) => ({ place, folder: source }));
+  return [...all].map(([place, source]) => ({ place, dir: source }));
 }
 
 /** What of our own packages runs, or is copied by what runs. */
 const ownParts = ['', 'package.json', 'bin', 'dist', 'image', 'systemd'];
 
 /**
- * Copies packages and everything that they depend on to `node_modules` in the folder `target`: of our own packages the build, of
+ * Copies packages and everything that they depend on to `node_modules` in the directory `target`: of our own packages the build, of
  * others everything but types and documentation.
  */
 export async function copyInstalledPackages(
-  folders: readonly string[],
+  dirs: readonly string[],
   target: string,
 ): Promise<void> {
-  for (const { folder, place } of installedPackages(folders)) {
+  for (const { dir, place } of installedPackages(dirs)) {
     const isOurs = place === 'tserf' || place.startsWith('@tserf/');
-    await cp(folder, join(target, 'node_modules', place), {
+    await cp(dir, join(target, 'node_modules', place), {
       recursive: true,
       filter(path) {
-        const [first = ''] = relative(folder, path).split(sep);
+        const [first = ''] = relative(dir, path).split(sep);
         if (isOurs && !ownParts.includes(first)) return false;
         if (first === 'node_modules' || first === '.git') return false;
         return !/\.(map|tsbuildinfo|md|d\.[cm]?ts)$/.test(path);
@@ -58,16 +58,16 @@ interface Manifest {
   readonly dependencies?: Readonly<Record<string, string>>;
 }
 
-function readManifest(folder: string): Manifest {
-  return JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
+function readManifest(dir: string): Manifest {
+  return JSON.parse(readFileSync(join(dir, 'package.json'), 'utf8'));
 }
 
-/** The folder of the package `name` for a program in `from`. */
+/** The directory of the package `name` for a program in `from`. */
 export function findPackage(from: string, name: string): string {
-  for (let folder = from; ; folder = dirname(folder)) {
-    const candidate = join(folder, 'node_modules', name);
+  for (let dir = from; ; dir = dirname(dir)) {
+    const candidate = join(dir, 'node_modules', name);
     if (existsSync(join(candidate, 'package.json'))) return realpathSync(candidate);
-    if (folder === dirname(folder)) {
+    if (dir === dirname(dir)) {
       throw new OperationError('NOT_FOUND', `${from} needs ${name}, which is not installed`);
     }
   }

@@ -12,9 +12,9 @@ import { copyInstalledPackages } from './installed-packages.js';
 const dockerfile = fileURLToPath(new URL('../../image/Dockerfile', import.meta.url));
 
 export interface OwnImageOptions extends TransferOptions {
-  /** The folder of an installed package `tserf`. The image gets this version. */
+  /** The directory of an installed package `tserf`. The image gets this version. */
   readonly tserf: string;
-  /** Folders of installed packages with plugins for the agent. */
+  /** Directories of installed packages with plugins for the agent. */
   readonly plugins?: readonly string[] | undefined;
   /** An image with Node.js, and with Alpine's `apk` or a program `tini`. */
   readonly base?: string | undefined;

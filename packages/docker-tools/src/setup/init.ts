@@ -8,7 +8,7 @@ import type { Cluster } from '../inventory/find.js';
 import type { ClusterSettings } from '../inventory/settings.js';
 import type { Setup } from './setup-db.js';
 import { SetupLog } from './setup-log.js';
-import { checkSetupFolder, type Ec2Names, writeSetup } from './write-setup.js';
+import { checkSetupDir, type Ec2Names, writeSetup } from './write-setup.js';
 
 export interface InitOptions extends UpOptions {
   /** Where `setup.db` and `setup.log` are written. */
@@ -32,7 +32,7 @@ export async function initCluster(
   const { dir, hasEc2Names = false, runId = randomUUID() } = options;
   let log: SetupLog;
   try {
-    await checkSetupFolder(dir);
+    await checkSetupDir(dir);
     const title = `run ${runId} cluster=${name} n=${nodes} image=${settings.image}`;
     log = new SetupLog(join(dir, 'setup.log'), title);
   } catch (error) {

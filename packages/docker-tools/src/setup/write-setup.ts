@@ -17,7 +17,7 @@ export interface Ec2Names {
   readonly publicAddress: string | undefined;
 }
 
-/** Writes `setup.db` about a cluster into a folder. */
+/** Writes `setup.db` about a cluster into a directory. */
 export async function writeSetup(
   docker: Docker,
   cluster: Cluster,
@@ -43,7 +43,7 @@ export async function writeSetup(
 }
 
 /**
- * Writes `setup.db` again if the folder has one about this cluster: containers that have restarted have other interfaces.
+ * Writes `setup.db` again if the directory has one about this cluster: containers that have restarted have other interfaces.
  * Returns its path, or `undefined` if there is none. Rejects with `OperationError` if it cannot be written.
  */
 export async function refreshSetup(
@@ -73,8 +73,8 @@ async function readSetup(path: string): Promise<Setup | undefined> {
   }
 }
 
-/** Rejects if the folder cannot have a `setup.db`. */
-export async function checkSetupFolder(dir: string): Promise<void> {
+/** Rejects if the directory cannot have a `setup.db`. */
+export async function checkSetupDir(dir: string): Promise<void> {
   const trial = join(dir, `${fileName}.new`);
   await writeFile(trial, '');
   await rm(trial);

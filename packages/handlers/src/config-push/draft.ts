@@ -55,11 +55,10 @@ export class Draft {
    */
   static async write(target: string, content: NewContent, host: DraftHost): Promise<Draft> {
     const file = await realpath(target).catch(() => refuseBrokenLink(target));
-    if (content.isSecret)
-      for (const path of [target, file]) await refusePublicFolder(dirname(path));
+    if (content.isSecret) for (const path of [target, file]) await refusePublicDir(dirname(path));
     // Several agents may share a directory. An agent never reads `.tmp-ID.NAME` as configuration (docs/agent-options.md).
     const name = `.tmp-${sha256Of(host.dir).slice(0, 8)}.${basename(file)}`;
-    const writeIn = (folder: string) => new Draft(join(folder, name), file, content, host).#write();
+    const writeIn = (dir: string) => new Draft(join(dir, name), file, content, host).#write();
     return writeIn(dirname(file)).catch((error) => {
       if (!isDirRefusal(error)) throw error;
       return writeIn(host.dir);
@@ -175,11 +174,9 @@ async function overwrite(path: string, file: FileHandle, content: Uint8Array): P
 }
 
 /** A file keeps its owner, and there any user could create it first, or a link in its place. */
-async function refusePublicFolder(folder: string): Promise<void> {
-  if (((await statOf(folder))?.mode ?? 0) & 0o002)
-    throw new Error(
-      `all users may create files in ${folder} (choose another directory for a secret)`,
-    );
+async function refusePublicDir(dir: string): Promise<void> {
+  if (((await statOf(dir))?.mode ?? 0) & 0o002)
+    throw new Error(`all users may create files in ${dir} (choose another directory for a secret)`);
 }
 
 /** Resolves to the path if there is no link. */

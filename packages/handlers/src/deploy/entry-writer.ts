@@ -24,15 +24,15 @@ const keptModes = 0o755;
  * and its text shows whether it stays inside. The library's own writer has to examine the disk for each entry, which takes much longer.
  */
 export class EntryWriter {
-  readonly #folder: string;
+  readonly #dir: string;
   /** The targets of symbolic links, by path. */
   readonly #links = new Map<string, string>();
   /** The directory of the last entry. It exists. */
   #parent = '';
   #file: number | undefined;
 
-  constructor(folder: string) {
-    this.#folder = folder;
+  constructor(dir: string) {
+    this.#dir = dir;
   }
 
   /** @throws {Error} for a path out of the directory, and for special files such as devices */
@@ -71,23 +71,23 @@ export class EntryWriter {
   /** Creates the symbolic links. Throws if one leads out of the directory, except to the `allowed` paths. */
   finish(allowed: readonly string[]): void {
     for (const [path, target] of this.#links) symlinkSync(target, path);
-    const places = [this.#folder, ...allowed].flatMap((activate) => [
+    const places = [this.#dir, ...allowed].flatMap((activate) => [
       activate,
       realPath(activate) ?? activate,
     ]);
-    for (const [path, target] of this.#links) checkLink(this.#folder, path, target, places);
+    for (const [path, target] of this.#links) checkLink(this.#dir, path, target, places);
   }
 
   /** Deletes the directory. */
   discard(): void {
     this.#closeFile();
-    rmSync(this.#folder, { recursive: true, force: true });
+    rmSync(this.#dir, { recursive: true, force: true });
   }
 
   #placeOf(path: string): string {
     if (isAbsolute(path) || path.split('/').includes('..'))
       throw new Error(`the archive has a path outside its directory: ${path}`);
-    return resolve(this.#folder, path);
+    return resolve(this.#dir, path);
   }
 
   /** An entry replaces an earlier file with the same path, but never a directory. */
@@ -119,13 +119,13 @@ export class EntryWriter {
 }
 
 /** A link may lead through others, so its text alone does not say where it ends. */
-function checkLink(folder: string, link: string, target: string, places: readonly string[]): void {
+function checkLink(dir: string, link: string, target: string, places: readonly string[]): void {
   const end = realPath(link);
   // The target does not exist yet. If its path has `..` behind a directory that may become a link, it cannot be checked.
   const isUnclear = end === undefined && /[^./][^/]*\/+(\.\/+)*\.\.(\/|$)/.test(target);
   const activate = end ?? resolve(dirname(link), target);
   if (!isUnclear && places.some((each) => `${activate}${sep}`.startsWith(join(each, sep)))) return;
-  const name = relative(folder, link);
+  const name = relative(dir, link);
   const remedy = "the option 'links' can allow it";
   throw new Error(`the archive has a link outside its directory: ${name} → ${target} (${remedy})`);
 }

@@ -54,8 +54,8 @@ const unpackModule = new URL('./unpack.js', import.meta.url);
 function appsOf(
   context: RolloutContext<z.output<typeof optionsSchema>>,
 ): ReadonlyMap<string, Resource> {
-  const unpackInThread: Unpack = async (archive, folder, { links, signal }) => {
-    const input = { archive, folder, links, limits: context.options.unpack };
+  const unpackInThread: Unpack = async (archive, dir, { links, signal }) => {
+    const input = { archive, dir, links, limits: context.options.unpack };
     await runJob<typeof unpack>(unpackModule, 'unpack', input, { signal });
   };
   const apps = new Map<string, Resource>();

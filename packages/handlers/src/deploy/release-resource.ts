@@ -31,7 +31,7 @@ export type Unpack = (
 /** The release to which `current` leads. It may be one that other tools have installed. */
 interface Running {
   readonly version: string;
-  readonly folder: string;
+  readonly releaseDir: string;
 }
 
 /**
@@ -42,7 +42,7 @@ export class ReleaseResource implements Resource {
   readonly #app: string;
   readonly #options: AppOptions;
   readonly #unpack: Unpack;
-  readonly #folder: string;
+  readonly #releasesDir: string;
   readonly #current: string;
   readonly #list: ReleaseList;
   /** The output of the last command. A service that does not become healthy often says why. */
@@ -56,7 +56,7 @@ export class ReleaseResource implements Resource {
     this.#app = app;
     this.#options = options;
     this.#unpack = unpack;
-    this.#folder = join(options.dir, 'releases');
+    this.#releasesDir = join(options.dir, 'releases');
     this.#current = join(options.dir, 'current');
     this.#list = new ReleaseList({
       path: join(options.dir, 'releases.json'),
@@ -74,11 +74,11 @@ export class ReleaseResource implements Resource {
     const current = this.#current;
     if ((await this.#exists(current)) && (await this.#target()) === undefined)
       return `${current} must be a link: move it away (mv ${current} ${current}.old), and try again`;
-    const folder = this.#pathOf(version);
-    if (!(await this.#exists(folder))) return undefined;
+    const releaseDir = this.#pathOf(version);
+    if (!(await this.#exists(releaseDir))) return undefined;
     const known = await this.#list.find(version);
     if (known === undefined)
-      return `${folder} is from no deploy: move it away, or choose a new version`;
+      return `${releaseDir} is from no deploy: move it away, or choose a new version`;
     const mayGo = known.state !== 'good' && (await this.#running())?.version !== version;
     return mayGo || versionSha256(known) === data.file.sha256
       ? undefined
@@ -88,12 +88,13 @@ export class ReleaseResource implements Resource {
   async prepare({ version, content }: Spec, context: StepContext): Promise<void> {
     const { enter, signal } = context;
     const { file } = contentSchema.parse(content);
-    const folder = this.#pathOf(version);
+    const releaseDir = this.#pathOf(version);
     const known = await this.#list.find(version);
     const running = (await this.#running())?.version;
     // A power cut may have left empty files in a release that was unpacked just before.
     const isTrusted = known?.state !== 'prepared' || [this.#unpacked, running].includes(version);
-    if (isTrusted && versionSha256(known) === file.sha256 && (await this.#exists(folder))) return;
+    if (isTrusted && versionSha256(known) === file.sha256 && (await this.#exists(releaseDir)))
+      return;
     await this.#createDir();
     await this.#deleteDrafts();
     // Before the directory exists: one that is not in the list would not be ours.
@@ -104,7 +105,7 @@ export class ReleaseResource implements Resource {
     const draft = this.#newDraft();
     const links = this.#options.links.map((link) => resolve(this.#options.dir, link));
     await this.#unpack(archive, draft, { links, signal });
-    await rename(draft, folder);
+    await rename(draft, releaseDir);
     this.#unpacked = version;
   }
 
@@ -118,10 +119,10 @@ export class ReleaseResource implements Resource {
       return;
     }
     const { version } = spec;
-    const folder = this.#pathOf(version);
-    if (!(await this.#exists(folder))) throw new StepError(`${folder} is missing`);
+    const releaseDir = this.#pathOf(version);
+    if (!(await this.#exists(releaseDir))) throw new StepError(`${releaseDir} is missing`);
     if ((await this.#list.find(version))?.state === 'prepared') {
-      await this.#run('before', { version, folder }, context);
+      await this.#run('before', { version, releaseDir }, context);
       await this.#list.mark(version, 'tried', (await this.#target()) ?? null);
     }
     await this.#link(join('releases', version));
@@ -178,7 +179,7 @@ export class ReleaseResource implements Resource {
   async #createDir(): Promise<void> {
     try {
       // `createDir` blocks the agent, but has the better errors.
-      await mkdir(this.#folder, { recursive: true }).catch(() => createDir(this.#folder));
+      await mkdir(this.#releasesDir, { recursive: true }).catch(() => createDir(this.#releasesDir));
     } catch (cause) {
       if (errorCode(cause) !== 'EACCES') throw cause;
       const { dir } = this.#options;
@@ -187,7 +188,7 @@ export class ReleaseResource implements Resource {
   }
 
   #pathOf(version: string): string {
-    return join(this.#folder, version);
+    return join(this.#releasesDir, version);
   }
 
   #exists(path: string): Promise<boolean> {
@@ -213,7 +214,7 @@ export class ReleaseResource implements Resource {
     const target = await this.#target();
     return target === undefined
       ? undefined
-      : { version: basename(target), folder: resolve(this.#options.dir, target) };
+      : { version: basename(target), releaseDir: resolve(this.#options.dir, target) };
   }
 
   /** Replaces the link atomically: at any time, `current` is a complete release. */
@@ -238,8 +239,8 @@ export class ReleaseResource implements Resource {
     });
   }
 
-  #runOptions({ version, folder }: Running) {
-    return { dir: folder, environment: { DEPLOY_APP: this.#app, DEPLOY_VERSION: version } };
+  #runOptions({ version, releaseDir }: Running) {
+    return { dir: releaseDir, environment: { DEPLOY_APP: this.#app, DEPLOY_VERSION: version } };
   }
 
   /** The directory loses its name first: after a crash, no half of a release has it. */
@@ -250,12 +251,12 @@ export class ReleaseResource implements Resource {
   }
 
   #newDraft(): string {
-    return join(this.#folder, `${draftPrefix}${randomUUID()}`);
+    return join(this.#releasesDir, `${draftPrefix}${randomUUID()}`);
   }
 
   /** Deletes also what a crash left behind. A thread that was ended may still write there for a moment. */
   async #deleteDrafts(): Promise<void> {
-    for (const name of await fromDisk(this.#options.dir, () => readdir(this.#folder)))
-      if (name.startsWith(draftPrefix)) await removeDir(join(this.#folder, name));
+    for (const name of await fromDisk(this.#options.dir, () => readdir(this.#releasesDir)))
+      if (name.startsWith(draftPrefix)) await removeDir(join(this.#releasesDir, name));
   }
 }

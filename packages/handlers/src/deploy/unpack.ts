@@ -11,7 +11,7 @@ import { readArchive } from './read-archive.js';
 export interface UnpackOptions {
   readonly archive: string;
   /** Created, and deleted when the archive is refused. */
-  readonly folder: string;
+  readonly dir: string;
   readonly limits: ArchiveLimits;
   /** Absolute paths outside of the directory to which links may lead. Default: none. */
   readonly links?: readonly string[];
@@ -23,10 +23,10 @@ export interface UnpackOptions {
  * @throws {Error} when the archive is damaged, empty or too large, or has paths or links that lead out of the directory. The directory is deleted then
  */
 export async function unpack(options: UnpackOptions): Promise<void> {
-  const { archive, folder, limits, links = [] } = options;
+  const { archive, dir, limits, links = [] } = options;
   const { max_mib, max_files, timeout } = limits;
   const endMs = performance.now() + timeout;
-  const writer = new EntryWriter(folder);
+  const writer = new EntryWriter(dir);
   let bytes = 0;
   let files = 0;
   const onProgress = () => {
@@ -45,13 +45,13 @@ export async function unpack(options: UnpackOptions): Promise<void> {
     if (!entry.ignore) writer.write(entry);
   };
   const run = async () => {
-    mkdirSync(folder, { recursive: true });
+    mkdirSync(dir, { recursive: true });
     await readArchive(archive, { onEntry, onProgress });
     if (files === 0) throw new Error('the archive contains no files');
     writer.finish(links);
   };
   try {
-    await writingTo(folder, run());
+    await writingTo(dir, run());
   } catch (error) {
     writer.discard();
     throw error;

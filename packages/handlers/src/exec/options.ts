@@ -8,7 +8,7 @@ export const optionsSchema = z.strictObject({
   time_limit: duration('1h').describe('A command is killed after this time.'),
 });
 
-/** Has no meaning for a shell, is no flag, and leads into no parent folder. */
+/** Has no meaning for a shell, is no flag, and leads into no parent directory. */
 const plainWord = String.raw`(?!-)(?:[\w/@%+=:,-]|(?<!\.)\.(?!\.))+`;
 
 /** Whether one of the patterns of the option `allow` matches the whole command. */

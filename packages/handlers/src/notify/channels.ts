@@ -1,8 +1,8 @@
 import { printable, reasonOf, within, z } from '@tserf/agent/plugin';
 import { type Message, type Notice, summaryOf } from './notices.js';
 import { type Channel, RefusedError } from './notifier.js';
-import type { Post } from './receivers.js';
 import { render, template } from './template.js';
+import type { Post } from './webhooks.js';
 
 /** Fits everywhere. */
 const shortBytes = 500;

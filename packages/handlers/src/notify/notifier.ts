@@ -11,7 +11,7 @@ export interface Channel {
   send(notices: readonly Notice[], how: { isShort?: boolean; signal: AbortSignal }): Promise<void>;
 }
 
-/** The receiver will not accept this message, however often it is sent. */
+/** The channel will not accept this message, however often it is sent. */
 export class RefusedError extends Error {}
 
 /** How long the first notice waits for others, and the shortest time between two messages with the same news. */

@@ -1,12 +1,12 @@
 import { duration, z } from '@tserf/agent/plugin';
 import { mailOptions } from './channels.js';
-import { receivers } from './receivers.js';
+import { webhooks } from './webhooks.js';
 
-export const webhookNames = Object.keys(receivers) as (keyof typeof receivers)[];
+export const webhookNames = Object.keys(webhooks) as (keyof typeof webhooks)[];
 
 export const optionsSchema = z
   .strictObject({
-    ...z.strictObject(receivers).partial().shape,
+    ...z.strictObject(webhooks).partial().shape,
     mail: mailOptions.optional(),
     /** The first event waits this long for others, so that one message has all of them. */
     collect: duration('10s'),

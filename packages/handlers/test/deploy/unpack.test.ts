@@ -48,7 +48,7 @@ test('unpacks files and links inside the directory', async () => {
   symlinkSync('not-there-yet', join(folder, 'app', 'bin', 'later'));
   pack();
 
-  await unpack({ archive, folder: release, limits });
+  await unpack({ archive, dir: release, limits });
 
   expect(readFileSync(join(release, 'bin', 'start'), 'latin1')).toMatch(/^server/);
 });
@@ -57,7 +57,7 @@ test.each(['gnu', 'pax'])('refuses sparse files in the format %s', async (format
   truncateSync(join(folder, 'app', 'server.js'), 500_000);
   pack('--sparse', `--format=${format}`);
 
-  await expect(unpack({ archive, folder: release, limits })).rejects.toThrow(
+  await expect(unpack({ archive, dir: release, limits })).rejects.toThrow(
     'server.js is a sparse file',
   );
 });
@@ -70,7 +70,7 @@ test.each(['/etc/passwd', '../../secret', 'self/../../secret', '../self/../gone'
     symlinkSync(target, join(folder, 'app', 'link'));
     pack();
 
-    await expect(unpack({ archive, folder: release, limits })).rejects.toThrow(`link → ${target}`);
+    await expect(unpack({ archive, dir: release, limits })).rejects.toThrow(`link → ${target}`);
     expect(existsSync(release)).toBe(false);
   },
 );
@@ -81,7 +81,7 @@ test('allows links to named places outside of the release', async () => {
   symlinkSync('../../shared', join(folder, 'app', 'all'));
   pack();
 
-  await unpack({ archive, folder: release, limits, links: [shared] });
+  await unpack({ archive, dir: release, limits, links: [shared] });
   const other = unpack({ archive, folder: `${release}-2`, limits, links: [`${shared}/uploads`] });
 
   expect(readlinkSync(join(release, 'uploads'))).toBe(`${shared}/uploads`);
@@ -96,7 +96,7 @@ test('modes and times come from the archive, but no special bits, and only the o
   pack();
   const umask = process.umask(0o077);
 
-  await unpack({ archive, folder: release, limits }).finally(() => process.umask(umask));
+  await unpack({ archive, dir: release, limits }).finally(() => process.umask(umask));
 
   const stats = Object.keys(modes).map((name) => statSync(join(release, name)));
   expect(stats.map(({ mode }) => mode & 0o7777)).toEqual([0o755, 0o755, 0o444]);
@@ -110,7 +110,7 @@ test.each(['gnu', 'posix', 'ustar'])('reads the format %s', async (format) => {
   linkSync(join(folder, 'app', 'server.js'), join(folder, 'app', 'same'));
   pack(`--format=${format}`);
 
-  await unpack({ archive, folder: release, limits });
+  await unpack({ archive, dir: release, limits });
 
   expect(readFileSync(join(release, long), 'latin1')).toBe('content');
   expect(statSync(join(release, 'same')).ino).toBe(statSync(join(release, 'server.js')).ino);
@@ -127,20 +127,20 @@ test('nothing is written through a link of the archive', async () => {
   pack();
   writeFileSync(archive, gzipSync(Buffer.concat([first, gunzipSync(readFileSync(archive))])));
 
-  await expect(unpack({ archive, folder: release, limits })).rejects.toThrow();
+  await expect(unpack({ archive, dir: release, limits })).rejects.toThrow();
   expect(readdirSync(join(folder, 'outside'))).toEqual([]);
 });
 
 test('refuses paths out of the directory', async () => {
   pack('-P', '--transform=s,server,../../outside,');
 
-  await expect(unpack({ archive, folder: release, limits })).rejects.toThrow('..');
+  await expect(unpack({ archive, dir: release, limits })).rejects.toThrow('..');
 });
 
 test('refuses an archive that takes too long', async () => {
   pack();
 
-  const unpacked = unpack({ archive, folder: release, limits: { ...limits, timeout: 0 } });
+  const unpacked = unpack({ archive, dir: release, limits: { ...limits, timeout: 0 } });
 
   await expect(unpacked).rejects.toThrow('timed out after 0s (option unpack.timeout)');
 });
@@ -149,7 +149,7 @@ test('refuses an incomplete archive', async () => {
   pack();
   truncateSync(archive, 200);
 
-  await expect(unpack({ archive, folder: release, limits })).rejects.toThrow(
+  await expect(unpack({ archive, dir: release, limits })).rejects.toThrow(
     'the archive is damaged (zlib: unexpected end of file)',
   );
 });
@@ -162,7 +162,7 @@ test.each([
   else for (let name = 0; name < 10; name += 1) writeFileSync(join(folder, 'app', `${name}`), '');
   pack();
 
-  await expect(unpack({ archive, folder: release, limits })).rejects.toThrow(message);
+  await expect(unpack({ archive, dir: release, limits })).rejects.toThrow(message);
 });
 
 /** An archive of entries without content, which tar would not pack. */
@@ -182,7 +182,7 @@ test.each<[string, HeaderData]>([
   writeFileSync(join(folder, 'a', 'secret'), 'secret');
   craft({ type: 'SymbolicLink', path: 'up', linkpath: '..' }, entry);
 
-  await expect(unpack({ archive, folder: release, limits, links: [folder] })).rejects.toThrow();
+  await expect(unpack({ archive, dir: release, limits, links: [folder] })).rejects.toThrow();
 
   expect(readdirSync(join(folder, 'a'))).toEqual(['secret']);
   expect(readFileSync(join(folder, 'a', 'secret'), 'latin1')).toBe('secret');
@@ -197,7 +197,7 @@ test.each<[string, () => void]>([
 ])('refuses an archive, and leaves nothing behind: %s', async (reason, make) => {
   make();
 
-  await expect(unpack({ archive, folder: release, limits })).rejects.toThrow(reason);
+  await expect(unpack({ archive, dir: release, limits })).rejects.toThrow(reason);
   expect(existsSync(release)).toBe(false);
 });
 
@@ -213,7 +213,7 @@ test('large, empty and repeated files arrive unchanged, also with padding behind
   pack('./server.js');
   appendFileSync(archive, Buffer.alloc(1_000_000));
 
-  await unpack({ archive, folder: release, limits: { ...limits, max_mib: 10 } });
+  await unpack({ archive, dir: release, limits: { ...limits, max_mib: 10 } });
 
   for (const name of ['0', '1', '2', 'server.js']) {
     const packed = readFileSync(join(folder, 'app', name));

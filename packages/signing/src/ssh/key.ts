@@ -134,7 +134,7 @@ function readCertificate(reader: SshReader, bytes: Buffer, owner: Owner): Certif
   for (const list = new SshReader(reader.string()); !list.isAtEnd; ) principals.push(list.text());
   const validAfterMs = reader.uint64() * 1_000;
   const validBeforeMs = reader.uint64() * 1_000;
-  // They limit what the certificate allows, in ways that cannot be checked for an order.
+  // They limit what the certificate allows, in ways that cannot be checked for a command.
   if (reader.string().length > 0)
     throw new SshFormatError('its certificate has critical options, such as force-command');
   reader.string(); // extensions

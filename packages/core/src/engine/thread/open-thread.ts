@@ -44,9 +44,9 @@ type WithCompileCache = typeof module & { readonly getCompileCacheDir?: () => st
 
 /** Where the application keeps compiled modules. Threads do not inherit it. */
 function compileCache(): string | undefined {
-  const folder = (module as WithCompileCache).getCompileCacheDir?.();
-  // Node adds the folder of its version.
-  return folder === undefined ? undefined : dirname(folder);
+  const dir = (module as WithCompileCache).getCompileCacheDir?.();
+  // Node adds the directory of its version.
+  return dir === undefined ? undefined : dirname(dir);
 }
 
 /**

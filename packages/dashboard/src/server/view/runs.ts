@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import type { HttpHost } from '@tserf/agent/http';
 import type { Query } from '@tserf/core';
-import { selectReceivers, targetedEvent } from '@tserf/core/internal';
+import { selectTargets, targetedEvent } from '@tserf/core/internal';
 import type { Run, SendRequest } from '../../api/schemas.js';
 import type { Recorder } from '../timeline/recorder.js';
 
@@ -32,7 +32,7 @@ export class Runs {
    */
   async start(kind: Run['kind'], request: SendRequest, by: string) {
     const { name, payload, to = {}, timeoutMs = 0 } = request;
-    const { names: targets, filters } = await selectReceivers(this.#host.members(), to);
+    const { names: targets, filters } = await selectTargets(this.#host.members(), to);
     const carrier = carrierOf(kind, name);
     const filterTags = { ...filters.filterTags, ...carrier.filterTags };
     const run: Run = {

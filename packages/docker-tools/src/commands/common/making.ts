@@ -57,7 +57,7 @@ export function noteUnchanged({ stderr }: Io, name: string, { steps }: Making): 
   if (steps.every((step) => step.name === 'join')) printLine(stderr, `${name} is unchanged.`);
 }
 
-/** Updates a `setup.db` about a cluster in the working folder, if there is one. */
+/** Updates a `setup.db` about a cluster in the working directory, if there is one. */
 export async function refreshSetup(
   { tools, engine }: EngineSession,
   cluster: string,

@@ -31,15 +31,15 @@ export async function signAsHost(statement: string, root = '/'): Promise<string[
   return (await Promise.all(hostKeys(root).map(sign))).filter(Boolean);
 }
 
-const savedIn = (folder: string) => join(folder, 'secret.key.signed');
+const savedIn = (dir: string) => join(dir, 'secret.key.signed');
 
 /** For an agent that cannot read the host keys. `directory` is that of its plugin. */
-export function saveSignatures(folder: string, statement: string, signatures: readonly string[]) {
-  return replaceFile(savedIn(folder), [statement, ...signatures].join('\n'), 0o600);
+export function saveSignatures(dir: string, statement: string, signatures: readonly string[]) {
+  return replaceFile(savedIn(dir), [statement, ...signatures].join('\n'), 0o600);
 }
 
 /** The returned function resolves to the signatures of the machine for a statement, and its host certificates, in base64. */
-export function hostProofIn(folder: string) {
+export function hostProofIn(dir: string) {
   const textOf = (path: string) => readFile(path, 'utf8').catch(() => '');
   let own: { readonly statement: string; readonly signatures: Promise<string[]> } | undefined;
   return async (statement: string, root: string): Promise<string[]> => {
@@ -49,7 +49,7 @@ export function hostProofIn(folder: string) {
     if (lines === undefined) return [];
     if (own?.statement !== statement) own = { statement, signatures: signAsHost(statement, root) };
     let signatures = await own.signatures;
-    const [signed, ...saved] = (await textOf(savedIn(folder))).split('\n');
+    const [signed, ...saved] = (await textOf(savedIn(dir))).split('\n');
     if (signatures.length === 0 && signed === statement) signatures = saved;
     if (signatures.length === 0) return [];
     return [...signatures, ...lines.flatMap((line) => line.split(/\s+/)[1] ?? [])];

@@ -13,8 +13,8 @@ export interface NodeKey {
 }
 
 /** Makes the key, unless it exists, and returns its path. Does not load the large library of age, which most agents never need. */
-export async function makeNodeKey(folder: string): Promise<string> {
-  const path = join(folder, 'secret.key');
+export async function makeNodeKey(dir: string): Promise<string> {
+  const path = join(dir, 'secret.key');
   if (await unlessMissing(stat(path))) return path;
   const { bech32 } = await import('@scure/base');
   const identity = bech32.encodeFromBytes('age-secret-key-', randomBytes(32)).toUpperCase();
@@ -23,10 +23,10 @@ export async function makeNodeKey(folder: string): Promise<string> {
 }
 
 /** The returned function reads the key when it is first needed. */
-export function nodeKeyIn(folder: string): () => Promise<NodeKey> {
+export function nodeKeyIn(dir: string): () => Promise<NodeKey> {
   let key: Promise<NodeKey> | undefined;
   return () => {
-    key ??= openKey(folder).catch((error) => {
+    key ??= openKey(dir).catch((error) => {
       key = undefined;
       throw error;
     });
@@ -34,9 +34,9 @@ export function nodeKeyIn(folder: string): () => Promise<NodeKey> {
   };
 }
 
-async function openKey(folder: string): Promise<NodeKey> {
+async function openKey(dir: string): Promise<NodeKey> {
   const { identityToRecipient } = await import('age-encryption');
-  const path = await makeNodeKey(folder);
+  const path = await makeNodeKey(dir);
   // `tserf init` reads it, too, and must not wait at a pipe that the agent's user has put here.
   const about = await stat(path);
   const text = about.isFile() && about.size < 4_096 ? await readFile(path, 'utf8') : '';

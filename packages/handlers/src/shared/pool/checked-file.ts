@@ -45,7 +45,7 @@ export async function writeChecked(
   content: string,
   signal: AbortSignal,
 ): Promise<boolean> {
-  // Hidden, because programs include all files of a folder by `*`.
+  // Hidden, because programs include all files of a directory by `*`.
   const backup = join(dirname(file), `.${basename(file)}.previous`);
   const current = (await textOf(file)) ?? '';
   const previous = await textOf(backup);

@@ -16,8 +16,8 @@ export interface Recipient {
 
 /** `given` is the value of the flag `-recipients`. */
 export function recipientsFile(given: string | undefined, { env }: Pick<Io, 'env'>): string {
-  const folder = env['XDG_CONFIG_HOME'] || join(env['HOME'] || homedir(), '.config');
-  return given || env['TSERF_RECIPIENTS'] || join(folder, 'tserf', 'recipients');
+  const dir = env['XDG_CONFIG_HOME'] || join(env['HOME'] || homedir(), '.config');
+  return given || env['TSERF_RECIPIENTS'] || join(dir, 'tserf', 'recipients');
 }
 
 /** A missing file is empty. */

@@ -20,7 +20,7 @@ const server = (byDefault: string) =>
 const word = z.string().regex(/^\S+$/, 'expected a text without spaces');
 
 /** The services that messages can be posted to, by the name of their option. */
-export const receivers = {
+export const webhooks = {
   slack: address.transform(
     (url): Post => ({
       url,

@@ -7,27 +7,27 @@ const namedKinds = ['event', 'query', 'respond', 'tags', 'plugin'] as const;
 type NamedKind = (typeof namedKinds)[number];
 
 /**
- * Something that a client wants to do, and the right to do it (docs/access.md). As a right, `event` stands for every name, and
+ * Something that a client wants to do, and the permission to do it (docs/access.md). As a permission, `event` stands for every name, and
  * `event:deploy-*` for those with this beginning.
  */
 export type Action = (typeof plainKinds)[number] | NamedKind | `${NamedKind}:${string}`;
 
-const rightForm = new RegExp(
+const permissionForm = new RegExp(
   `^(${plainKinds.join('|')}|(${namedKinds.join('|')})(:[^*]{0,255}.)?)$`,
 );
 
-export function isRight(text: string): text is Action {
-  return rightForm.test(text);
+export function isPermission(text: string): text is Action {
+  return permissionForm.test(text);
 }
 
-/** The message for a text that is not a right. */
-export function unknownRight(text: string): string {
+/** The message for a text that is not a permission. */
+export function unknownPermission(text: string): string {
   const forms = [...plainKinds, ...namedKinds.map((kind) => `${kind}[:NAME]`)].join(', ');
   return `unknown permission '${shown(text)}' (expected ${forms})`;
 }
 
 /** What one client may do. It is always current: after a reload or the end of its token, the same object allows less. */
-export class Rights {
+export class Permissions {
   /** Names the client in messages: `token 'ci'`. */
   readonly name: string;
   /** Clients with the same holder share their limits. A temporary token has the holder of the client that made it. */
@@ -46,16 +46,16 @@ export class Rights {
   }
 
   get isReadOnly(): boolean {
-    return this.list.every((right) => right === 'read');
+    return this.list.every((permission) => permission === 'read');
   }
 
-  may(action: Action): boolean {
-    return this.list.some((right) => covers(right, action));
+  allows(action: Action): boolean {
+    return this.list.some((permission) => covers(permission, action));
   }
 
-  /** Whether the client has this right for at least one name. */
-  maySome(kind: Action): boolean {
-    return this.may(kind) || this.list.some((right) => right.startsWith(`${kind}:`));
+  /** Whether the client has this permission for at least one name. */
+  allowsSome(kind: Action): boolean {
+    return this.allows(kind) || this.list.some((permission) => permission.startsWith(`${kind}:`));
   }
 
   /** The message for a client that may not do this. */
@@ -64,10 +64,10 @@ export class Rights {
   }
 }
 
-function covers(right: Action, action: Action): boolean {
-  if (right === 'all' || right === action) return true;
-  if (right.endsWith('*')) return action.startsWith(right.slice(0, -1));
-  return !right.includes(':') && action.startsWith(`${right}:`);
+function covers(permission: Action, action: Action): boolean {
+  if (permission === 'all' || permission === action) return true;
+  if (permission.endsWith('*')) return action.startsWith(permission.slice(0, -1));
+  return !permission.includes(':') && action.startsWith(`${permission}:`);
 }
 
 const shown = (text: string) => printable(text.slice(0, 100));

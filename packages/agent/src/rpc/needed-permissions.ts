@@ -1,14 +1,14 @@
 import { bytes, type Fields, list, map, number, text } from '@tserf/client/protocol';
 import { queryAction } from '../auth/actions.js';
-import type { Action } from '../auth/rights.js';
+import type { Action } from '../auth/permissions.js';
 import { parseEventPattern } from '../node/events/event-pattern.js';
 import type { Session } from './command-handlers.js';
 
-/** The rights that a request needs. A command that is not named here needs `all`. */
-export function neededRights(
+/** The permissions that a request needs. A command that is not named here needs `all`. */
+export function neededPermissions(
   command: string,
   request: Fields,
-  { host, subscriptions, rights }: Session,
+  { host, subscriptions, permissions }: Session,
 ): readonly Action[] {
   switch (command) {
     case 'handshake':
@@ -40,7 +40,9 @@ export function neededRights(
       return [queryAction(text(Name), bytes(Payload), options)];
     }
     case 'stream':
-      return rights.may('monitor') ? [] : text(request['Type']).split(',').map(streamAction);
+      return permissions.allows('monitor')
+        ? []
+        : text(request['Type']).split(',').map(streamAction);
     case 'respond': {
       const query = subscriptions.pendingQuery(number(request['ID']));
       return query === undefined ? [] : [`respond:${query.name}`];
