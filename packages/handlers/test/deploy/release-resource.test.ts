@@ -55,7 +55,7 @@ function open(options: Partial<AppInput> = {}): Required<ManagedResource> {
   const { shop: app } = optionsSchema.parse({ apps: { shop: { dir: folder, ...options } } }).apps;
   if (app === undefined) throw new Error('no options');
   const resource = new ReleaseResource('shop', { ...app, dir: folder }, async (archive, to) => {
-    await unpack({ archive, folder: to, limits });
+    await unpack({ archive, dir: to, limits });
     if (unpackError !== undefined) throw unpackError;
   });
   return manageResource(resource, kind, {

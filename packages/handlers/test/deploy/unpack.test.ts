@@ -82,7 +82,7 @@ test('allows links to named places outside of the release', async () => {
   pack();
 
   await unpack({ archive, dir: release, limits, links: [shared] });
-  const other = unpack({ archive, folder: `${release}-2`, limits, links: [`${shared}/uploads`] });
+  const other = unpack({ archive, dir: `${release}-2`, limits, links: [`${shared}/uploads`] });
 
   expect(readlinkSync(join(release, 'uploads'))).toBe(`${shared}/uploads`);
   await expect(other).rejects.toThrow('all → ../../shared');
