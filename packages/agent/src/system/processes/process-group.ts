@@ -22,7 +22,7 @@ async function hasEndedWithin(leader: number, limitMs: number): Promise<boolean>
   const limit = performance.now() + limitMs;
   for (let checkMs = firstCheckMs; signalGroup(leader, 0); checkMs *= 2) {
     // On a busy machine, one look at all processes can take a minute.
-    if (await within(Math.max(0, limit - performance.now()), isDead(leader), false)) {
+    if (await within(Math.max(0, limit - performance.now()), isDead(leader, limit), false)) {
       // For a process that was started during the check.
       signalGroup(leader, 'SIGKILL');
       return true;
@@ -45,11 +45,13 @@ function signalGroup(leader: number, signal: NodeJS.Signals | 0): boolean {
 
 /**
  * Whether only zombies are left of a group. Process 1 must collect orphaned zombies, and in a container it often does not.
+ * The scan stops at `deadlineMs`, so that it doesn't delay the exit of the agent.
  */
-async function isDead(group: number): Promise<boolean> {
+async function isDead(group: number, deadlineMs: number): Promise<boolean> {
   if (process.platform !== 'linux') return false;
   try {
     for (const entry of await readdir('/proc')) {
+      if (performance.now() > deadlineMs) return false;
       if (/^\d+$/.test(entry) && (await isAliveIn(group, entry))) return false;
     }
     return true;
