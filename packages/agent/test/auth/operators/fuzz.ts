@@ -42,7 +42,9 @@ export const signedEvents: FuzzTarget = async (keys, operators) => {
   const events = new SignedEvents(() => operators);
   const handler = { queue: { state: {} } as HandlerQueue, gate: { take: async () => false } };
   async function refusalOf(payload: Buffer) {
-    const { event, signedCommand: order } = unwrapEvent(new UserEvent({ name: 'restart', payload }));
+    const { event, signedCommand: order } = unwrapEvent(
+      new UserEvent({ name: 'restart', payload }),
+    );
     return (await events.take(event as UserEvent, order, [handler]))[0]?.refusal;
   }
   const payload = Buffer.from('now');
