@@ -78,7 +78,7 @@ export interface Received {
   json(): unknown;
 }
 
-export function readPayload(value: unknown): Received {
+function readPayload(value: unknown): Received {
   const payload = bytes(value);
   return {
     payload,

@@ -1,7 +1,7 @@
 import { byCodePoint } from '@tserf/core/internal';
 
 /** Nodes that have something in common. */
-export interface NodeGroup<Value> {
+interface NodeGroup<Value> {
   readonly value: Value;
   readonly nodes: readonly string[];
 }

@@ -15,7 +15,7 @@ import type { Io } from '../output/io.js';
 import { CommandError, printFailure, printLine } from '../output/output.js';
 
 /** The flags of every command that talks to an agent (protocol/command-line §1.3). */
-export const rpcFlags = {
+const rpcFlags = {
   'rpc-addr': text(
     'HOST:PORT',
     "Address of the agent's RPC, or the path of its socket. Default: $TSERF_RPC_ADDR, else $SERF_RPC_ADDR, else /run/tserf/rpc.sock, else 127.0.0.1:7373.",
