@@ -74,6 +74,24 @@ test('a handler with signed: true gets only the events that an operator has sign
   await waitFor(() => expect(seen).toEqual(['shop by ada']));
 });
 
+test('an event without a name does not escape a role that excludes all events', async () => {
+  const seen: string[] = [];
+  const watcher = defineHandler({
+    name: 'watcher',
+    onUser: ({ signer }) => void seen.push(`by ${signer}`),
+  });
+  const bob = new TestOperator('bob', { roles: ['*@tserf', '!event.*@tserf'] });
+  const options = { nodes: ['a'], operators: [ada, bob], entry: { signed: true } };
+  await using cluster = await TestCluster.start(watcher, options);
+  const { client } = cluster.node('a');
+
+  await client.event('', bob.signPayload('event', ''));
+  await client.event('restart', ada.signPayload('event', 'restart'));
+
+  await waitFor(() => expect(seen).toContain('by ada'));
+  expect(seen).toEqual(['by ada']);
+});
+
 test('a plugin that is given by its path can run in a thread', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'tserf-'));
   onTestFinished(() => rmSync(dir, { recursive: true }));

@@ -30,7 +30,9 @@ export interface SignedCommand extends Subject {
  * decides who has which role, so there is no point in limiting that role to a resource.
  */
 export function roleFor({ action, resource }: Subject): string {
-  return resource === '' || action === 'admin' ? `${action}@tserf` : `${action}.${resource}@tserf`;
+  // The sender chooses the name of an event or query. An empty one must still match an exclusion such as `!event.*@tserf`.
+  const hasResource = resource !== '' || action === 'event' || action === 'query';
+  return hasResource && action !== 'admin' ? `${action}.${resource}@tserf` : `${action}@tserf`;
 }
 
 /** A signed command is a text of two lines: the command as JSON, and the signature of exactly this line in base64. */
