@@ -22,6 +22,7 @@ export {
   parseWireName,
   type QueryAddress,
   readInputLimitBytes,
+  signedResource,
   wireName,
 } from './calls/wire.js';
 export { ObjectReader } from './wire/object-reader.js';

@@ -6,6 +6,7 @@ import {
   type Failure,
   parseInput,
   readInputLimitBytes,
+  signedResource,
 } from '@tserf/client/protocol';
 import { freeBytes } from '@tserf/core/free-bytes';
 
@@ -161,7 +162,7 @@ async function dispatch(
   if (json.length + (isRead ? bytes.length : 0) > limitBytes)
     return failure('INVALID_INPUT', `invalid input: larger than ${limitBytes} bytes`);
   const input = await parseInput(spec.input, json);
-  const authorization = spec.signed && (await authorize(spec.signed.resource?.(input) ?? ''));
+  const authorization = spec.signed && (await authorize(signedResource(spec.signed, input)));
   if (authorization?.status === 'error') return authorization;
 
   let attached: { readonly bytes: Uint8Array; readonly transfer: boolean } | undefined;

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type DeclaredQuery, type DeclaredRequest, type InputOf, inputDigest } from '@tserf/client';
-import { callBody, parseInput } from '@tserf/client/protocol';
+import { callBody, parseInput, signedResource } from '@tserf/client/protocol';
 import type { Payload } from '@tserf/core';
 import {
   type AuditRecord,
@@ -94,7 +94,7 @@ export class TestOperator {
     const parsed = await parseInput(call.input, callBody(input, {}).json);
     return this.sign({
       action: call.signed.action,
-      resource: call.signed.resource?.(parsed) ?? '',
+      resource: signedResource(call.signed, parsed),
       inputSha256: inputDigest(call, input, bytes),
       ...fields,
     });

@@ -102,7 +102,10 @@ let client: Client;
 
 beforeAll(async () => {
   writeFileSync(join(dir, 'store.mjs'), plugin);
-  writeFileSync(join(dir, 'operators'), `ada namespaces="backup.db@tserf" ${ada.line}`);
+  writeFileSync(
+    join(dir, 'operators'),
+    `ada namespaces="backup.db@tserf,backup@tserf" ${ada.line}`,
+  );
   const entries = { bare: [], main: [{}], thread: [{ thread: true }] };
   for (const [node, handlers] of Object.entries(entries))
     agents.set(node, await start(node, handlers));
@@ -291,6 +294,16 @@ describe.each(['main', 'thread'])('a plugin on the node %s', (node) => {
     expect(await only(client.ask(queries.backup, volume, { ...there, ...attach() }))).toMatchObject(
       { code: 'REFUSED', message: expect.stringContaining(reason) },
     );
+  });
+
+  test('does not let an empty resource select the role without a resource', async () => {
+    const fields = { action: 'backup', resource: '', inputSha256: inputDigest(queries.backup, '') };
+    const signedCommand = ada.order(fields, 'backup@tserf');
+
+    expect(await only(client.ask(queries.backup, '', { ...there, signedCommand }))).toMatchObject({
+      code: 'INVALID_INPUT',
+      message: "invalid input: it names no resource for the action 'backup'",
+    });
   });
 
   test('runs a signed request only with its signature', async () => {

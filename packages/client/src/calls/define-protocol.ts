@@ -50,7 +50,7 @@ export interface CallSpec<Input extends Schema = Schema> {
   readonly signed?: {
     /** Lowercase letters and dashes, such as `backup`. */
     readonly action: string;
-    /** What the call applies to. Without it, the role is `ACTION@tserf`. */
+    /** What the call applies to. An empty result makes the input invalid. Without it, the role is `ACTION@tserf`. */
     resource?(input: Parsed<Input>): string;
   };
 }

@@ -134,6 +134,20 @@ export async function parseInput<S extends Schema>(
   return result.value as Parsed<S>;
 }
 
+/**
+ * The resource in the signed command for a call, given its validated input. Empty if the declaration has no `resource`.
+ *
+ * @throws {CallError} With the code `INVALID_INPUT` if `resource` returns none. Otherwise the input could select the role `ACTION@tserf`,
+ * which an exclusion such as `!ACTION.*@tserf` does not match.
+ */
+export function signedResource(signed: NonNullable<CallSpec['signed']>, input: unknown): string {
+  if (signed.resource === undefined) return '';
+  const resource = signed.resource(input);
+  if (typeof resource === 'string' && resource !== '') return resource;
+  const problem = `it names no resource for the action '${signed.action}'`;
+  throw new CallError('INVALID_INPUT', `invalid input: ${problem}`);
+}
+
 /** A call that succeeded. */
 export interface Success<Output> {
   readonly status: 'ok';

@@ -7,7 +7,13 @@ import type {
   RequestOptions,
   TwoWayQuery,
 } from '@tserf/client';
-import { bodyDigest, type CallAddress, callBody, parseInput } from '@tserf/client/protocol';
+import {
+  bodyDigest,
+  type CallAddress,
+  callBody,
+  parseInput,
+  signedResource,
+} from '@tserf/client/protocol';
 import { byCodePoint, memberSelector } from '@tserf/core/internal';
 import type { RpcClient } from '../connection/rpc-client.js';
 import type { Result } from '../definition/command-types.js';
@@ -159,7 +165,7 @@ async function signCall(
   const { signCommand } = await import('./signer.js');
   return signCommand(context, client, {
     action: call.signed.action,
-    resource: call.signed.resource?.(parsed) ?? '',
+    resource: signedResource(call.signed, parsed),
     to,
     inputSha256: bodyDigest(call, body),
   });
