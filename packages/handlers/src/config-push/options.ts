@@ -17,7 +17,7 @@ export type Rule = z.output<typeof ruleSchema>;
 
 export const options = z.strictObject({
   /** The files that others may write on this node. */
-  files: z.array(ruleSchema).default([]),
+  files: z.array(ruleSchema).superRefine(reportShadowed).default([]),
   /** The directory that paths begin in: where a container sees the files of its host, for example. */
   root: z.string().startsWith('/', 'must be an absolute path').default('/'),
   /** Templates are rendered again when no member has changed for this time. */
@@ -28,9 +28,24 @@ export const options = z.strictObject({
 export type Options = z.output<typeof options> & { readonly unsigned: boolean };
 
 /** The first rule for a path. */
-export function ruleFor(path: string, { files }: Pick<Options, 'files'>): Rule | undefined {
+export function ruleFor(
+  path: string,
+  { files }: { readonly files: readonly Rule[] },
+): Rule | undefined {
   return files.find((rule) => {
     const parts = rule.path.split('*').map((part) => part.replace(/[\\^$.|?+()[\]{}]/g, '\\$&'));
     return new RegExp(`^${parts.join('[^/]*')}$`).test(path);
   });
+}
+
+/** The lists of several configuration files are concatenated, so a wildcard in one could silently disable the `validate` of another. */
+function reportShadowed(files: Rule[], { addIssue }: z.RefinementCtx): void {
+  for (const [index, { path }] of files.entries()) {
+    // Only a wildcard matches the character `*`, so a rule that matches this text matches every path that it stands for.
+    const earlier = ruleFor(path, { files: files.slice(0, index) });
+    if (earlier === undefined) continue;
+    const remedy = 'put this one first; configuration files are read in the order of their names';
+    const message = `never applies, because the earlier entry '${earlier.path}' matches first (${remedy})`;
+    addIssue({ code: 'custom', path: [index, 'path'], message });
+  }
 }
