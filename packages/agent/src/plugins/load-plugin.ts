@@ -1,12 +1,12 @@
 import { existsSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { StandardSchemaV1 } from '@standard-schema/spec';
 import { errorCode, nearestWord, within } from '@tserf/core/internal';
 import { resolve as resolveModule } from 'import-meta-resolve';
 import type { z } from 'zod';
 import { kindOf, typeText } from '../config/issue-text.js';
-import { shareInstallation } from '../system/installation.js';
+import { shareInstallation, trustedParentUrl } from '../system/installation.js';
 import { placeIn, reasonOf } from '../system/reason-of.js';
 import type { HandlerDefinition } from './define-handler.js';
 import { definitionProblem, type PluginShape } from './plugin-shape.js';
@@ -186,8 +186,8 @@ function placeOf(error: unknown, url: string): string {
 }
 
 /**
- * Finds the module of a plugin. Packages are looked up beside the agent, where `npm install -g` puts them, and only then beside the
- * configuration file: that search includes all directories above it, and any user can create /tmp/node_modules.
+ * Finds the module of a plugin. Packages are looked up beside the agent, where `npm install -g` puts them, and only then in and
+ * above the directory of the configuration file.
  *
  * @throws {PluginError} that says what to install
  */
@@ -199,7 +199,8 @@ export function moduleUrl(use: string, dir: string): string {
     throw notInstalled(`there is no file ${file}`);
   }
   const name = use.split('/', use.startsWith('@') ? 2 : 1).join('/');
-  for (const from of [import.meta.url, pathToFileURL(join(dir, 'agent.yaml')).href]) {
+  for (const from of [import.meta.url, trustedParentUrl(name, dir)]) {
+    if (from === undefined) continue;
     let url: string | undefined;
     try {
       url = resolveModule(use, from);

@@ -20,11 +20,16 @@ export function createDir(path: string, mode?: number): void {
   refusePrepared(resolve(path));
 }
 
+/** Whether an existing path belongs to another user and is in a public directory, such as /tmp. */
+export function isPlanted(path: string): boolean {
+  const { uid } = lstatSync(path);
+  return uid !== 0 && uid !== process.geteuid?.() && (statSync(dirname(path)).mode & 0o002) !== 0;
+}
+
 /** That user could have put a key or a link into it. */
 function refusePrepared(path: string): void {
   for (let part = path; part !== dirname(part); part = dirname(part)) {
-    const { uid } = lstatSync(part);
-    if (uid !== 0 && uid !== process.geteuid?.() && statSync(dirname(part)).mode & 0o002)
+    if (isPlanted(part))
       throw new Error(
         `${part} belongs to another user, and any user could have created it (remove it, or choose another directory)`,
       );

@@ -2,8 +2,9 @@
 // optional peer dependencies), and a copy of its own would waste memory and have other classes and state than the agent's.
 import { existsSync, lstatSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import nodeModule, { type ResolveHookContext } from 'node:module';
-import { dirname, join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { isPlanted } from './create-dir.js';
 
 /** A package needs another version of a tserf package than the one that is running. */
 export class IncompatibleVersionError extends Error {
@@ -38,6 +39,26 @@ export async function shareInstallation(url: string): Promise<void> {
   if (hasHook || installed.every((each) => findPackage(dir, each.name) === each.dir)) return;
   registerHook(installed);
   hasHook = true;
+}
+
+/**
+ * Looks for a package in and above `dir`, as Node.js does, but skips what another user has put into a public directory such as /tmp.
+ *
+ * @returns A URL from which an import of `name` leads to that package without a further search; undefined if there is none.
+ */
+export function trustedParentUrl(name: string, dir: string): string | undefined {
+  for (const each of withAncestors(resolve(dir))) {
+    const manifest = join(each, 'package.json');
+    if (existsSync(manifest) && !isPlanted(manifest)) {
+      const { name: own, exports } = readManifest(each);
+      if (own === name && exports) return pathToFileURL(manifest).href;
+    }
+    const modules = join(each, 'node_modules');
+    // From inside `node_modules`, no package.json above it can claim the name.
+    if (existsSync(join(modules, name)) && !isPlanted(modules))
+      return pathToFileURL(join(modules, 'index.js')).href;
+  }
+  return undefined;
 }
 
 /**
@@ -133,6 +154,7 @@ function withAncestors(dir: string): readonly string[] {
 interface Manifest {
   readonly name?: unknown;
   readonly version?: unknown;
+  readonly exports?: unknown;
   readonly dependencies?: Readonly<Record<string, unknown>>;
   readonly peerDependencies?: Readonly<Record<string, unknown>>;
 }

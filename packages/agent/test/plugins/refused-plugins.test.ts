@@ -1,4 +1,4 @@
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { chmodSync, chownSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { handlerConfig } from '../../src/handlers/handler-config.js';
@@ -94,4 +94,39 @@ test('a package in a directory above the configuration does not replace an insta
   writeFileSync(join(planted, 'index.js'), '');
 
   expect(moduleUrl('@tserf/handlers/uptime', join(dir, 'private'))).not.toContain(planted);
+});
+
+describe('a package that is not installed beside the agent', () => {
+  const manifest = '{ "name": "acme", "exports": "./index.js" }';
+  function writePackage(packageDir: string): string {
+    mkdirSync(packageDir, { recursive: true });
+    writeFileSync(join(packageDir, 'package.json'), manifest);
+    writeFileSync(join(packageDir, 'index.js'), '');
+    return packageDir;
+  }
+
+  test.each([
+    ['in a node_modules above the configuration', 'node_modules/acme'],
+    ['if it contains the configuration', '.'],
+  ])('is found %s', (_, path) => {
+    const packageDir = writePackage(join(dir, path));
+
+    expect(moduleUrl('acme', join(dir, 'private'))).toContain(join(packageDir, 'index.js'));
+  });
+
+  // Only root can create files for another user.
+  describe.runIf(process.geteuid?.() === 0)('in a public directory', () => {
+    test.each([
+      ['node_modules', 'node_modules/acme'],
+      ['package.json', '.'],
+    ])("is not taken from another user's %s", (planted, path) => {
+      chmodSync(dir, 0o1777);
+      writePackage(join(dir, path));
+      chownSync(join(dir, planted), 12_345, 12_345);
+
+      expect(() => moduleUrl('acme', join(dir, 'private'))).toThrow("'acme' is not installed");
+      const own = writePackage(join(dir, 'private', 'node_modules', 'acme'));
+      expect(moduleUrl('acme', join(dir, 'private'))).toContain(own);
+    });
+  });
 });
