@@ -53,10 +53,12 @@ export class RunningPlugins {
     const from = this.#node();
     const runner = this.#runnerFor(request);
     if (runner !== undefined) return runner.answer({ ...call, kind: 'request', from });
-    const configured =
-      this.#runners()
-        .map(({ name }) => `'${name}'`)
-        .join(', ') || 'none';
+    const running = this.#runnersOf(plugin);
+    if (handler === plugin && running.length > 1) {
+      const problem = `several handlers on node '${printable(from)}' use the plugin '${plugin}'`;
+      return failure('NO_PLUGIN', `${problem}: name one of ${namesOf(running)}`);
+    }
+    const configured = namesOf(this.#runners()) || 'none';
     const what = handler === plugin ? '' : ` with the plugin '${printable(plugin)}'`;
     const message = `no handler '${printable(handler)}'${what} on node '${printable(from)}' (plugins there: ${configured}): add it to 'handlers' in the configuration of this node`;
     return failure('NO_PLUGIN', message);
@@ -87,11 +89,18 @@ export class RunningPlugins {
     return [...new Set(this.#entries().flatMap(({ plugin }) => plugin ?? []))];
   }
 
-  /** The handler with the given name. A request that names only the plugin goes to the first handler that runs it. */
-  #runnerFor({ handler, plugin }: RequestAddress): PluginRunner | undefined {
-    const running = this.#runners().filter(({ shape }) => shape.name === plugin);
-    return (
-      running.find(({ name }) => name === handler) ?? (handler === plugin ? running[0] : undefined)
-    );
+  #runnersOf(plugin: string): PluginRunner[] {
+    return this.#runners().filter(({ shape }) => shape.name === plugin);
   }
+
+  /** The handler with the given name. A request that names only the plugin goes to the handler that runs it, unless several do. */
+  #runnerFor({ handler, plugin }: RequestAddress): PluginRunner | undefined {
+    const running = this.#runnersOf(plugin);
+    const named = running.find(({ name }) => name === handler);
+    return named ?? (handler === plugin && running.length === 1 ? running[0] : undefined);
+  }
+}
+
+function namesOf(runners: readonly PluginRunner[]): string {
+  return runners.map(({ name }) => `'${name}'`).join(', ');
 }

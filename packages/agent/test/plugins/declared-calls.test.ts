@@ -352,6 +352,18 @@ test('a request for a missing handler names the plugins that the node has', asyn
   });
 });
 
+test('a request that fits several handlers must name one', async () => {
+  agents.set('twice', await start('twice', [{ name: 'live' }, { name: 'staging' }]));
+  await using own = await connect('twice');
+
+  await expect(own.call(requests.echo, 'hi')).rejects.toMatchObject({
+    code: 'NO_PLUGIN',
+    message:
+      "several handlers on node 'twice' use the plugin 'store': name one of 'live', 'staging'",
+  });
+  expect(await own.call(requests.echo, 'hi', { handler: 'staging' })).toBe('hi');
+});
+
 test('only requests for plugins may be larger than 1 MiB', async () => {
   await using one = await connect('main');
   await using other = await connect('main');
