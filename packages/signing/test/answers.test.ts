@@ -30,8 +30,8 @@ test.each([
   ['an audit page', parseAuditPage, page],
 ])('%s is accepted only if every field has its type', (_, parse, valid) => {
   expect(parse(JSON.stringify(valid))).toEqual(valid);
-  for (const field of Object.keys(valid))
-    for (const wrong of [null, [], {}, true])
+  for (const [field, value] of Object.entries(valid))
+    for (const wrong of [null, Array.isArray(value) ? [null] : [], {}, true])
       expect(parse(JSON.stringify({ ...valid, [field]: wrong })), field).toBeUndefined();
   for (const text of ['', '{', 'null', '[]', '{}', '7']) expect(parse(text)).toBeUndefined();
 });
