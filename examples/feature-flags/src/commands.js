@@ -5,6 +5,7 @@ import {
   signerFlags,
   summarizeTargets,
   toFlag,
+  toJson,
 } from '@tserf/command';
 import { defineRolloutCommand } from '@tserf/rollout/commands';
 import { kind, protocol } from './protocol.js';
@@ -19,7 +20,11 @@ const kill = defineAgentCommand({
   async run(context, client) {
     const [flag = ''] = context.args;
     const results = await askTargets(context, client, protocol.queries.kill, { flag });
-    return summarizeTargets(results, ({ previousPercent }) => `off (was ${previousPercent}%)`);
+    return summarizeTargets(
+      results,
+      ({ previousPercent }) => `off (was ${previousPercent}%)`,
+      toJson,
+    );
   },
 });
 

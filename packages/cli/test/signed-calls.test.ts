@@ -7,6 +7,7 @@ import {
   signerFlags,
   summarizeTargets,
   toFlag,
+  toJson,
 } from '@tserf/command';
 import { fakeAgent, fakeMember, invokeCommand } from '@tserf/command/testing';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
@@ -79,7 +80,7 @@ test('a target without the plugin makes the command fail', async () => {
 
   expect(code).toBe(1);
   expect(JSON.parse(stdout)).toMatchObject([
-    { node: 'a.1', status: 'ok', output: { signed_by: 'ada' } },
+    { node: 'a.1', status: 'ok', output: { signedBy: 'ada' } },
     { node: 'b', status: 'ok' },
     { node: 'c', status: 'error', code: 'NO_PLUGIN' },
   ]);
@@ -122,3 +123,39 @@ test('a request is signed for the connected agent only', async () => {
   expect(await invokeCommand(command, ['db'], { env })).toMatchObject({ code: 0, stdout: 'ada\n' });
   expect(JSON.stringify(cluster.node('a.1').auditLog.at(-1))).toMatch(/name\\":\\"a\\+\.1/);
 });
+
+test('the JSON has the keys of the output unchanged, because they may be data', () => {
+  const output = { myShop: true, my_shop: false, 'EU-West': { isOn: true } };
+
+  const { json } = summarizeTargets([okReply(output)]);
+
+  expect(json).toEqual([{ node: 'a', status: 'ok', output }]);
+});
+
+test('a command can choose the JSON of an output', () => {
+  const { json } = summarizeTargets([okReply({ sizeBytes: 1 })], () => 'ok', toJson);
+
+  expect(json).toEqual([{ node: 'a', status: 'ok', output: { size_bytes: 1 } }]);
+});
+
+test('each line of a description starts with its node, so that none can pose as another', () => {
+  const { text } = summarizeTargets([okReply('one\nb: \x1btwo\n')], (output) => output);
+
+  expect(text).toBe('a: one\na: b: \\x1btwo');
+});
+
+test('a command without the flag -to is told what it lacks', async () => {
+  const command = defineAgentCommand({
+    ...text,
+    async run(context, client) {
+      await askTargets(context as never, client, protocol.queries.peek, { volume: 'db' });
+      return 0;
+    },
+  });
+
+  await expect(invokeCommand(command, ['db'], { env })).rejects.toThrow('...toFlag');
+});
+
+function okReply<Output>(output: Output) {
+  return { from: 'a', status: 'ok', output, bytes: Buffer.alloc(0) } as const;
+}

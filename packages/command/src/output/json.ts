@@ -19,13 +19,22 @@ export type JsonValue =
  * are data, and stay as they are.
  */
 export function toJson(value: unknown): JsonValue {
+  return convert(value, fieldName);
+}
+
+/** Like `toJson`, but keeps all keys, for objects whose keys may be data. */
+export function toJsonKeepingKeys(value: unknown): JsonValue {
+  return convert(value, (key) => key);
+}
+
+function convert(value: unknown, rename: (key: string) => string): JsonValue {
+  const inner = (item: unknown) => convert(item, rename);
   if (value === undefined || value === null) return null;
   if (value instanceof Date) return value.toISOString();
-  if (Array.isArray(value)) return value.map(toJson);
-  if (value instanceof Map) return new Map([...value].map(([key, item]) => [key, toJson(item)]));
+  if (Array.isArray(value)) return value.map(inner);
+  if (value instanceof Map) return new Map([...value].map(([key, item]) => [key, inner(item)]));
   if (typeof value !== 'object') return value as JsonValue;
-  const fields = Object.entries(value).map(([key, item]) => [fieldName(key), toJson(item)]);
-  return Object.fromEntries(fields);
+  return Object.fromEntries(Object.entries(value).map(([key, item]) => [rename(key), inner(item)]));
 }
 
 function fieldName(key: string): string {

@@ -18,7 +18,7 @@ import { byCodePoint, memberSelector } from '@tserf/core/internal';
 import type { RpcClient } from '../connection/rpc-client.js';
 import type { Result } from '../definition/command-types.js';
 import type { FlagValues, Patterns } from '../definition/flags.js';
-import { toJson } from '../output/json.js';
+import { type JsonValue, toJsonKeepingKeys } from '../output/json.js';
 import { countNodes } from '../output/node-groups.js';
 import { showValue } from '../output/output.js';
 import { findTargets, type toFlag } from '../rpc/targets.js';
@@ -64,6 +64,8 @@ export async function askTargets<Query extends TwoWayQuery>(
   { timeoutMs = 30_000, bytes }: AskTargetsOptions = {},
 ): Promise<TargetResult<OutputOf<Query>>[]> {
   const { to } = context.flags;
+  if (to === undefined)
+    throw new TypeError('askTargets needs ...toFlag in the flags of the command');
   const { names } = await findTargets(client, to);
   const results = new Map<string, TargetResult<OutputOf<Query>>>();
   const isSelected = await memberSelector(to);
@@ -102,27 +104,34 @@ export async function askTargets<Query extends TwoWayQuery>(
 }
 
 /**
- * Turns the results of `askTargets` into the result of a command: one line for each node, and exit code 1 unless all succeeded. The JSON is
- * a list of `{ node, status: "ok", output }` and `{ node, status: "error", code, message }`, with all keys in snake_case.
+ * Turns the results of `askTargets` into the result of a command, with exit code 1 unless all succeeded. The JSON is a list of
+ * `{ node, status: "ok", output }` and `{ node, status: "error", code, message }`.
+ *
+ * @param describe The text for an output. Each of its lines is printed after the name of the node.
+ * @param jsonOf The JSON for an output. By default, its keys stay as they are. Pass `toJson` for snake_case, unless some keys are data.
  */
 export function summarizeTargets<Output>(
   results: readonly TargetResult<Output>[],
   describe: (output: Output) => string = () => 'ok',
+  jsonOf: (output: Output) => JsonValue = toJsonKeepingKeys,
 ): Result {
-  const lines = results.map((result) =>
-    showValue(
-      `${result.from}: ${result.status === 'ok' ? describe(result.output) : `error: ${result.message}`}`,
-    ),
-  );
-  const records = results.map((result) =>
-    result.status === 'ok'
-      ? { node: result.from, status: result.status, output: result.output }
-      : { node: result.from, status: result.status, code: result.code, message: result.message },
+  const lines = results.flatMap((result) => {
+    const text = result.status === 'ok' ? `${describe(result.output)}` : `error: ${result.message}`;
+    return text
+      .trimEnd()
+      .split('\n')
+      .map((line) => showValue(`${result.from}: ${line}`));
+  });
+  const records = results.map(
+    (result): JsonValue =>
+      result.status === 'ok'
+        ? { node: result.from, status: result.status, output: jsonOf(result.output) }
+        : { node: result.from, status: result.status, code: result.code, message: result.message },
   );
   const succeeded = results.filter(({ status }) => status === 'ok').length;
   return {
     text: lines.join('\n'),
-    json: toJson(records),
+    json: records,
     note: `Succeeded on ${succeeded} of ${countNodes(results.length)}`,
     exitCode: succeeded === results.length ? 0 : 1,
   };
