@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, expectTypeOf, test } from 'vitest';
 import {
   bool,
+  choice,
   duration,
   FlagError,
   integer,
@@ -10,6 +11,7 @@ import {
   patterns,
   text,
 } from '../src/definition/flags.js';
+import { formatHelp } from '../src/definition/help.js';
 
 const table = {
   format: text('FORMAT', 'x', 'text'),
@@ -200,4 +202,22 @@ test('where another program is started, all flags behind its name belong to it',
     rest: ['web', 'ls', '-name', '--'],
   });
   expect(read('web', '--', '-name').rest).toEqual(['web', '-name']);
+});
+
+test('a pattern without a key is answered with the form that selects a node', () => {
+  expect(failure('-to', 'web-1')).toBe(
+    'invalid value "web-1" for flag -to: write KEY=PATTERN, such as role=web or name=web-1',
+  );
+});
+
+test('the help lists the words of a choice, unless its text does', () => {
+  const flags = {
+    state: choice('STATE', 'The position.', ['on', 'off'], 'off'),
+    format: choice('FORMAT', '"text" or "json".', ['text', 'json']),
+  };
+
+  const help = formatHelp({ usage: 'x', description: 'x' }, flags);
+
+  expect(help).toContain('The position. One of: on, off. Default: off.\n');
+  expect(help).toMatch(/"text" or "json"\.$/);
 });

@@ -221,6 +221,8 @@ function readValue(name: string, flag: FlagDeclaration, text: string, before: un
     case 'pairs':
     case 'patterns': {
       const equals = text.indexOf('=');
+      if (equals < 0 && kind === 'patterns')
+        throw invalid('write KEY=PATTERN, such as role=web or name=web-1');
       if (equals < 1) throw invalid('write NAME=VALUE');
       const pair: Pair = [text.slice(0, equals), text.slice(equals + 1)];
       if (kind === 'patterns') return addPattern(name, before as Patterns, pair);

@@ -50,9 +50,9 @@ export function formatCommandRows(table: readonly CommandEntry[]): string {
 }
 
 function formatFlags(flags: FlagTable): string {
-  const rows = Object.entries(flags).map(([name, { kind, value, about, fallback }]) => ({
-    form: value === '' ? `-${name}` : `-${name}=${value}`,
-    about: about + defaultNote(kind, fallback),
+  const rows = Object.entries(flags).map(([name, flag]) => ({
+    form: flag.value === '' ? `-${name}` : `-${name}=${flag.value}`,
+    about: flag.about + choicesNote(flag) + defaultNote(flag),
   }));
   const column = Math.max(0, ...rows.map(({ form }) => form.length)) + 2;
   return rows
@@ -63,8 +63,15 @@ function formatFlags(flags: FlagTable): string {
     .join('\n');
 }
 
+function choicesNote({ kind, about, choices = [], fallback }: FlagTable[string]): string {
+  if (kind !== 'choice') return '';
+  const words = about.split(/[^\w-]+/);
+  if (choices.every((choice) => words.includes(choice))) return '';
+  return ` One of: ${choices.join(', ')}. Default: ${fallback}.`;
+}
+
 /** Other kinds of flags describe their default in words. */
-function defaultNote(kind: string, fallback: unknown): string {
+function defaultNote({ kind, fallback }: FlagTable[string]): string {
   const isShown = (kind === 'text' || kind === 'integer') && Boolean(fallback);
   return isShown ? ` Default: ${fallback}.` : '';
 }
