@@ -1,6 +1,7 @@
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { isDeepStrictEqual } from 'node:util';
 import type { StandardSchemaV1 } from '@standard-schema/spec';
 import { errorCode, nearestWord, within } from '@tserf/core/internal';
 import { resolve as resolveModule } from 'import-meta-resolve';
@@ -195,8 +196,12 @@ export function moduleUrl(use: string, dir: string): string {
   if (/^\.{0,2}\//.test(use)) {
     const [version = ''] = versionSuffix.exec(use) ?? [];
     const file = resolve(dir, use.replace(versionSuffix, ''));
-    if (existsSync(file)) return pathToFileURL(file).href + version;
-    throw notInstalled(`there is no file ${file}`);
+    if (!existsSync(file)) throw notInstalled(`there is no file ${file}`);
+    if (statSync(file).isDirectory()) {
+      const example = `${use.replace(versionSuffix, '').replace(/\/$/, '')}/index.js`;
+      throw new PluginError(`'${use}' is a directory (name the module in it, such as ${example})`);
+    }
+    return pathToFileURL(file).href + version;
   }
   const name = use.split('/', use.startsWith('@') ? 2 : 1).join('/');
   for (const from of [import.meta.url, trustedParentUrl(name, dir)]) {
@@ -214,7 +219,9 @@ export function moduleUrl(use: string, dir: string): string {
   // npm could install a package of a stranger.
   if (/\.[cm]?[jt]s$/.test(use))
     throw new PluginError(`there is no package '${use}' (for a file, write ./${use})`);
-  throw notInstalled(`'${use}' is not installed (run npm install ${name} in ${dir})`);
+  throw notInstalled(
+    `'${use}' is not installed (install it beside tserf, as with npm install -g ${name}, or in ${dir})`,
+  );
 }
 
 function notInstalled(message: string): PluginError {
@@ -239,22 +246,40 @@ function optionProblems(
 ): PluginProblem[] {
   const { shape = {} } = schema as { readonly shape?: object };
   const absent = Object.keys(shape).filter((key) => !Object.hasOwn(Object(given), key));
-  const misspelt = new Set<string>();
+  const others = issues
+    .filter((issue) => !isUnknownKey(issue))
+    .map((issue) => ({ message: textOf(issue, given), path: pathOf(issue) }));
+  const missing = others
+    .map(({ path }) => path)
+    .filter((path) => valueAt(given, path) === undefined);
+  /** Below the top level, only the required keys are known, from the issues about them. */
+  const absentIn = (parent: readonly string[]) =>
+    parent.length === 0
+      ? absent
+      : missing
+          .filter((path) => isDeepStrictEqual(path.slice(0, -1), parent))
+          .flatMap((path) => path.slice(-1));
+  const misspelled: string[][] = [];
   // Zod reports unknown keys at the object that contains them.
   const unknown = issues.filter(isUnknownKey).flatMap((issue) =>
     issue.keys.map(String).map((key) => {
       const path = pathOf(issue);
-      const meant = path.length === 0 ? nearestWord(key, absent) : undefined;
-      if (meant !== undefined) misspelt.add(meant);
+      const meant = nearestWord(key, absentIn(path));
+      if (meant !== undefined) misspelled.push([...path, meant]);
       const hint = meant === undefined ? '' : `, did you mean '${meant}'?`;
       return { message: `unknown key${hint}`, path: [...path, key] };
     }),
   );
-  const others = issues
-    .filter((issue) => !isUnknownKey(issue))
-    .map((issue) => ({ message: textOf(issue, given), path: pathOf(issue) }));
-  // A required option that is misspelt is also missing. Its wrong name says more.
-  return [...unknown, ...others.filter(({ path: [key = ''] }) => !misspelt.has(key))];
+  // A required option that is misspelled is also missing. Its wrong name says more.
+  const isMisspelled = (path: readonly string[]) =>
+    misspelled.some((meant) => isDeepStrictEqual(path.slice(0, meant.length), meant));
+  return [...unknown, ...others.filter(({ path }) => !isMisspelled(path))];
+}
+
+function valueAt(given: unknown, path: readonly string[]): unknown {
+  let value = given;
+  for (const step of path) value = Object(value)[step];
+  return value;
 }
 
 /** Zod's own texts about types are for programmers. Other texts are kept. */
@@ -265,8 +290,7 @@ function textOf(issue: StandardSchemaV1.Issue, given: unknown): string {
   // A value with the type of one of the forms has another mistake.
   const [meant] = errors.find((form) => form.every((each) => each.code !== 'invalid_type')) ?? [];
   if (meant !== undefined) return meant.message;
-  let value = given;
-  for (const step of pathOf(issue)) value = Object(value)[step];
+  const value = valueAt(given, pathOf(issue));
   return typeText(issue as z.core.$ZodIssue, value === undefined ? undefined : kindOf(value));
 }
 

@@ -1,9 +1,10 @@
 import { chmodSync, chownSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { z } from 'zod';
 import { handlerConfig } from '../../src/handlers/handler-config.js';
 import type { Handlers } from '../../src/handlers/handlers.js';
-import { moduleUrl } from '../../src/plugins/load-plugin.js';
+import { checkOptions, moduleUrl } from '../../src/plugins/load-plugin.js';
 import { FakeCluster } from './fake-cluster.js';
 
 let cluster: FakeCluster;
@@ -72,7 +73,11 @@ describe('a plugin that cannot be used is refused, and the old configuration sta
 
   test.each([
     ['./none.js', /^there is no file .*none\.js$/],
-    ['@tserf/none/dns', /^'@tserf\/none\/dns' is not installed \(run npm install @tserf\/none in /],
+    ['./', /^'\.\/' is a directory \(name the module in it, such as \.\/index\.js\)$/],
+    [
+      '@tserf/none/dns',
+      /^'@tserf\/none\/dns' is not installed \(install it beside tserf, as with npm install -g @tserf\/none, or in \//,
+    ],
     ['announce.js', /^there is no package 'announce\.js' \(for a file, write \.\/announce\.js\)$/],
     ['node:fs', /^the package node:fs has no plugin 'node:fs'$/],
     ['yaml/dns', /^the package yaml has no plugin 'yaml\/dns'$/],
@@ -128,5 +133,18 @@ describe('a package that is not installed beside the agent', () => {
       const own = writePackage(join(dir, 'private', 'node_modules', 'acme'));
       expect(moduleUrl('acme', join(dir, 'private'))).toContain(own);
     });
+  });
+});
+
+test('a misspelled key inside an option is reported once, with the key that is missing', async () => {
+  const options = z.object({ apps: z.record(z.string(), z.strictObject({ root: z.string() })) });
+
+  const checked = checkOptions({ name: 'x', options }, { apps: { shop: { rot: '/' }, blog: {} } });
+
+  await expect(checked).rejects.toMatchObject({
+    problems: [
+      { path: ['apps', 'shop', 'rot'], message: "unknown key, did you mean 'root'?" },
+      { path: ['apps', 'blog', 'root'] },
+    ],
   });
 });
