@@ -2,7 +2,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { defineProtocol, z } from '@tserf/agent/plugin';
-import { TestCluster, TestHandler, TestOperator } from '@tserf/agent/testing';
+import { TestCluster, TestHandler, TestOperator, waitFor } from '@tserf/agent/testing';
 import { text } from '@tserf/command';
 import { invokeCommand } from '@tserf/command/testing';
 import { expect, test } from 'vitest';
@@ -167,3 +167,35 @@ test('a misspelled option is reported with a suggestion, even if the schema woul
 test('the help of a command without examples has no heading for them', async () => {
   expect(await command.help()).not.toContain('Examples');
 });
+
+const plainKind = defineRolloutKind({ plugin: 'notes', noun: 'note' });
+const plainPlugin = defineRolloutPlugin({ kind: plainKind, resource: () => ({ activate() {} }) });
+
+test('content that `update` returns outside of `content` is not dropped silently', async () => {
+  const options = { unsigned: true };
+  await using cluster = await TestCluster.start(plainPlugin, { nodes: ['a'], options });
+  const mistaken = defineRolloutCommand(plainKind, { update: () => ({ color: 'red' }) as object });
+
+  const invoked = invokeCommand(mistaken, ['top', '1'], { env: cluster.node('a').env() });
+
+  await expect(invoked).rejects.toThrow("update returned the unknown key 'color'");
+}, 60_000);
+
+test('a rollout to all members names those that are down', async () => {
+  await using cluster = await TestCluster.start(plainPlugin, {
+    nodes: ['a', 'b'],
+    options: { unsigned: true },
+  });
+  const a = cluster.node('a');
+  await cluster.node('b').stop();
+  await waitFor(() => a.members.some(({ status }) => status === 'failed'));
+
+  const result = await invokeCommand(defineRolloutCommand(plainKind), ['top', '1'], {
+    env: a.env(),
+  });
+
+  expect(result).toMatchObject({
+    code: 0,
+    stderr: 'Down, and changed when they return if they have the plugin: b\n',
+  });
+}, 60_000);

@@ -12,7 +12,7 @@ import {
 } from '@tserf/command';
 import type { Content, RolloutKind } from '../protocol/kind.js';
 import { rollbackPlan } from '../protocol/requests.js';
-import type { RolloutCommandDefinition, UpdateContext } from './definition.js';
+import type { RolloutCommandDefinition, Update, UpdateContext } from './definition.js';
 import { batchFlag, updateFlags } from './flags.js';
 import { followRollout } from './follow.js';
 import { statusResult } from './status.js';
@@ -72,6 +72,7 @@ function updateCommand(kind: RolloutKind, definition: Definition): Command {
       const submitter = await openSubmitter(kind, definition, { context, client, resource });
       const { signedAction } = submitter;
       const update = (await definition.update?.(own, { client, signedAction })) ?? {};
+      refuseUnknownKeys(update);
       const progress = await submitter.update(update, {
         version: update.version ?? args[1] ?? '',
         to: flags.to,
@@ -80,6 +81,24 @@ function updateCommand(kind: RolloutKind, definition: Definition): Command {
       return followRollout(context, progress, { client, kind, review });
     },
   });
+}
+
+const updateKeys: readonly string[] = [
+  'version',
+  'content',
+  'file',
+  'sha256',
+  'params',
+  'signedContent',
+] satisfies (keyof Update)[];
+
+/** In JavaScript, content that is not under `content` would be dropped, and an empty version rolled out. */
+function refuseUnknownKeys(update: Update): void {
+  const unknown = Object.keys(update).find((key) => !updateKeys.includes(key));
+  if (unknown !== undefined)
+    throw new TypeError(
+      `update returned the unknown key '${unknown}' (for content, return { content: { ${unknown} } })`,
+    );
 }
 
 function rollbackCommand(kind: RolloutKind, definition: Definition): Command {

@@ -38,6 +38,7 @@ export async function followRollout(
   const ignoreSignal = io.onSignal('SIGINT', () => stopping.abort());
   let agent = client;
   let progress = first;
+  let note: string | undefined;
   let heardMs = Date.now();
   try {
     while (progress.end === undefined) {
@@ -63,12 +64,34 @@ export async function followRollout(
     }
     show(progress);
     progress = (await review?.(progress, agent)) ?? progress;
+    note = await downMembersNote(progress, agent);
   } finally {
     ignoreSignal();
     await agent.close();
   }
   const ok = isSuccess(progress);
-  return { text: resultText(progress), json: rolloutJson(progress, ok), exitCode: ok ? 0 : 1 };
+  return {
+    text: resultText(progress),
+    json: rolloutJson(progress, ok),
+    ...(note !== undefined && { note }),
+    exitCode: ok ? 0 : 1,
+  };
+}
+
+/** Without `-to`, members that are down do not count as targets, because nobody knows whether they have the plugin. */
+async function downMembersNote(
+  { spec, end, nodes, away }: Progress,
+  client: RpcClient,
+): Promise<string | undefined> {
+  const isForAll = spec !== undefined && Object.keys(spec.to).length === 0;
+  if (!isForAll || end?.result !== 'succeeded') return undefined;
+  const reported = new Set([...away, ...nodes.map(({ name }) => name)]);
+  // The rollout has succeeded, even if its agent is restarting now.
+  const members = await client.members().catch(() => []);
+  const down = members.filter(({ name, status }) => status === 'failed' && !reported.has(name));
+  if (down.length === 0) return undefined;
+  const names = down.map(({ name }) => showValue(name)).sort();
+  return `Down, and changed when they return if they have the plugin: ${names.join(', ')}`;
 }
 
 function isSuccess({ action, nodes, end, isRefused }: Progress): boolean {
