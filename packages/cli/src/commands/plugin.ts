@@ -44,7 +44,8 @@ const newCommand = (catalog: Catalog) =>
         printLine(io.stderr, `Error: ${showText(problem)}`);
         return 1;
       };
-      const name = basename(dir);
+      // The name of the package gets this prefix anyway.
+      const name = basename(dir).replace(/^tserf-/, '');
       if (!commandName.test(name))
         return refuse(
           `invalid name '${name}' (use up to 32 lowercase letters, digits and "-", as in my-plugin)`,

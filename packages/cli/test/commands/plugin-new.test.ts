@@ -93,3 +93,13 @@ test.each([[[]], [['Greeter']], [['../']], [["x'y"]], [['a', 'b']]])(
     expect(stderr).toMatch(/^(Error: invalid name|missing argument: name|unexpected argument "b")/);
   },
 );
+
+test('a directory named like the package does not repeat the prefix', async () => {
+  const prefixed = join(home, 'tserf-greeter');
+
+  await run(['plugin', 'new', '-command', prefixed]);
+
+  const manifest = JSON.parse(readFileSync(join(prefixed, 'package.json'), 'utf8'));
+  expect(manifest.name).toBe('tserf-greeter');
+  expect(Object.keys(manifest.tserf.commands)).toEqual(['greeter']);
+});
