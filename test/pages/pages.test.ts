@@ -165,6 +165,7 @@ const readElsewhere = {
   'examples/dashboard/README.md': 'test/real/http-api.test.ts',
   'examples/deploy/README.md': 'test/examples/examples.test.ts',
   'examples/dns/README.md': 'test/examples/examples.test.ts',
+  'examples/feature-flags/README.md': 'test/examples/examples.test.ts',
   'examples/load-balancer/README.md': 'test/examples/examples.test.ts',
   'examples/observability/README.md': 'test/examples/examples.test.ts',
   'examples/service-discovery/README.md': 'test/examples/examples.test.ts',

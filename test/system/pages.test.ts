@@ -28,6 +28,13 @@ const blocks = pages.flatMap(blocksOf);
 const of = (...languages: readonly string[]) =>
   blocks.filter(({ language }) => languages.includes(language));
 
+/** Tutorials, and the command that each one defines itself. */
+const ownCommands: Readonly<Record<string, string>> = {
+  'docs/commands.md': 'backup',
+  'docs/plugins.md': 'backup',
+  'packages/rollout/README.md': 'cert',
+};
+
 test('every command line in the documentation uses existing commands and flags', async () => {
   const lines = pages.flatMap((page) => commandLines(page));
   expect(lines.length).toBeGreaterThan(100);
@@ -35,8 +42,7 @@ test('every command line in the documentation uses existing commands and flags',
   const wrong: string[] = [];
   // `COMMAND` is a placeholder.
   for (const { page, line } of lines) {
-    // The page about third-party commands defines `backup` itself.
-    if (page === 'docs/commands.md' && /^backup\b/.test(line)) continue;
+    if (line.split(' ')[0] === ownCommands[page]) continue;
     const problem = line.startsWith('COMMAND ') ? undefined : await problemOf(line);
     if (problem !== undefined) wrong.push(`${page}: ${line}: ${problem}`);
   }
@@ -58,7 +64,10 @@ test('the README of the CLI lists every command', () => {
   const readme = readFileSync(join(root, 'packages/cli/README.md'), 'utf8');
   const named = [...readme.matchAll(/^\| (`[^|]*`) \|/gm)].map(([, names]) => names).join();
 
-  for (const { name } of commands) expect(named).toContain(`\`${name}\``);
+  // In this repository, the example package with `flag` is installed beside the CLI.
+  const builtIn = commands.filter(({ name }) => name !== 'flag');
+
+  for (const { name } of builtIn) expect(named).toContain(`\`${name}\``);
 });
 
 test('every YAML block is a valid agent configuration', async () => {
