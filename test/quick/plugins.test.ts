@@ -43,7 +43,7 @@ test('an agent ends soon after its leave, even if a file never answers', async (
 test('a misbehaving plugin stops neither the agent nor the other plugins', async () => {
   writeFileSync(
     join(folder, 'hostile.mjs'),
-    `import { defineHandler } from '@tserf/agent';
+    `import { defineHandler } from '@tserf/agent/plugin';
      setInterval(() => {}, 1_000); // never cleared
      export default defineHandler({
        name: 'hostile',

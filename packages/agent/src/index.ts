@@ -1,3 +1,5 @@
+/** The entry point `@tserf/agent`: runs and configures agents. Plugins import `@tserf/agent/plugin`. */
+
 export { readKeyringFile } from '@tserf/core/internal';
 export { newToken } from './auth/access.js';
 export { isPermission, unknownPermission } from './auth/permissions.js';
@@ -25,8 +27,6 @@ export {
   type JoinProvider,
   ProviderError,
 } from './node/provider-address.js';
-// For plugins that were written for version 0.1.
-export * from './plugin.js';
 export { dataDirOf } from './system/data-dir.js';
 export type { LogRecord } from './system/log/log-record.js';
 export { AgentStartError } from './system/start-error.js';

@@ -9,7 +9,8 @@ export async function signNodeKey(config: AgentConfig, user: User): Promise<stri
     ({ runs }) => typeof runs === 'object' && 'use' in runs && runs.use === pushPlugin,
   );
   if (entry === undefined) return undefined;
-  const { createDir, dataDirOf } = await import('@tserf/agent');
+  const { dataDirOf } = await import('@tserf/agent');
+  const { createDir } = await import('@tserf/agent/plugin');
   const secret = await import('@tserf/handlers/config-push/secret');
   const { node, trustDomain: cluster = '', dataDir = serviceState } = config;
   const dir = dataDirOf({ ...config, dataDir }, entry.name ?? 'config-push');

@@ -114,7 +114,7 @@ export class ReleaseResource implements Resource {
     if (context.isRollingBack && running !== spec?.version) await this.#list.markFailed(running);
     if (spec === undefined) {
       const { before } = await this.#list.read();
-      // Undefined: nothing new was tried since version 0.1.
+      // Undefined if no release has been tried yet, so there is nothing to restore.
       if (before !== undefined) await this.#link(before);
       return;
     }
