@@ -27,10 +27,10 @@ test('finds dependencies of dependencies and several versions, also of linked pa
   const found = installedPackages([join(root, 'packages/cli')]);
 
   expect(found).toEqual([
-    { place: 'tserf', folder: join(root, 'packages/cli') },
-    { place: 'a', folder: join(root, 'packages/a') },
-    { place: 'b', folder: join(root, 'node_modules/b') },
-    { place: 'a/node_modules/b', folder: join(root, 'packages/a/node_modules/b') },
+    { place: 'tserf', dir: join(root, 'packages/cli') },
+    { place: 'a', dir: join(root, 'packages/a') },
+    { place: 'b', dir: join(root, 'node_modules/b') },
+    { place: 'a/node_modules/b', dir: join(root, 'packages/a/node_modules/b') },
   ]);
 });
 
