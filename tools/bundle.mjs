@@ -43,9 +43,6 @@ await build({
   target: 'node20.19',
   // Piscina starts its threads with a file beside its own. RE2JS is one file already.
   external: ['@tserf/*', 'piscina', 're2js'],
-  minifyWhitespace: true,
-  // Node.js prints the line of an uncaught error.
-  lineLimit: 200,
   logLevel: 'warning',
   plugins: [builtinModules],
   // Some libraries are CommonJS and call `require`.
