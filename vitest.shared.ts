@@ -1,3 +1,5 @@
+import { availableParallelism } from 'node:os';
+import { engineProgramModule } from './tools/engine-program.mjs';
 import { isNightly } from './tools/suites.mjs';
 
 // Nx sets this, and it would change the output of the processes that tests start.
@@ -8,8 +10,18 @@ export const tags = [
   { name: 'nightly', description: 'Too slow for every change.', skip: !isNightly },
 ];
 
+/** Bundles the engine's thread as the build does. Loading it from TypeScript would cost each node of a test eight times the CPU time. */
+const bundledEngine = {
+  name: 'bundled-engine',
+  load: (path: string) =>
+    path.endsWith('/engine/thread/engine-program.ts')
+      ? engineProgramModule(path.replace(/engine-program\.ts$/, 'engine-thread.ts'))
+      : undefined,
+};
+
 /** Tests read every workspace package from source, in workers too. */
 export const fromSource = {
+  plugins: [bundledEngine],
   // Vite's own conditions include `module`, with which the AWS SDK has files for bundlers only.
   ssr: { resolve: { conditions: ['@tserf/source', 'node'] } },
   test: {
@@ -18,8 +30,8 @@ export const fromSource = {
     // Files share their worker: starting one for each takes four times as long as the tests.
     isolate: false,
     setupFiles: [new URL('./tools/fresh-modules.ts', import.meta.url).pathname],
-    // Vitest leaves one core idle unless told otherwise.
-    maxWorkers: '100%',
+    // Many tests wait for timers or processes, so one more worker than cores keeps them all busy.
+    maxWorkers: availableParallelism() + 1,
     // These limits only stop a test that hangs: machines that run tests are busy.
     testTimeout: 60_000,
     hookTimeout: 60_000,
