@@ -25,7 +25,7 @@ const outOfMemory = `it needed more than ${memoryLimitMb} MiB of memory`;
 /** Loading and `setup` together. A thread that hangs there would use a core for ever. */
 const setupLimitMs = 60_000;
 
-/** How long a function has to end after its signal was aborted. Then the threads are ended. */
+/** How long a function has to return after its signal was aborted. Then the threads are terminated. */
 const abortLimitMs = 1_000;
 
 /** How long `stop` may take in a thread. */

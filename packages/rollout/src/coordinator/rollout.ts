@@ -355,7 +355,7 @@ export class Rollout {
     if (hasIt && !isSame(actual, spec)) throw isOver('has another version by now');
     const { owner } = report;
     if (owner !== undefined && owner.rollout !== this.#id)
-      throw isOver(`obeys ${rolloutText(owner)}`);
+      throw isOver(`is leased to ${rolloutText(owner)}`);
   }
 
   /** Tells all nodes that the rollout is over. After a success, they store the spec. */

@@ -100,7 +100,7 @@ export class Engine {
     switch (message.type) {
       case 'work':
       case 'end':
-        return this.#obey(message);
+        return this.#answerLease(message);
       case 'unlock':
         this.#rollouts.get(message.resource)?.stop();
         await this.verifier.close(
@@ -225,7 +225,7 @@ export class Engine {
       throw new Error('this cluster accepts only signed commands: use the command line');
   }
 
-  async #obey(message: LeaseMessage): Promise<Answer> {
+  async #answerLease(message: LeaseMessage): Promise<Answer> {
     const { resource, type } = message;
     const lack = this.#host.resource(resource);
     if (typeof lack === 'string')

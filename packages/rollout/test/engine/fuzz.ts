@@ -15,7 +15,7 @@ import { answerSchema, messageSchema } from '../../src/protocol/messages.js';
 import { jsonOf } from '../../src/protocol/spec.js';
 import { plan, startVictim } from './victim.js';
 
-/** A node that has accepted a spec, or obeys a rollout, ignores much. So a new one starts after this many inputs. */
+/** A node that has accepted a spec, or is leased to a rollout, ignores much. So a new one starts after this many inputs. */
 const nodeInputs = 50;
 
 /**

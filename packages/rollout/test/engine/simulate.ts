@@ -191,11 +191,11 @@ class Simulation {
           `${broken} more than a batch out of use`,
           out.map(({ name }) => name).join(),
         );
-      const obeying = (rollout: Rollout) =>
+      const leasesOf = (rollout: Rollout) =>
         there.filter((node) => reports.get(node)?.owner?.rollout === rollout.progress.id).length;
       const active = [...this.#running].filter(
         (each) =>
-          each.progress.spec !== undefined && obeying(each) > each.progress.nodes.length / 2,
+          each.progress.spec !== undefined && leasesOf(each) > each.progress.nodes.length / 2,
       );
       const names = active.flatMap(({ progress }) =>
         progress.nodes.filter(({ state }) => state !== 'absent').map(({ name }) => name),
