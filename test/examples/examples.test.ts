@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { dockerIsMissing } from '../../tools/components.mjs';
+import { eventually } from '../harness/eventually.ts';
 import { blocksOf, root } from '../harness/pages.ts';
 import { endAll, Running } from '../harness/processes.ts';
 
@@ -34,7 +35,7 @@ describe.concurrent('an example prints what its page shows, and leaves nothing b
     const { stdout, stderr } = example;
     expect(code, stdout + stderr).toBe(0);
     expect(stdout).toMatch(asPattern(output?.text ?? ''));
-    expectNothingLeft(disk);
+    await expectNothingLeft(disk);
   });
 });
 
@@ -47,7 +48,7 @@ test('Ctrl-C ends everything that an example has started', async () => {
   example.signal('SIGINT');
   await example.exited;
 
-  expectNothingLeft(disk);
+  await expectNothingLeft(disk);
 });
 
 function start(name: string, disk: string): Running {
@@ -71,9 +72,10 @@ function asPattern(output: string): RegExp {
   return new RegExp(lines.join(''));
 }
 
-function expectNothingLeft(disk: string): void {
+async function expectNothingLeft(disk: string): Promise<void> {
   expect(readdirSync(disk)).toEqual([]);
-  expect(processesIn(disk)).toEqual([]);
+  // A killed process exists until it is scheduled again, which takes a while on a busy machine.
+  await eventually(() => expect(processesIn(disk)).toEqual([]), { withinMs: 10_000 });
 }
 
 /** The processes that work in a folder, also in a deleted one. */
