@@ -24,9 +24,14 @@ nginx.startNginx();
 await Promise.all([haproxy.agent('haproxy.yaml'), nginx.agent('nginx.yaml')]);
 const balancers = [];
 for (const { name, address } of [haproxy, nginx]) {
-  await until(`${name} has a server`, async () => (await get(address)) !== 'failed');
   const answers = [];
   setInterval(async () => answers.push(await get(address)), 10);
+  // One answer is not enough: after its first reload, nginx's old worker, which has no servers, still takes a few requests.
+  await until(`${name} has servers`, () => {
+    const last = answers.slice(-50);
+    return last.length === 50 && !last.includes('failed');
+  });
+  answers.length = 0;
   balancers.push({ name, answers });
 }
 await show('Three web servers, and the requests that each answers in a second:', web1, web2, web3);
