@@ -30,7 +30,7 @@ export interface QueueOptions
   extends Pick<HandlerConfig, 'timeoutMs' | 'concurrency' | 'queueLimit' | 'retry'> {
   readonly name: string;
   /** The log calls a handler by its kind and name: `script './deploy.sh'`. */
-  readonly kind: string;
+  readonly kind: 'script' | 'plugin';
   /** Awaited before each run. This time does not count against the timeout. */
   readonly ready?: () => Promise<unknown>;
   /** A run that takes longer is considered hung, which `add` explains. Default: never. */
@@ -135,7 +135,7 @@ export class HandlerQueue {
     const { concurrency, queueLimit } = this.#options;
     if (this.#isOver) return Promise.resolve(false);
     if (this.#running.size >= concurrency && this.#waiting.length >= queueLimit) {
-      this.drop();
+      this.drop('full');
       return Promise.resolve(false);
     }
     return new Promise((done) => {
@@ -155,10 +155,12 @@ export class HandlerQueue {
     this.#hasQueryFailed = result !== 'succeeded';
   }
 
-  /** Counts an event for which there is no room. */
-  drop(): void {
+  /** Counts an event for which there is no room, or a query that waited past its sender's deadline. */
+  drop(reason: 'full' | 'expired'): void {
     this.#counters.dropped += 1;
-    this.#rareLog.write('WARN', `agent: Queue is full, dropping events for ${this.#label}`);
+    const what =
+      reason === 'full' ? 'Queue is full, dropping events' : 'Dropping expired queries waiting';
+    this.#rareLog.write('WARN', `agent: ${what} for ${this.#label}`);
   }
 
   /**
@@ -187,7 +189,7 @@ export class HandlerQueue {
 
   #startNext(): void {
     if (this.#running.size >= this.#options.concurrency || this.#isOver) return;
-    const job = this.#waiting.shift();
+    const job = this.#nextJob();
     if (job === undefined) return;
     this.#running.set(job, Date.now());
     void this.#handle(job.event).then((isFinished) => {
@@ -195,6 +197,17 @@ export class HandlerQueue {
       job.done(isFinished);
       this.#startNext();
     });
+  }
+
+  /** A plugin skips queries whose senders have given up. A script runs for them, as in Serf. */
+  #nextJob(): Job | undefined {
+    for (;;) {
+      const job = this.#waiting.shift();
+      if (job === undefined || this.#options.kind === 'script') return job;
+      if (!isPastDeadline(job.event, 0)) return job;
+      this.drop('expired');
+      job.done(false);
+    }
   }
 
   async #handle(event: ClusterEvent): Promise<boolean> {

@@ -281,7 +281,12 @@ export class Handlers {
       this.#runs.add(running);
       return running.finally(() => this.#runs.delete(running));
     };
-    const options = { ...config, name, kind: 'script', ...(isSerfForm && { hungMs }) };
+    const options: QueueOptions = {
+      ...config,
+      name,
+      kind: 'script',
+      ...(isSerfForm && { hungMs }),
+    };
     return { queue: this.#queue(options, run), plugin: undefined };
   }
 
@@ -299,7 +304,7 @@ export class Handlers {
       this.#host.log('DEBUG', `agent: Invoking plugin '${name}': ${eventText(event)}`);
       return plugin.run(event, signal);
     };
-    const options = { ...config, name, kind: 'plugin', ready: () => plugin.ready() };
+    const options: QueueOptions = { ...config, name, kind: 'plugin', ready: () => plugin.ready() };
     const queue = this.#queue(options, run);
     const queries = new QueryQueue(plugin, queue, config);
     return { queue, plugin, on: config.on, queries };

@@ -54,7 +54,7 @@ export class OrderedHandlers {
   async take(event: ClusterEvent): Promise<readonly Handled[]> {
     if (this.handlers.length === 0) return [];
     if (this.#events.length >= waitingLimit) {
-      for (const { queue } of this.#handlersOf(event)) queue.drop();
+      for (const { queue } of this.#handlersOf(event)) queue.drop('full');
       return [];
     }
     return new Promise((done) => {

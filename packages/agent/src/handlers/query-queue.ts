@@ -4,6 +4,7 @@ import {
   type CallShape,
   failure,
   type IncomingCall,
+  isExpired,
   isUnsignedWrite,
   type Outcome,
 } from '../plugins/calls.js';
@@ -24,7 +25,8 @@ type Options = Pick<HandlerConfig, 'queueLimit' | 'timeoutMs' | 'signed'>;
 
 /**
  * Runs the declared queries of one plugin. They don't wait for its events, and a slow query doesn't delay those with other names. The
- * entry's `queue` bounds how many wait in total. They are never retried, because a signed command is valid only once.
+ * entry's `queue` bounds how many wait in total, and one that waits past its sender's deadline is dropped.
+ * They are never retried, because a signed command is valid only once.
  */
 export class QueryQueue implements QueryTarget {
   readonly #plugin: PluginRunner;
@@ -59,10 +61,14 @@ export class QueryQueue implements QueryTarget {
       await new Promise<void>((resolve) => lane.waiting.push(resolve));
       this.#waiting -= 1;
     } else {
-      this.#counters.drop();
+      this.#counters.drop('full');
       return failure('BUSY', 'too many queries are waiting for the plugin');
     }
     try {
+      if (isExpired(call)) {
+        this.#counters.drop('expired');
+        return failure('BUSY', 'the query expired while it waited for the plugin');
+      }
       return await this.#run(call, declared);
     } finally {
       // The next call takes over the slot.

@@ -42,7 +42,7 @@ export class SignedEvents {
   /** Resolves when the handlers have finished with the event, or when it was refused. */
   async take(event: Message, text: string, handlers: readonly SignedHandler[]): Promise<Handled[]> {
     if (this.#waiting >= waitingLimit) {
-      for (const { queue } of handlers) queue.drop();
+      for (const { queue } of handlers) queue.drop('full');
       return [];
     }
     this.#waiting += 1;

@@ -43,8 +43,11 @@ export async function answerQuery(
       'NO_PLUGIN',
       `the plugin '${plugin}' has no query '${name}' with the permission '${permission}' there`,
     );
-  else
-    outcome = await target.answer({ ...content, kind: 'query', name, from: query.from }, declared);
+  else {
+    const deadline = isOneWay ? undefined : query.deadline;
+    const call = { ...content, kind: 'query', name, from: query.from, deadline } as const;
+    outcome = await target.answer(call, declared);
+  }
   if (!isOneWay) await respond(query, outcome);
 }
 

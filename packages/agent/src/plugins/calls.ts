@@ -56,6 +56,13 @@ export interface IncomingCall extends CallBody {
   readonly kind: CallKind;
   readonly name: string;
   readonly from: string;
+  /** When the sender stops waiting, in milliseconds since the epoch. Requests and one-way queries have none. */
+  readonly deadline?: number | undefined;
+}
+
+/** Whether the sender has given up. It may have acted on that, so the call must not start anymore. */
+export function isExpired({ deadline = Infinity }: IncomingCall): boolean {
+  return Date.now() >= deadline;
 }
 
 /** An encoded reply, or why there is none. */

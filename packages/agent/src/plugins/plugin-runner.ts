@@ -15,6 +15,7 @@ import {
   findCall,
   type IncomingCall,
   implementationProblem,
+  isExpired,
   type Outcome,
 } from './calls.js';
 import type { HandlerFunctions } from './define-handler.js';
@@ -239,6 +240,7 @@ export class PluginRunner {
     const ending = this.#ending.signal;
     if (!ending.aborted) await this.ready();
     if (ending.aborted) return failure('NO_PLUGIN', `${this.#label} has been stopped`);
+    if (isExpired(call)) return failure('BUSY', `the query expired while ${this.#label} started`);
     signal?.throwIfAborted();
     return withSignal(signal ? [signal, ending] : [ending], Number.POSITIVE_INFINITY, (limited) =>
       this.#dispatch(call, {

@@ -178,7 +178,7 @@ describe('once', () => {
     const ending = new AbortController();
     const log = () => {};
     const retry = { attempts: 2, delayMs: 1, longestDelayMs: 1 };
-    const options = { name, kind: 'script', concurrency: 2, queueLimit: 1, retry };
+    const options = { name, kind: 'script' as const, concurrency: 2, queueLimit: 1, retry };
     const host = { log, ending: ending.signal };
     const queue = new HandlerQueue({ ...options, timeoutMs: undefined }, run, host);
     const journal = new EventJournal(join(dir, name), log);

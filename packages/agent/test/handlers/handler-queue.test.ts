@@ -1,4 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { QueryEvent } from '@tserf/core';
 import { describe, expect, test, vi } from 'vitest';
 import {
   HandlerError,
@@ -76,6 +77,22 @@ test('events are handled one after another, and `add` resolves when its event wa
 
   expect(handled).toEqual(['a', 'b']);
   expect(queue.state).toMatchObject({ running: 0, succeeded: 2, lastResult: 'succeeded' });
+});
+
+test.each([
+  { kind: 'plugin', runs: ['first', 'fresh'], dropped: 1 },
+  { kind: 'script', runs: ['first', 'expired'], dropped: 0 },
+] as const)('a query that expires in the queue of a $kind', async ({ kind, runs, dropped }) => {
+  const { run, started, end } = openRuns();
+  const { queue } = makeQueue(run, { kind });
+  void queue.add(userEvent('first'));
+  void queue.add(new QueryEvent({ name: 'expired', deadline: Date.now() - 1 }));
+  void queue.add(new QueryEvent({ name: 'fresh' }));
+
+  await end();
+
+  expect(started).toEqual(runs);
+  expect(queue.state.dropped).toBe(dropped);
 });
 
 test('as many events run at a time as `concurrency` allows', async () => {

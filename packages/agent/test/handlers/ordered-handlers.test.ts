@@ -59,7 +59,7 @@ class Scripts {
 
   #makeQueue(script: string): HandlerQueue {
     const options = {
-      kind: 'script',
+      kind: 'script' as const,
       name: script,
       timeoutMs: undefined,
       concurrency: 1,

@@ -17,9 +17,9 @@ function open(options: Partial<ConstructorParameters<typeof QueryQueue>[2]> = {}
   const counters = { drop: vi.fn(), countQuery: vi.fn() };
   const settings = { queueLimit: 2, timeoutMs: undefined, signed: false, ...options };
   const queue = new QueryQueue({ answer } as PluginRunner, counters, settings);
-  const send = (name: string, declared: Partial<CallShape> = {}) =>
+  const send = (name: string, declared: Partial<CallShape> = {}, deadline?: number) =>
     queue.answer(
-      { kind: 'query', name, from: 'a', ...callBody({}, {}) },
+      { kind: 'query', name, from: 'a', deadline, ...callBody({}, {}) },
       { kind: 'query', name, permission: 'member', signedAction: undefined, ...declared },
     );
   return { started, counters, send };
@@ -53,4 +53,17 @@ test("with 'signed: true', only reading and signed queries reach the plugin", as
   void send('status', { permission: 'read' });
   void send('backup', { signedAction: 'backup' });
   expect(started).toHaveLength(2);
+});
+
+test("a query that waited past its sender's deadline is dropped, and frees its slot", async () => {
+  const { started, counters, send } = open();
+  for (let count = 0; count < 32; count += 1) void send('slow');
+  const expired = send('slow', {}, Date.now() - 1);
+  void send('slow', {}, Date.now() + 60_000);
+
+  started[0]?.(ok);
+
+  await vi.waitFor(() => expect(counters.drop).toHaveBeenCalledExactlyOnceWith('expired'));
+  expect(await expired).toMatchObject({ code: 'BUSY' });
+  await vi.waitFor(() => expect(started).toHaveLength(33));
 });

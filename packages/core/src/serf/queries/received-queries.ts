@@ -95,7 +95,7 @@ export class ReceivedQueries {
     }
     if (!isDirect && !this.seen.add(ltime, id, name)) return false;
     const subject = { name: context.self, tags: this.#parts.tags() };
-    if (filtersMatch(query.filters, subject, context)) this.#handle(query);
+    if (filtersMatch(query.filters, subject, context)) this.#handle(query, isDirect);
     return !isDirect && !endsOldAgents(query);
   }
 
@@ -117,10 +117,10 @@ export class ReceivedQueries {
     return problem;
   }
 
-  #handle(message: QueryMessage): void {
+  #handle(message: QueryMessage, isDirect: boolean): void {
     this.#handled += 1;
     const deadlineMs = this.#context.nowMs + message.timeout / nanosecondsPerMs;
-    const query: ReceivedQuery = { ...message, deadlineMs };
+    const query: ReceivedQuery = { ...message, deadlineMs, isDirect };
     if ((query.flags & queryFlags.ackWanted) !== 0) this.#parts.replies.ack(query);
     const event = carriedEvent(query.name);
     if (event !== undefined) this.#deliver(event, query);
@@ -150,8 +150,19 @@ export class ReceivedQueries {
     this.#makeRoom();
     this.#lastHandle += 1;
     const query = this.#lastHandle;
-    const { name, ltime, id, address, port, sourceNode, relayFactor, deadlineMs } = received;
-    const replyTo = { name, ltime, id, address, port, sourceNode, relayFactor, deadlineMs };
+    const { name, ltime, id, address, port, sourceNode, relayFactor, deadlineMs, isDirect } =
+      received;
+    const replyTo = {
+      name,
+      ltime,
+      id,
+      address,
+      port,
+      sourceNode,
+      relayFactor,
+      deadlineMs,
+      isDirect,
+    };
     this.#open.set(query, { replyTo, isAnswered: false });
     const { payload } = received;
     this.#context.emit({

@@ -15,12 +15,22 @@ import { programPrefix } from './query-names.js';
 /** A query that this node received. Responses after the deadline do not count. */
 export interface ReceivedQuery extends QueryMessage {
   readonly deadlineMs: number;
+  /** The sender contacted this node itself, by stream. */
+  readonly isDirect: boolean;
 }
 
 /** What is needed to respond to a query. */
 export type ReplyTo = Pick<
   ReceivedQuery,
-  'name' | 'ltime' | 'id' | 'address' | 'port' | 'sourceNode' | 'relayFactor' | 'deadlineMs'
+  | 'name'
+  | 'ltime'
+  | 'id'
+  | 'address'
+  | 'port'
+  | 'sourceNode'
+  | 'relayFactor'
+  | 'deadlineMs'
+  | 'isDirect'
 >;
 
 export interface RepliesParts {
@@ -158,9 +168,10 @@ export class Replies {
 
   /**
    * A random delay in large clusters. All members get a query within milliseconds, and the sender would lose most of their
-   * replies if they came at once.
+   * replies if they came at once. Streams are not lost that way.
    */
-  #delayMs({ deadlineMs }: ReplyTo): number {
+  #delayMs({ deadlineMs, isDirect }: ReplyTo): number {
+    if (isDirect) return 0;
     const { swim, random, nowMs } = this.#context;
     if (swim.aliveCount <= calmMembers || this.#delayed.size >= delayedLimit) return 0;
     const longestMs = Math.min(delayMsPerMember * swim.aliveCount, (deadlineMs - nowMs) / 4);
@@ -169,13 +180,12 @@ export class Replies {
 
   #sendTo({ to, query, encoded }: Reply): void {
     const { options, emit } = this.#context;
-    if (encoded.length > Math.min(options.queryResponseSizeLimit, packetLimitBytes)) {
-      const { sourceNode: node, deadlineMs } = query;
-      emit({ type: 'streamUser', to, node, message: encoded, deadlineMs });
-    } else {
-      this.#sendPacket(to, query.sourceNode, encoded);
-      if (query.relayFactor > 0) this.#askForRelays(query, to, encoded);
-    }
+    const { sourceNode: node, deadlineMs, isDirect, relayFactor } = query;
+    const fitsPacket = encoded.length <= Math.min(options.queryResponseSizeLimit, packetLimitBytes);
+    // A direct query is answered the way it came, so that it works for a member that receives no UDP.
+    if (fitsPacket && !isDirect) this.#sendPacket(to, node, encoded);
+    else emit({ type: 'streamUser', to, node, message: encoded, deadlineMs });
+    if (fitsPacket && relayFactor > 0) this.#askForRelays(query, to, encoded);
   }
 
   /** Sends copies through other members: only the direct path from this node may be broken. */

@@ -82,7 +82,7 @@ describe('a response', () => {
 });
 
 test('a response between programs of tserf goes only to the member that the query names as its sender', () => {
-  const { network, beta } = three();
+  const { beta } = three();
   const query = (changes: object) => {
     const alpha = { sourceNode: 'alpha', address: Uint8Array.of(10, 0, 0, 1), port: 7_946 };
     const name = '_serf_tserf_files';
@@ -95,7 +95,7 @@ test('a response between programs of tserf goes only to the member that the quer
 
   expect(query({ port: 666 })).toContain('the query did not come from alpha');
   expect(query({ port: 666, name: 'who' })).toBe('ok');
-  expect(carried(network, 'queryResponse')).toHaveLength(1);
+  expect(beta.outputs.filter(({ type }) => type === 'streamUser')).toHaveLength(1);
 });
 
 describe('relays', () => {

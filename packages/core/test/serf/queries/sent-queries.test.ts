@@ -296,6 +296,19 @@ describe('a direct query', () => {
     expect(gamma.queries).toEqual([]);
   });
 
+  test('gets its ack and its answer by stream, however small, and so needs no packets', () => {
+    const { network, alpha, beta } = three();
+    beta.answer = bytes('yes');
+    network.carried.length = 0;
+
+    alpha.ask('who', { ...direct, requestAck: true, filterNodes: ['beta'] });
+    network.runFor(10);
+
+    expect(alpha.acks()).toEqual(['beta']);
+    expect(alpha.responses()).toEqual(['beta: yes']);
+    expect(network.carried.map(({ message }) => message.type)).not.toContain('queryResponse');
+  });
+
   test('does not move the Lamport clocks, so that queries by gossip still reach everybody', () => {
     const { network, alpha, beta, gamma } = three();
     beta.answer = bytes('yes');
