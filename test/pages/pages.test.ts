@@ -145,6 +145,7 @@ const readElsewhere = {
   'docs/metrics.md': 'has no blocks',
   'docs/operators.md': 'has no commands in blocks',
   'docs/service.md': 'needs systemd',
+  'docs/platforms.md': 'needs other systems',
   'docs/first-deploy.md': 'test/debian/debian.test.ts',
   'docs/aws.md': 'test/aws/page.test.ts',
   'packages/aws-tools/README.md': 'test/aws/page.test.ts',
