@@ -45,6 +45,22 @@ export type { AddressRefusal } from './health/contact.js';
 export { type ServiceStatus, serviceStatusSchema, servicesQuery } from './health/protocol.js';
 export type { ServiceCheck, Services, WatchOptions } from './health/services.js';
 export { downServices, downTag, serviceNamePattern } from './node/tags/down-tag.js';
+export { drainedServices, drainTag, isDrained } from './node/tags/drain-tag.js';
+
+// Leases on services.
+
+export type {
+  ServiceAvailability,
+  ServiceDeclaration,
+  ServiceReport,
+} from './health/service-report.js';
+export { type LocalLeases, leaseTtlMs } from './leases/lease-table.js';
+export {
+  type LeaseHolder,
+  leaseHolderSchema,
+  leaseProtocol,
+  serviceReportSchema,
+} from './leases/protocol.js';
 
 // What agents report about themselves: queries for `ask`, and their types.
 

@@ -1,5 +1,6 @@
 /** The entry point `@tserf/agent/testing`: runs plugins in tests, with any test runner. */
 
+export { type LeaseHost, LeaseTable } from '../leases/lease-table.js';
 export type { SentQuery } from './sent-queries.js';
 export { TestCluster, type TestClusterOptions, type TestNodeOptions } from './test-cluster.js';
 export { TestHandler, type TestHandlerOptions } from './test-handler.js';

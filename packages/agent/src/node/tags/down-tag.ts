@@ -8,13 +8,18 @@ export const downTag = 'down';
 export const serviceNamePattern = /^[\w.-]{1,64}$/;
 
 /** More than fit into the tags of a member. */
-const serviceLimit = 100;
+const serviceLimit = 256;
 
 /** The services of a member that are down, sorted. The tag comes from another node: names that are invalid are left out. */
 export function downServices(tags: Tags): readonly string[] {
+  return namedServices(tags, downTag);
+}
+
+/** The valid names in a tag that lists services, sorted. */
+export function namedServices(tags: Tags, tag: string): readonly string[] {
   // Of thousands of members, few have the tag.
-  if (!Object.hasOwn(tags, downTag)) return [];
-  const text = tags[downTag] ?? '';
+  if (!Object.hasOwn(tags, tag)) return [];
+  const text = tags[tag] ?? '';
   const names = text.split(',', serviceLimit).filter((name) => serviceNamePattern.test(name));
   return [...new Set(names)].sort(byCodePoint);
 }

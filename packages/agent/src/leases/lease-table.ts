@@ -1,0 +1,220 @@
+import { CallError, type InputOf, type OutputOf } from '@tserf/client';
+import { byCodePoint } from '@tserf/core/internal';
+import type { ServiceReport } from '../health/service-report.js';
+import type { LeaseHolder, leaseProtocol } from './protocol.js';
+import { ServicePeers } from './service-peers.js';
+
+/** A lease expires this long after it was granted or last renewed. */
+export const leaseTtlMs = 30_000;
+
+const offerTtlMs = 60_000;
+const waiterTtlMs = 15_000;
+
+/** Beyond this, the oldest offer is dropped. */
+const offerLimit = 4_096;
+
+/** Maximum number of leases, and of waiters. Further ones are refused with `BUSY`. */
+const claimLimit = 256;
+
+/** The leases on this node, as its plugins see them. See docs/protocol/rollouts.md, "Leases". */
+export interface LocalLeases {
+  /** The holder of the live lease with this fencing token, if the lease covers `key`. */
+  holderOfToken(token: string, key: string): LeaseHolder | undefined;
+  /** A holder of any of the keys, preferably one that is not preemptible. */
+  holderOf(keys: readonly string[]): LeaseHolder | undefined;
+  /** Ends the lease that covers `key`, if this holder has it. Returns whether it did. */
+  revoke(holderId: string, key: string): boolean;
+  /** What is known about a service, without running its checks. Undefined if this node doesn't run it. */
+  availability(service: string): ServiceReport | undefined;
+}
+
+/** What a `LeaseTable` needs from an agent or a simulation. */
+export interface LeaseHost {
+  /** A clock that never jumps. */
+  nowMs(): number;
+  /** An unguessable string of up to 64 characters. */
+  newToken(): string;
+  /** The availability from what is known. Undefined if this node doesn't run the service. */
+  known(service: string): ServiceReport | undefined;
+  /** The availability from a fresh check. Never rejects. */
+  probe(service: string): Promise<ServiceReport | undefined>;
+  /** The text that was last passed to `savePeers`, before a restart. */
+  readonly savedPeers?: string | undefined;
+  savePeers(text: string): void;
+}
+
+type Queries = typeof leaseProtocol.queries;
+type Input<Name extends keyof Queries> = InputOf<Queries[Name]>;
+type Output<Name extends keyof Queries> = OutputOf<Queries[Name]>;
+
+/** A lease, or a place in the queue. */
+interface Claim {
+  readonly holder: LeaseHolder;
+  readonly keys: readonly string[];
+  expiresMs: number;
+  /** The highest `seq` so far. A replayed message extends nothing. */
+  seq: number;
+}
+
+interface Lease extends Claim {
+  readonly services: readonly string[];
+}
+
+/** The leases and waiters of one node, in memory. It has no I/O, clock or timer of its own. See docs/protocol/rollouts.md, "Leases". */
+export class LeaseTable implements LocalLeases {
+  /** The answers to `leaseProtocol`, for validated inputs. `acquire` and `wait` fail with the `CallError` `BUSY` when the table is full. */
+  readonly queries = {
+    survey: (input: Input<'survey'>) => this.#survey(input),
+    acquire: (input: Input<'acquire'>) => this.#acquire(input),
+    renew: (input: Input<'renew'>) => this.#renew(input),
+    wait: (input: Input<'wait'>) => this.#wait(input),
+    release: (input: Input<'release'>) => this.#release(input),
+  };
+  readonly #host: LeaseHost;
+  readonly #peers: ServicePeers;
+  // A token is a key of at most one of these maps.
+  readonly #offers = new Map<string, { readonly expiresMs: number }>();
+  readonly #leases = new Map<string, Lease>();
+  readonly #waiters = new Map<string, Claim>();
+
+  constructor(host: LeaseHost) {
+    this.#host = host;
+    this.#peers = new ServicePeers(host.savedPeers, (text) => host.savePeers(text));
+  }
+
+  readonly holderOfToken: LocalLeases['holderOfToken'] = (token, key) => {
+    this.#expire();
+    const lease = this.#leases.get(token);
+    return lease?.keys.includes(key) ? lease.holder : undefined;
+  };
+
+  readonly holderOf: LocalLeases['holderOf'] = (keys) => {
+    this.#expire();
+    const holders = covering(this.#leases, keys).map(([, { holder }]) => holder);
+    return holders.find(({ isPreemptible }) => !isPreemptible) ?? holders[0];
+  };
+
+  readonly revoke: LocalLeases['revoke'] = (holderId, key) => {
+    this.#expire();
+    const [token] =
+      covering(this.#leases, [key]).find(([, { holder }]) => holder.id === holderId) ?? [];
+    return token !== undefined && this.#leases.delete(token);
+  };
+
+  readonly availability: LocalLeases['availability'] = (service) => this.#host.known(service);
+
+  #survey({ keys, services }: Input<'survey'>): Output<'survey'> {
+    const holder = this.holderOf(keys);
+    const waiter = this.#firstWaiter(keys);
+    return {
+      offer: this.#newOffer(),
+      services: [...new Set(services)].flatMap((service) => this.#host.known(service) ?? []),
+      peers: this.#peers.of(services),
+      ...(holder && { holder }),
+      ...(waiter && { waiter }),
+    };
+  }
+
+  async #acquire({ token, keys, services, holder }: Input<'acquire'>): Promise<Output<'acquire'>> {
+    this.#expire();
+    if (!this.#leases.has(token)) {
+      if (!this.#offers.has(token) && !this.#waiters.has(token)) return { status: 'expired' };
+      const current = this.holderOf(keys);
+      const mayPreempt = current?.isPreemptible && !holder.isPreemptible;
+      if (current !== undefined && !mayPreempt) return { status: 'held', by: current };
+      for (const [preempted] of covering(this.#leases, keys)) this.#leases.delete(preempted);
+      refuseIfFull(this.#leases, 'leases');
+      this.#forget(token);
+      const expiresMs = this.#host.nowMs() + leaseTtlMs;
+      const distinct = [...new Set(services)];
+      this.#leases.set(token, { holder, keys, services: distinct, expiresMs, seq: -1 });
+    }
+    const reports = await this.#probe(token);
+    return reports ? { status: 'granted', services: reports } : { status: 'expired' };
+  }
+
+  async #renew({ token, seq }: Input<'renew'>): Promise<Output<'renew'>> {
+    this.#expire();
+    const lease = this.#leases.get(token);
+    if (lease !== undefined) this.#extend(lease, seq, leaseTtlMs);
+    const reports = await this.#probe(token);
+    return reports ? { status: 'renewed', services: reports } : { status: 'expired' };
+  }
+
+  #wait({ token, seq, keys, holder }: Input<'wait'>): Output<'wait'> {
+    this.#expire();
+    if (this.#offers.has(token)) {
+      refuseIfFull(this.#waiters, 'waiters');
+      this.#forget(token);
+      this.#waiters.set(token, { holder, keys, expiresMs: this.#host.nowMs() + waiterTtlMs, seq });
+    }
+    const waiter = this.#waiters.get(token);
+    if (waiter === undefined) return { status: 'expired' };
+    this.#extend(waiter, seq, waiterTtlMs);
+    const current = this.holderOf(waiter.keys);
+    if (current?.isPreemptible === false) return { status: 'behind', holder: current };
+    const first = this.#firstWaiter(waiter.keys);
+    const isBehind = first !== undefined && byArrival(first, waiter.holder) < 0;
+    return isBehind ? { status: 'behind', holder: first } : { status: 'next' };
+  }
+
+  #release({ token, peers }: Input<'release'>): null {
+    this.#expire();
+    const lease = this.#leases.get(token);
+    if (lease !== undefined) this.#peers.remember(lease.services, peers);
+    this.#forget(token);
+    return null;
+  }
+
+  /** Checks the services of a lease. Undefined if there is no such lease, or it ended during the checks. */
+  async #probe(token: string): Promise<ServiceReport[] | undefined> {
+    const services = this.#leases.get(token)?.services ?? [];
+    const reports = await Promise.all(services.map((service) => this.#host.probe(service)));
+    this.#expire();
+    return this.#leases.has(token) ? reports.flatMap((report) => report ?? []) : undefined;
+  }
+
+  #newOffer(): string {
+    const [oldest] = this.#offers.keys();
+    if (oldest !== undefined && this.#offers.size >= offerLimit) this.#offers.delete(oldest);
+    const offer = this.#host.newToken();
+    this.#offers.set(offer, { expiresMs: this.#host.nowMs() + offerTtlMs });
+    return offer;
+  }
+
+  #firstWaiter(keys: readonly string[]): LeaseHolder | undefined {
+    const holders = covering(this.#waiters, keys).map(([, { holder }]) => holder);
+    return holders.sort(byArrival)[0];
+  }
+
+  #extend(claim: Claim, seq: number, ttlMs: number): void {
+    if (seq <= claim.seq) return;
+    claim.seq = seq;
+    claim.expiresMs = this.#host.nowMs() + ttlMs;
+  }
+
+  #forget(token: string): void {
+    for (const table of [this.#offers, this.#leases, this.#waiters]) table.delete(token);
+  }
+
+  #expire(): void {
+    const nowMs = this.#host.nowMs();
+    for (const table of [this.#offers, this.#leases, this.#waiters])
+      for (const [token, { expiresMs }] of table) if (expiresMs <= nowMs) table.delete(token);
+  }
+}
+
+/** The claims on any of the keys, with their tokens. */
+function covering(claims: ReadonlyMap<string, Claim>, keys: readonly string[]): [string, Claim][] {
+  const wanted = new Set(keys);
+  return [...claims].filter(([, claim]) => claim.keys.some((key) => wanted.has(key)));
+}
+
+function byArrival(a: LeaseHolder, b: LeaseHolder): number {
+  return a.sinceMs - b.sinceMs || byCodePoint(a.id, b.id);
+}
+
+function refuseIfFull(claims: ReadonlyMap<string, Claim>, what: 'leases' | 'waiters'): void {
+  if (claims.size < claimLimit) return;
+  throw new CallError('BUSY', `this node already has ${claimLimit} ${what}: try again later`);
+}

@@ -1,0 +1,9 @@
+/** Size limits of the lease messages. They are apart from the schemas, because an agent without plugins doesn't load Zod. */
+export const leaseLimits = {
+  keys: 32,
+  services: 16,
+  /** In one `release`, and remembered for one service. */
+  peersPerService: 8,
+  peersPerSurvey: 16,
+  memberNameLength: 512,
+};

@@ -1,0 +1,112 @@
+import { defineProtocol } from '@tserf/client';
+import { z } from 'zod';
+import { reportReasonLimit } from '../health/service-report.js';
+import { agentPlugin } from '../node/declared-queries.js';
+import { serviceNamePattern } from '../node/tags/down-tag.js';
+import { leaseLimits } from './limits.js';
+
+const protocol = z.literal(1, {
+  error:
+    'this node speaks version 1 of the lease protocol: run the same tserf version on all nodes',
+});
+const token = z.string().min(1).max(64);
+const seq = z.int().nonnegative();
+const memberName = z.string().min(1).max(leaseLimits.memberNameLength);
+const serviceName = z.string().regex(serviceNamePattern);
+const keys = z.array(z.string().min(1).max(200)).max(leaseLimits.keys);
+const services = z.array(serviceName).max(leaseLimits.services);
+
+/** Who holds a lease, or waits for one. */
+export const leaseHolderSchema = z.object({
+  id: z.string().min(1).max(64),
+  /** The member that acts for the holder. */
+  coordinator: memberName,
+  /** For people: `deploy shop 1.2 by ada`. */
+  description: z.string().max(300),
+  /** Equal for holders that do the same thing. */
+  fingerprint: z.string().max(64).optional(),
+  /** When the holder first asked, in milliseconds since the epoch. It orders the waiters. */
+  sinceMs: z.number().nonnegative(),
+  /** Whether a holder that is not preemptible may take the lease away. */
+  isPreemptible: z.boolean(),
+});
+
+export type LeaseHolder = Readonly<z.output<typeof leaseHolderSchema>>;
+
+/** The schema of a `ServiceReport`. */
+export const serviceReportSchema = z.object({
+  name: serviceName,
+  availability: z.enum(['serving', 'pending', 'down', 'drained', 'empty', 'changing']),
+  reason: z.string().max(reportReasonLimit).optional(),
+});
+
+const reports = z.array(serviceReportSchema).max(leaseLimits.services);
+const expired = z.object({ status: z.literal('expired') });
+
+/**
+ * The queries with which a coordinator leases services on a node. Every agent answers them itself, whatever its plugins. Keys are opaque:
+ * two leases conflict if they share one. Replies list only the services that the node runs. A node that already has 256 leases or waiters
+ * replies with the error `BUSY`. See docs/protocol/rollouts.md, "Leases".
+ *
+ * ```text
+ * survey → offer      acquire(offer) → granted      renew(offer, 1), renew(offer, 2), …      release(offer)
+ *                     wait(offer, 1) → behind       wait(offer, 2) → next                    release(offer)
+ * ```
+ */
+export const leaseProtocol = defineProtocol({
+  plugin: agentPlugin,
+  queries: {
+    /** Reports what is known, without running checks. Its `offer` can become the token of one lease or waiter within 60 s. */
+    survey: {
+      permission: 'member',
+      input: z.object({ protocol, keys, services }),
+      output: z.object({
+        offer: token,
+        services: reports,
+        /** Other members that ran these services during earlier leases. */
+        peers: z.array(memberName).max(leaseLimits.peersPerSurvey),
+        holder: leaseHolderSchema.optional(),
+        waiter: leaseHolderSchema.optional(),
+      }),
+    },
+    /** Leases all keys or none, and checks the services. Idempotent. It ignores waiters; a waiter's own token gives up its place. */
+    acquire: {
+      permission: 'member',
+      input: z.object({ protocol, token, keys, services, holder: leaseHolderSchema }),
+      output: z.discriminatedUnion('status', [
+        z.object({ status: z.literal('granted'), services: reports }),
+        z.object({ status: z.literal('held'), by: leaseHolderSchema }),
+        expired,
+      ]),
+    },
+    /** Checks the services of a lease, and extends it if `seq` is higher than before. */
+    renew: {
+      permission: 'member',
+      input: z.object({ protocol, token, seq }),
+      output: z.discriminatedUnion('status', [
+        z.object({ status: z.literal('renewed'), services: reports }),
+        expired,
+      ]),
+    },
+    /** Takes a place in the queue for 15 s, or extends it if `seq` is higher than before. */
+    wait: {
+      permission: 'member',
+      input: z.object({ protocol, token, seq, keys, holder: leaseHolderSchema }),
+      output: z.discriminatedUnion('status', [
+        z.object({ status: z.literal('next') }),
+        z.object({ status: z.literal('behind'), holder: leaseHolderSchema }),
+        expired,
+      ]),
+    },
+    /** Gives up a lease, a place in the queue or an offer. `peers` names other members that run the lease's services. */
+    release: {
+      permission: 'member',
+      input: z.object({
+        protocol,
+        token,
+        peers: z.array(memberName).max(leaseLimits.peersPerService),
+      }),
+      output: z.null(),
+    },
+  },
+});

@@ -1,0 +1,63 @@
+import { leaseLimits } from './limits.js';
+
+/** Maximum number of services whose peers are remembered. The one that was leased longest ago is forgotten first. */
+const serviceLimit = 256;
+
+type Entry = [service: string, peers: string[]];
+
+/** For each service, the other members that were most recently said to run it, newest first. */
+export class ServicePeers {
+  readonly #peers: Map<string, string[]>;
+  readonly #save: (text: string) => void;
+
+  /** @param saved The text that was last passed to `save`. A damaged one is ignored. */
+  constructor(saved: string | undefined, save: (text: string) => void) {
+    this.#peers = new Map(parseEntries(saved).slice(-serviceLimit));
+    this.#save = save;
+  }
+
+  remember(services: readonly string[], peers: readonly string[]): void {
+    if (peers.length === 0) return;
+    const before = this.#text();
+    for (const service of services) {
+      const all = new Set([...peers, ...(this.#peers.get(service) ?? [])]);
+      this.#peers.delete(service);
+      this.#peers.set(service, [...all].slice(0, leaseLimits.peersPerService));
+    }
+    for (const service of [...this.#peers.keys()].slice(0, -serviceLimit))
+      this.#peers.delete(service);
+    const text = this.#text();
+    if (text !== before) this.#save(text);
+  }
+
+  /** Takes from the services in turn, so that each is represented when the list is cut. */
+  of(services: readonly string[]): string[] {
+    const ranks = Array.from({ length: leaseLimits.peersPerService }, (_, rank) =>
+      services.flatMap((service) => this.#peers.get(service)?.[rank] ?? []),
+    );
+    return [...new Set(ranks.flat())].slice(0, leaseLimits.peersPerSurvey);
+  }
+
+  #text(): string {
+    return JSON.stringify([...this.#peers]);
+  }
+}
+
+function parseEntries(text = '[]'): Entry[] {
+  try {
+    const parsed: unknown = JSON.parse(text);
+    return Array.isArray(parsed) ? parsed.filter(isEntry) : [];
+  } catch {
+    return [];
+  }
+}
+
+function isEntry(value: unknown): value is Entry {
+  if (!Array.isArray(value)) return false;
+  const [service, peers] = value;
+  return typeof service === 'string' && Array.isArray(peers) && peers.every(isMemberName);
+}
+
+function isMemberName(value: unknown): boolean {
+  return typeof value === 'string' && value !== '' && value.length <= leaseLimits.memberNameLength;
+}
