@@ -1,11 +1,12 @@
 import { cpus, loadavg } from 'node:os';
 import { defineProtocol, type HandlerRecord } from '@tserf/client';
 import { serviceLimit, servicesQuery } from '../health/protocol.js';
+import type { LeaseTable } from '../leases/lease-table.js';
+import { leaseProtocol } from '../leases/protocol.js';
 import type { Agent } from '../node/agent.js';
 import { agentPlugin } from '../node/declared-queries.js';
 import { timelineQuery } from '../node/timeline-protocol.js';
-import type { QueryTarget } from '../plugins/answer-query.js';
-import { dispatcher, failure, protocolShape } from '../plugins/calls.js';
+import { builtInTarget, type QueryTarget } from '../plugins/answer-query.js';
 import type { Handlers } from './handlers.js';
 import {
   handlerSummariesQuery,
@@ -23,6 +24,7 @@ const agentProtocol = defineProtocol({
     report: nodeReportQuery,
     handlers: handlerSummariesQuery,
     log: logQuery,
+    ...leaseProtocol.queries,
   },
 });
 
@@ -30,10 +32,16 @@ const logNotShared =
   '[WARN] This node does not share its log (disable_log_sharing). Use its own dashboard, or "tserf monitor" there.';
 
 /** Answers the declared queries that are addressed to the agent itself. */
-export function agentTarget(agent: Agent, handlers: Handlers, startedAtMs: number): QueryTarget {
+export function agentTarget(
+  agent: Agent,
+  handlers: Handlers,
+  leases: LeaseTable,
+  startedAtMs: number,
+): QueryTarget {
   const cores = cpus().length;
-  const dispatch = dispatcher(agentProtocol, {
+  return builtInTarget(agentProtocol, {
     queries: {
+      ...leases.queries,
       services: () => handlers.plugins.services().slice(0, serviceLimit),
       timeline: ({ sinceMs }: { sinceMs: number }) =>
         agent.timeline.recent().filter(({ atMs }) => atMs >= sinceMs),
@@ -56,11 +64,6 @@ export function agentTarget(agent: Agent, handlers: Handlers, startedAtMs: numbe
       log: () => (agent.config.disableLogSharing ? [logNotShared] : agent.logs.recentLines()),
     },
   });
-  const hooks = {
-    signal: new AbortController().signal,
-    authorize: async () => failure('REFUSED', 'the agent has no signed queries'),
-  };
-  return { protocol: protocolShape(agentProtocol), answer: (call) => dispatch(call, hooks) };
 }
 
 function problemOf({

@@ -1,3 +1,4 @@
+import { join } from 'node:path';
 import {
   declaredQueryPrefix,
   encodeFailure,
@@ -8,6 +9,8 @@ import type { Payload } from '@tserf/core';
 import type { Operators } from '@tserf/signing';
 import type { OperatorConfig } from '../auth/operators/settings.js';
 import { scriptTokens } from '../auth/script-tokens.js';
+import { NodeServices } from '../health/node-services.js';
+import { nodeLeases, openPeerFile } from '../leases/node-leases.js';
 import type { Agent } from '../node/agent.js';
 import { agentPlugin } from '../node/declared-queries.js';
 import type { Service } from '../node/service.js';
@@ -23,7 +26,16 @@ export async function startHandlers(
   const dir = dataDirOf(agent.config);
   let operators: Operators | undefined;
   const tokenFor = scriptTokens(agent.access);
+  const services = new NodeServices({
+    setTag: (owner, name, value) => agent.setPluginTag(owner, name, value),
+    flushTags: () => agent.flushTags(),
+    log: agent.log,
+  });
+  agent.onTags((announced, operatorTags) => services.tagsAnnounced(announced, operatorTags));
+  const leases = nodeLeases(services, openPeerFile(join(dir, '.service-peers'), agent.log));
   const handlers = new Handlers({
+    services,
+    leases,
     localNode: () => agent.local,
     rpc(script) {
       const address = agent.rpcAddress;
@@ -48,7 +60,7 @@ export async function startHandlers(
   // Loaded by the first query, because its schemas need zod.
   const ownTarget = () => {
     own ??= import('./agent-queries.js').then(({ agentTarget }) =>
-      agentTarget(agent, handlers, startedAtMs),
+      agentTarget(agent, handlers, leases, startedAtMs),
     );
     return own;
   };

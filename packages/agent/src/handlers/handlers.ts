@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import type { HandlerRecord } from '@tserf/client';
 import type { ClusterEvent } from '@tserf/core';
-import { memberMismatch, within } from '@tserf/core/internal';
+import { abortable, memberMismatch, within } from '@tserf/core/internal';
 import {
   type EventPattern,
   eventText,
@@ -55,6 +55,9 @@ const longestReason = 2_000;
 /** How long a plugin that ends may delay the plugins of the new configuration, and the end of the agent. */
 const stopLimits = { reloadMs: 10_000, endMs: 2_000 };
 
+/** How long the service declarations of a replaced plugin outlast it, if the `setup` of a new plugin hangs. */
+const handoverLimitMs = 60_000;
+
 interface HandlersHost extends HandlerHost, PluginHost {
   /** Reports how long a run of a handler took. */
   ran?(handler: string, ms: number): void;
@@ -77,6 +80,7 @@ export class Handlers {
   readonly #runs = new Set<Promise<void>>();
   /** Resolves when the plugins that reloads have removed have ended. */
   #removed: Promise<unknown> = Promise.resolve();
+  #started: Promise<unknown> = Promise.resolve();
   #handlers: readonly Handler[] = [];
   /** By the names of the handlers with `once`. */
   readonly #journals = new Map<string, EventJournal>();
@@ -170,7 +174,9 @@ export class Handlers {
       kept.has(plugin) ? undefined : plugin?.stop(stopLimits.reloadMs),
     );
     this.#removed = Promise.all([this.#removed, ...stopping]);
-    for (const runner of runners.values()) void this.#start(runner);
+    this.#started = Promise.all([...runners.values()].map((runner) => this.#start(runner)));
+    if (stopping.length > 0)
+      void this.#host.services.keepDeclarationsUntil(this.started(handoverLimitMs));
     const before = new Set(old.map(({ queue }) => queue));
     const added = new Set(
       this.#handlers.map(({ queue }) => queue).filter((queue) => !before.has(queue)),
@@ -180,6 +186,12 @@ export class Handlers {
       if (successor !== undefined) added.delete(successor);
       queue.remove(successor);
     }
+  }
+
+  /** Resolves when the `setup` of every plugin has finished or failed, after `limitMs`, or when the handlers stop. */
+  async started(limitMs: number): Promise<void> {
+    const started = abortable(this.#ending.signal, () => this.#started).catch(() => undefined);
+    await within(limitMs, started, undefined);
   }
 
   /** Never waits. */

@@ -3,7 +3,9 @@ import { serviceNamePattern } from '../node/tags/down-tag.js';
 import { reasonOf } from '../system/reason-of.js';
 import { Availability, type AvailabilityHost } from './availability.js';
 import type { CheckResult } from './check.js';
+import type { NodeServices } from './node-services.js';
 import { reasonLimit, type ServiceStatus, serviceLimit } from './protocol.js';
+import type { ServiceDeclaration } from './service-report.js';
 import { newService } from './service-state.js';
 import { type Service, Watcher, type WatcherHost } from './watcher.js';
 
@@ -34,7 +36,8 @@ export interface WatchOptions {
  * The services of a plugin. The agent names those that are down in this node's `down` tag, which load balancers, DNS and notifications
  * follow. It also tracks their availability across restarts, for `tserf uptime`, the dashboard and the metrics.
  *
- * A name has 1 to 64 letters, digits, dots, dashes and underscores. A plugin can have 1,000 services; they are removed when it stops.
+ * A name has 1 to 64 letters, digits, dots, dashes and underscores, and is neither `true` nor `false`. A plugin can have 1,000 services;
+ * they are removed when it stops.
  *
  * @example
  * context.services.watch('queue', (signal) => queue.ping({ signal }), { everyMs: 10_000 });
@@ -58,6 +61,24 @@ export interface Services {
   remove(name: string): void;
   /** The state and availability of this plugin's services. In a thread, they may be up to a second old. */
   list(): readonly ServiceStatus[];
+  /**
+   * Replaces all declarations of this plugin. The node's `drain` tag names the services that any plugin declares with `isDrained`; if the
+   * names don't fit, it becomes `drain=true`. Resolves when the tag was sent, and is cheap when nothing has changed.
+   *
+   * Await it in `setup` for a service that has nothing to serve: the node stays offline until then. A reload that restarts the plugin keeps
+   * the declarations until the new `setup` has finished.
+   *
+   * @throws {TypeError} For an invalid or repeated name, or an unknown condition.
+   * @example
+   * await context.services.declare([{ name: 'shop', condition: 'changing', isDrained: true }]);
+   */
+  declare(services: readonly ServiceDeclaration[]): Promise<void>;
+  /**
+   * Runs the checks that all plugins have for a service, even while it is `changing`. The result doesn't affect the `down` tag.
+   *
+   * @returns `{ problem }` if a check fails, `{}` if they pass, and undefined if the service has no check, or none that can tell.
+   */
+  check(name: string): Promise<CheckResult | undefined>;
 }
 
 /** The availability of a healthy service changes slowly, so its metrics are updated only this often. */
@@ -68,6 +89,7 @@ const defaults = { everyMs: 5_000, timeoutMs: 10_000, failures: 3, recoveries: 2
 /** Implements `Services` for one plugin, in the agent's thread. */
 export class ServiceTracker implements Services {
   readonly #host: WatcherHost;
+  readonly #node: NodeServices;
   readonly #availability: Availability;
   readonly #watcher: Watcher;
   readonly #services = new Map<string, Service>();
@@ -75,8 +97,9 @@ export class ServiceTracker implements Services {
   #isRestored = false;
   #isStopped = false;
 
-  constructor(host: WatcherHost & AvailabilityHost) {
+  constructor(host: WatcherHost & AvailabilityHost, node: NodeServices) {
     this.#host = host;
+    this.#node = node;
     this.#availability = new Availability(host);
     this.#watcher = new Watcher(host, (name, { problem }, forMs) => {
       const isHealthy = problem === undefined;
@@ -84,6 +107,7 @@ export class ServiceTracker implements Services {
       const lastMs = this.#measuredMs.get(name) ?? Number.NEGATIVE_INFINITY;
       if (!isHealthy || performance.now() - lastMs > measureMs) this.#measure(name);
     });
+    node.add(this.#watcher);
   }
 
   readonly watch: Services['watch'] = (name, check, options = {}) => {
@@ -125,17 +149,28 @@ export class ServiceTracker implements Services {
       return { name, state, isFlapping, reason, ...summary, lastHour };
     });
 
-  /** Stops all checks, and keeps the availability for a restart. Services can be added again. */
-  clear(): Promise<void> {
+  readonly declare: Services['declare'] = async (services) => {
+    const checked = checkedDeclarations(services);
+    if (!this.#isStopped) await this.#node.declare(this.#watcher, checked);
+  };
+
+  readonly check: Services['check'] = (name) => this.#node.check(name);
+
+  /** After a crash of the plugin: stops all checks, and keeps the availability for a restart. Services can be added again. */
+  async clear(): Promise<void> {
+    await Promise.all([this.#stopChecks(), this.#node.keepOnlyEmpty(this.#watcher)]);
+  }
+
+  /** Removes the plugin's checks and declarations for good. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await Promise.all([this.#stopChecks(), this.#node.remove(this.#watcher)]);
+  }
+
+  #stopChecks(): Promise<void> {
     this.#services.clear();
     this.#watcher.stop();
     return this.#availability.save();
-  }
-
-  /** Like `clear`, but for good. */
-  stop(): Promise<void> {
-    this.#isStopped = true;
-    return this.clear();
   }
 
   #add(name: string, service: Service, assumeUp: boolean): void {
@@ -170,10 +205,7 @@ export class ServiceTracker implements Services {
  * @throws {TypeError} For an invalid name or option.
  */
 export function checkedWatch(name: string, options: WatchOptions): typeof defaults {
-  if (typeof name !== 'string' || !serviceNamePattern.test(name))
-    throw new TypeError(
-      `invalid service name "${name}" (expected 1 to 64 letters, digits, dots, dashes and underscores)`,
-    );
+  checkName(name);
   const positive = (key: keyof typeof defaults) => {
     const value = options[key] ?? defaults[key];
     if (typeof value === 'number' && value > 0) return value;
@@ -185,6 +217,35 @@ export function checkedWatch(name: string, options: WatchOptions): typeof defaul
     failures: positive('failures'),
     recoveries: positive('recoveries'),
   };
+}
+
+/**
+ * Copies declarations, without any other properties.
+ *
+ * @throws {TypeError} For an invalid declaration.
+ */
+export function checkedDeclarations(services: readonly ServiceDeclaration[]): ServiceDeclaration[] {
+  if (services.length > serviceLimit)
+    throw new RangeError(`a plugin can have at most ${serviceLimit} services`);
+  const names = new Set<string>();
+  return services.map(({ name, condition, isDrained }) => {
+    checkName(name);
+    if (names.has(name)) throw new TypeError(`the service "${name}" is declared twice`);
+    names.add(name);
+    if (!['ready', 'empty', 'changing'].includes(condition))
+      throw new TypeError(
+        `the condition of the service "${name}" must be ready, empty or changing, got ${condition}`,
+      );
+    return { name, condition, isDrained: Boolean(isDrained) };
+  });
+}
+
+function checkName(name: string): void {
+  if (typeof name === 'string' && serviceNamePattern.test(name)) return;
+  const expected = ['true', 'false'].includes(name)
+    ? 'it has a special meaning in the drain tag'
+    : 'expected 1 to 64 letters, digits, dots, dashes and underscores';
+  throw new TypeError(`invalid service name "${name}" (${expected})`);
 }
 
 /** Runs a check. Resolves to `undefined` if the state is unknown, and never rejects. */

@@ -14,11 +14,17 @@ export interface WatcherHost {
   readonly log: Readonly<Record<'debug' | 'info' | 'warn' | 'error', (text: string) => void>>;
   gauge(name: string, value: number | undefined, labels: Readonly<Record<string, string>>): void;
   setTag(name: string, value: string | undefined): Promise<void>;
+  /** Whether the scheduled checks of a service are skipped at present. */
+  isPaused?(name: string): boolean;
 }
 
 interface Watched {
   service: Service;
   readonly ending: AbortController;
+  /** The most recent check, which may still be running. */
+  latest?: Promise<CheckResult | undefined>;
+  /** The check that starts after it. All who ask meanwhile share it. */
+  next?: Promise<CheckResult | undefined> | undefined;
 }
 
 /** The first checks are spread over this time at most. */
@@ -71,6 +77,30 @@ export class Watcher {
     this.watch(new Map());
   }
 
+  /** The state of a service; undefined if it is not watched. */
+  stateOf(name: string): ServiceState | undefined {
+    return this.#watched.has(name) ? (this.states.get(name) ?? newService) : undefined;
+  }
+
+  /** Checks a service as soon as its check in progress has finished, and records nothing. Never rejects. */
+  async checkNow(name: string): Promise<CheckResult | undefined> {
+    const watched = this.#watched.get(name);
+    if (watched === undefined) return undefined;
+    watched.next ??= this.#checkNext(name, watched);
+    return watched.next;
+  }
+
+  async #checkNext(name: string, watched: Watched): Promise<CheckResult | undefined> {
+    await watched.latest;
+    watched.next = undefined;
+    if (watched.ending.signal.aborted) return undefined;
+    watched.latest = watched.service.check(watched.ending.signal).catch((error) => {
+      this.#host.log.debug(`cannot check ${name}: ${reasonOf(error)}`);
+      return undefined;
+    });
+    return watched.latest;
+  }
+
   async #run(name: string, watched: Watched): Promise<void> {
     const { signal } = watched.ending;
     const { every } = watched.service;
@@ -80,11 +110,9 @@ export class Watcher {
     for (;;) {
       await pause(dueMs - performance.now(), signal);
       if (signal.aborted) return;
-      const result = await watched.service.check(signal).catch((error) => {
-        this.#host.log.debug(`cannot check ${name}: ${reasonOf(error)}`);
-      });
+      const result = this.#host.isPaused?.(name) ? undefined : await this.checkNow(name);
       if (signal.aborted) return;
-      if (result) this.record(name, result, every);
+      if (result && !this.#host.isPaused?.(name)) this.record(name, result, every);
       dueMs += every;
       // Checks that were missed are not made up for. The others keep their place between those of other services.
       const lateMs = performance.now() - dueMs;

@@ -41,7 +41,7 @@ import { eventText } from './events/event-pattern.js';
 import { isProviderAddress, maskSecrets } from './provider-address.js';
 import type { PluginRequest, Service } from './service.js';
 import type { NodeConfig } from './settings.js';
-import type { LocalTags } from './tags/local-tags.js';
+import type { LocalTags, TagsListener } from './tags/local-tags.js';
 import { Timeline } from './timeline.js';
 
 /** Why an agent has ended: on request, or because its engine failed or lost its name to another member. */
@@ -204,6 +204,20 @@ export class Agent<Config = unknown> {
     await this.#tags.setForPlugin(plugin, name, value, async (changes) => {
       if (!this.#leaving.signal.aborted) await this.#cluster.updateTags(changes);
     });
+  }
+
+  /** Sends a change of the `down` tag that is waiting for its pause to end. Never rejects. */
+  async flushTags(): Promise<void> {
+    if (this.#leaving.signal.aborted) return;
+    const sending = this.#tags.flush((changes) => this.#cluster.updateTags(changes));
+    await sending.catch((error) =>
+      this.log('WARN', `agent: Cannot send tags: ${errorText(error)}`),
+    );
+  }
+
+  /** Calls `listener` now, and whenever this node sends new tags. */
+  onTags(listener: TagsListener): void {
+    this.#tags.listen(listener);
   }
 
   /** Sends a user event to every member. Resolves when it was sent. */

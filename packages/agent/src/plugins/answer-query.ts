@@ -1,14 +1,19 @@
+import type { Protocol } from '@tserf/client';
 import { decodeQuery, encodeFailure, parseWireName } from '@tserf/client/protocol';
 import type { QueryEvent } from '@tserf/core';
 import { freeBytes } from '@tserf/core/free-bytes';
 import { reasonOf } from '../system/reason-of.js';
 import {
   type CallShape,
+  dispatcher,
   failure,
   findCall,
+  type Implementation,
   type IncomingCall,
+  isExpired,
   type Outcome,
   type ProtocolShape,
+  protocolShape,
 } from './calls.js';
 
 /** What answers declared queries: a running plugin, or the agent itself. */
@@ -16,6 +21,23 @@ export interface QueryTarget {
   readonly protocol: ProtocolShape;
   /** Never rejects. */
   answer(call: IncomingCall, declared: CallShape): Promise<Outcome>;
+}
+
+/** Answers queries of the agent's own, none of which is signed. */
+export function builtInTarget(protocol: Protocol, functions: Implementation): QueryTarget {
+  const dispatch = dispatcher(protocol, functions);
+  const hooks = {
+    signal: new AbortController().signal,
+    authorize: async () => failure('REFUSED', 'the agent has no signed queries'),
+  };
+  return {
+    protocol: protocolShape(protocol),
+    async answer(call) {
+      if (isExpired(call))
+        return failure('BUSY', 'the query expired before the agent could answer');
+      return dispatch(call, hooks).catch((error) => failure('FAILED', reasonOf(error)));
+    },
+  };
 }
 
 /**

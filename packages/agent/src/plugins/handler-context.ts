@@ -2,6 +2,7 @@ import type { Asker } from '@tserf/client';
 import type { Payload, Query, QueryOptions, SerfMember } from '@tserf/core';
 import type { Operators } from '@tserf/signing';
 import type { Services } from '../health/services.js';
+import type { LocalLeases } from '../leases/lease-table.js';
 import type { TimelineNote } from '../node/timeline.js';
 
 /** Writes to the agent's log. Each line begins with the handler's name. */
@@ -28,11 +29,13 @@ export interface HandlerContext<Options = unknown> extends Asker {
   /**
    * Sets a tag of this node; without a value, removes what this handler has set. Resolves when the change was sent to the cluster. If
    * several handlers set a tag, it has the values of all, separated by commas. A tag that the operator has set takes precedence. The tag is
-   * removed when the handler stops, unless the agent stops, too. For the tag `down`, use `services`.
+   * removed when the handler stops, unless the agent stops, too. For the tags `down` and `drain`, use `services`.
    */
   setTag(name: string, value: string | undefined): Promise<void>;
   /** Reports the health of services on this node. */
   readonly services: Services;
+  /** The leases that coordinators hold on this node through `leaseProtocol`. Undefined with `thread: true`. */
+  readonly leases?: LocalLeases | undefined;
   /**
    * Adds an entry to the dashboard's timeline.
    *

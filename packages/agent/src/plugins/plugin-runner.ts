@@ -3,7 +3,9 @@ import type { GaugeRecord } from '@tserf/client';
 import type { ClusterEvent, LogLevel, Payload, Query, QueryOptions, SerfMember } from '@tserf/core';
 import { after, formatGoDuration, printable, within, withSignal } from '@tserf/core/internal';
 import type { Operators } from '@tserf/signing';
+import type { NodeServices } from '../health/node-services.js';
 import { ServiceTracker } from '../health/services.js';
+import type { LocalLeases } from '../leases/lease-table.js';
 import { askerOf } from '../node/declared-queries.js';
 import { type TimelineEntry, timelineEntry } from '../node/timeline.js';
 import { createDir } from '../system/create-dir.js';
@@ -33,6 +35,8 @@ export interface PluginHost {
   event(name: string, payload: Payload): Promise<void>;
   query(name: string, payload: Payload, options: QueryOptions): Promise<Query>;
   setTag(plugin: object, name: string, value: string | undefined): Promise<void>;
+  readonly services: NodeServices;
+  readonly leases?: LocalLeases;
   operators?(): Operators | undefined;
   timeline?(entry: TimelineEntry): void;
   log(level: LogLevel, text: string): void;
@@ -107,16 +111,20 @@ export class PluginRunner {
       created = dir;
       return dir;
     };
-    this.services = new ServiceTracker({
-      log,
-      gauge: this.#serviceGauges.set,
-      setTag: (tag, value) => host.setTag(this.services, tag, value),
-      problem: (text) => this.#report('services', text),
-      get dir() {
-        return ownDir();
+    this.services = new ServiceTracker(
+      {
+        log,
+        gauge: this.#serviceGauges.set,
+        setTag: (tag, value) => host.setTag(this.services, tag, value),
+        isPaused: (service) => host.services.isChanging(service),
+        problem: (text) => this.#report('services', text),
+        get dir() {
+          return ownDir();
+        },
       },
-    });
-    const { watch, report, remove, list } = this.services;
+      host.services,
+    );
+    const { watch, report, remove, list, declare, check } = this.services;
     this.#context = {
       get options() {
         return current().options;
@@ -138,7 +146,8 @@ export class PluginRunner {
         this.#tags.add(tag);
         return host.setTag(this, tag, value);
       },
-      services: { watch, report, remove, list },
+      services: { watch, report, remove, list, declare, check },
+      leases: host.leases,
       timeline(note) {
         const entry = timelineEntry(note, name, host.self().name);
         host.timeline?.(entry);
@@ -289,6 +298,7 @@ export class PluginRunner {
     this.#teardown ??= this.#tearDown();
     const hasEnded = await within(limitMs, this.#teardown, false);
     if (hasEnded) return;
+    void this.services.stop();
     const text = `agent: No longer waiting for ${this.#label} to stop`;
     this.#host.log('WARN', `${text} (${formatGoDuration(limitMs)})`);
   }

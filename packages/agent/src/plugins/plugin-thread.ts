@@ -2,7 +2,12 @@ import { MessageChannel, parentPort, workerData } from 'node:worker_threads';
 import { type ClusterEvent, QueryEvent, QueryResponse, UserEvent } from '@tserf/core';
 import { RunningQuery } from '@tserf/core/internal';
 import { createBirpc } from 'birpc';
-import { checkedWatch, resultOfCheck, type ServiceCheck } from '../health/services.js';
+import {
+  checkedDeclarations,
+  checkedWatch,
+  resultOfCheck,
+  type ServiceCheck,
+} from '../health/services.js';
 import { askerOf } from '../node/declared-queries.js';
 import { timelineEntry } from '../node/timeline.js';
 import { createDir } from '../system/create-dir.js';
@@ -211,6 +216,11 @@ const context: HandlerContext = {
       send(() => agent.removeService(name));
     },
     list: () => known.services,
+    async declare(services) {
+      const checked = checkedDeclarations(services);
+      update(await limited(() => agent.declareServices(checked)));
+    },
+    check: (name) => limited(() => agent.runChecks(name)),
   },
   timeline(note) {
     const entry = timelineEntry(note, '', known.self.name);

@@ -3,6 +3,7 @@
 import type { ClusterEvent, Payload, QueryOptions, QueryUpdate, SerfMember } from '@tserf/core';
 import type { CheckResult } from '../health/check.js';
 import type { ServiceStatus } from '../health/protocol.js';
+import type { ServiceDeclaration } from '../health/service-report.js';
 import type { WatchOptions } from '../health/services.js';
 import type { Authorization, IncomingCall } from './calls.js';
 import type { HandlerContext } from './handler-context.js';
@@ -69,6 +70,10 @@ export interface AgentFunctions
   watchService(name: string, options: WatchOptions): void;
   reportService(name: string, result: CheckResult): void;
   removeService(name: string): void;
+  /** Resolves to a snapshot that has the new tags. */
+  declareServices(services: readonly ServiceDeclaration[]): Promise<Snapshot>;
+  /** Runs the checks of all plugins. */
+  runChecks(name: string): Promise<CheckResult | undefined>;
   /** Checks the signed command of a call in progress. */
   authorize(id: number, resource: string): Promise<Authorization | undefined>;
   log(level: keyof HandlerContext['log'], text: string): void;

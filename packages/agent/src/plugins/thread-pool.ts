@@ -213,6 +213,8 @@ export class PluginThreads {
         services.watch(name, (signal) => checkService(name, signal), options),
       reportService: services.report,
       removeService: services.remove,
+      declareServices: (declared) => services.declare(declared).then(() => this.#snapshot()),
+      runChecks: services.check,
       authorize: async (id, resource) => this.#hooks.get(id)?.authorize(resource),
       timeline,
       count,

@@ -37,12 +37,15 @@ import {
 import type { AuditRecord } from '@tserf/signing';
 import { signatureProblems } from '../handlers/check-settings.js';
 import { handlerConfig } from '../handlers/handler-config.js';
+import { NodeServices } from '../health/node-services.js';
 import type { ServiceStatus } from '../health/protocol.js';
+import { nodeLeases } from '../leases/node-leases.js';
+import { leaseProtocol } from '../leases/protocol.js';
 import { Timeline, type TimelineEntry } from '../node/timeline.js';
-import { answerQuery } from '../plugins/answer-query.js';
+import { answerQuery, builtInTarget, type QueryTarget } from '../plugins/answer-query.js';
 import type { HandlerDefinition } from '../plugins/define-handler.js';
 import { checkOptions } from '../plugins/load-plugin.js';
-import { PluginRunner } from '../plugins/plugin-runner.js';
+import { type PluginHost, PluginRunner } from '../plugins/plugin-runner.js';
 import { defaultEvents, definitionProblem, isOfPattern, shapeOf } from '../plugins/plugin-shape.js';
 import { forbidExit } from '../plugins/process-guard.js';
 import { type HandlerOperators, openHandlerOperators } from './handler-operators.js';
@@ -50,6 +53,7 @@ import { refuseUnknownKeys } from './option-keys.js';
 import { answeredQuery, encodeReplies, readSentQuery, type SentQuery } from './sent-queries.js';
 import { testMember } from './test-member.js';
 import { type Signing, signedCommandOf, type TestOperator } from './test-operator.js';
+import { TestTags } from './test-tags.js';
 
 export interface TestHandlerOptions<Input> {
   /** The `with:` of the configuration. */
@@ -66,7 +70,7 @@ export interface TestHandlerOptions<Input> {
   readonly operators?: readonly TestOperator[];
   /**
    * Returns the outputs for a declared query that the plugin sends, by member. A `CallError` becomes an error reply. The plugin replies
-   * to its own queries itself, if they include this node.
+   * to its own queries itself, if they include this node. So does this node to those of `leaseProtocol`.
    */
   readonly reply?: (query: SentQuery) => Readonly<Record<string, unknown>>;
   /** Answers the ordinary queries that the handler sends: by member, as the cluster would. */
@@ -107,8 +111,9 @@ export class TestHandler {
   readonly #on: readonly string[];
   readonly #runner: PluginRunner;
   readonly #members = new Map<string, SerfMember>();
-  /** What the handler has set tags to. Other values are the operator's. */
-  readonly #tags = new Map<string, string | undefined>();
+  readonly #tags: TestTags;
+  /** Answers `leaseProtocol`, as the agent does. */
+  readonly #leaseTarget: QueryTarget;
   readonly #node: string;
   readonly #given: TestHandlerOptions<unknown>;
   readonly #timeline = new Timeline();
@@ -167,6 +172,15 @@ export class TestHandler {
     this.#on = given.on ?? defaultEvents(shapeOf(definition));
     const { name } = definition;
     const prefix = `agent: ${name}: `;
+    const setTag: PluginHost['setTag'] = async (owner, tag, value) =>
+      this.#tags.setForPlugin(owner, tag, value);
+    const services = new NodeServices({ setTag, flushTags: async () => {}, log: () => {} });
+    this.#tags = new TestTags(tags, (announced, operatorTags) => {
+      this.#members.set(node, { ...this.member(node), tags: announced });
+      services.tagsAnnounced(announced, operatorTags);
+    });
+    const leases = nodeLeases(services, { savePeers: () => {} });
+    this.#leaseTarget = builtInTarget(leaseProtocol, leases);
     this.#runner = new PluginRunner({ file: '', definition, options }, name, {
       self: () => this.member(node),
       members: () => [...this.#members.values()],
@@ -174,13 +188,9 @@ export class TestHandler {
       query: (name, payload, options) => this.#send(name, payload, options),
       operators: () => this.#operators?.verifier,
       timeline: (entry) => this.#timeline.add(entry),
-      setTag: async (_, tag, value) => {
-        const { [tag]: old, ...others } = this.member(node).tags;
-        if (old !== this.#tags.get(tag)) return;
-        this.#tags.set(tag, value);
-        const tags = value === undefined ? others : { ...others, [tag]: value };
-        this.#members.set(node, { ...this.member(node), tags });
-      },
+      setTag,
+      services,
+      leases,
       log: (level, text) => {
         // The other lines are the agent's.
         if (text.startsWith(prefix)) this.log.push(`${level} ${text.slice(prefix.length)}`);
@@ -238,8 +248,12 @@ export class TestHandler {
     return this.#change('member-failed', 'failed', names);
   }
 
-  /** A member changes its tags. */
+  /** A member changes its tags. For this node, they are the operator's, and those of the plugin stay. */
   update(name: string, tags: Tags): Promise<void> {
+    if (name === this.#node) {
+      this.#tags.setForOperator(tags);
+      return this.#change('member-update', 'alive', [name]);
+    }
     return this.#change('member-update', 'alive', [{ ...this.member(name), tags }]);
   }
 
@@ -360,6 +374,7 @@ export class TestHandler {
       reply = Buffer.from(bytes ?? '');
     };
     await answerQuery(new QueryEvent({ name, payload, from, respond }), (plugin) => {
+      if (plugin === leaseProtocol.plugin) return this.#leaseTarget;
       if (plugin !== this.#definition.name) return undefined;
       return { protocol: runner.shape.protocol, answer: (call) => runner.answer(call) };
     });
@@ -376,8 +391,9 @@ export class TestHandler {
     this.asked.push(sent);
     const replies = encodeReplies(this.#given.reply?.(sent) ?? {});
     const from = this.#node;
-    if (sent.plugin !== this.#definition.name || sent.nodes?.includes(from) === false)
-      return answeredQuery(name, replies);
+    const isLeaseQuery = sent.plugin === leaseProtocol.plugin && sent.name in leaseProtocol.queries;
+    const isOwn = sent.plugin === this.#definition.name || isLeaseQuery;
+    if (!isOwn || sent.nodes?.includes(from) === false) return answeredQuery(name, replies);
     const own = { from, reply: this.#reply(name, payload, from), timeoutMs: options.timeoutMs };
     return answeredQuery(name, replies, own);
   }

@@ -8,6 +8,7 @@ import { handlerSchema } from '../../src/handlers/handler-schema.js';
 import { Handlers } from '../../src/handlers/handlers.js';
 import type { HandlersConfig } from '../../src/handlers/settings.js';
 import { incomingQuery } from '../events.js';
+import { idleServices } from '../health/idle-services.js';
 import { member } from '../rpc/fake-host.js';
 import { eventually } from '../running.js';
 
@@ -44,6 +45,7 @@ export class Started {
       log: (level: LogLevel, text: string) =>
         (text.includes(' slow, ') ? this.slow : this.log).push(`[${level}] ${text}`),
       self: () => member('nodeA'),
+      services: idleServices(),
       members: () => [],
       event: async () => {},
       dir: () => '',

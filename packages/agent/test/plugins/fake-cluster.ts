@@ -6,6 +6,7 @@ import { RunningQuery } from '@tserf/core/internal';
 import { handlerConfig } from '../../src/handlers/handler-config.js';
 import { Handlers } from '../../src/handlers/handlers.js';
 import { testMember } from '../../src/testing/index.js';
+import { idleServices } from '../health/idle-services.js';
 import { eventually } from '../running.js';
 
 /** The handlers of node `web-1`, in a cluster that exists only in the test. */
@@ -19,6 +20,7 @@ export class FakeCluster {
     localNode: () => this.#self(),
     rpc: () => ({ host: '127.0.0.1', port: 7373, authKey: '' }),
     self: () => this.#self(),
+    services: idleServices(),
     members: () => this.members,
     event: async (...event) => void this.sent.push(event),
     setTag: async (_, ...tag) => void this.sent.push(tag),

@@ -51,19 +51,19 @@ test('a handler gets the answers that the test gives to its queries', async () =
 });
 
 test('a handler sets and deletes tags of its node, but not those of the operator', async () => {
-  const drainer = defineHandler({
-    name: 'drainer',
-    onUser: ({ text }, { setTag }) => setTag('drain', text || undefined),
+  const busyer = defineHandler({
+    name: 'busyer',
+    onUser: ({ text }, { setTag }) => setTag('busy', text || undefined),
   });
-  const handler = await TestHandler.start(drainer, { tags: { role: 'web' } });
+  const handler = await TestHandler.start(busyer, { tags: { role: 'web' } });
 
-  await handler.event('drain', 'true');
-  expect(handler.member('self').tags).toEqual({ role: 'web', drain: 'true' });
-  await handler.event('drain');
+  await handler.event('busy', 'true');
+  expect(handler.member('self').tags).toEqual({ role: 'web', busy: 'true' });
+  await handler.event('busy');
   expect(handler.member('self').tags).toEqual({ role: 'web' });
-  await handler.update('self', { drain: 'by hand' });
-  await handler.event('drain');
-  expect(handler.member('self').tags).toEqual({ drain: 'by hand' });
+  await handler.update('self', { busy: 'by hand' });
+  await handler.event('busy');
+  expect(handler.member('self').tags).toEqual({ busy: 'by hand' });
   await handler.stop();
 });
 

@@ -4,8 +4,8 @@ import { byCodePoint } from '@tserf/core/internal';
 /** The tag in which a member names its services that are down: `down=redis,web`. */
 export const downTag = 'down';
 
-/** What the name of a service may look like. */
-export const serviceNamePattern = /^[\w.-]{1,64}$/;
+/** What the name of a service may look like. `true` and `false` are reserved: in the `drain` tag, they mean all services and none. */
+export const serviceNamePattern = /^(?!(?:true|false)$)[\w.-]{1,64}$/;
 
 /** More than fit into the tags of a member. */
 const serviceLimit = 256;

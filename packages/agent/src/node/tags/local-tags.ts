@@ -10,6 +10,7 @@ import {
 } from '@tserf/core/internal';
 import type { NodeConfig } from '../settings.js';
 import { downTag } from './down-tag.js';
+import { drainTag, mergedDrain } from './drain-tag.js';
 import { readTagsFile, TagsFileError, writeTagsFile } from './tags-file.js';
 
 type TagSettings = Pick<NodeConfig, 'tags' | 'tagsFile' | 'protocol'>;
@@ -20,8 +21,14 @@ type Announce = (changes: TagChanges) => Promise<void>;
 /** Plugins cause at most one change of the tag `down` in this time, however many services fail or flap: each change reaches all members. */
 const downPauseMs = 10_000;
 
+/** Gets the tags that are being sent to the cluster, and those among them that the operator has set. */
+export type TagsListener = (announced: Tags, operatorTags: Tags) => void;
+
+/** A change was refused because the tags would exceed their size limit. */
+export class TagsSizeError extends Error {}
+
 /** A tag that a plugin has set. */
-interface PluginTag {
+export interface PluginTag {
   readonly plugin: object;
   readonly name: string;
   readonly value: string;
@@ -46,6 +53,7 @@ export class LocalTags {
   #downFile: string | undefined;
   /** Runs after each change of it. */
   #downPause: NodeJS.Timeout | undefined;
+  #listener: TagsListener | undefined;
 
   /**
    * Reads the tags file, if there is one.
@@ -73,8 +81,24 @@ export class LocalTags {
     return visibleTags(this.#tags, this.#pluginTags);
   }
 
+  /** Calls `listener` now, and whenever a change is sent. There is one listener. */
+  listen(listener: TagsListener): void {
+    this.#listener = listener;
+    this.#notify();
+  }
+
+  /** Sends a change of the tag `down` without waiting for its pause to end. Resolves after all earlier changes were handed to `announce`. */
+  flush(announce: Announce): Promise<void> {
+    return this.#change(announce, async () => {
+      if (this.current[downTag] === this.#sentDown) return [];
+      clearTimeout(this.#downPause);
+      this.#downPause = undefined;
+      return [];
+    });
+  }
+
   /**
-   * Keeps the tag `down` in a file, and begins with its last value: the node joins before its plugins have started, and a dead service would
+   * Keeps the tag `down` in a file, and begins with its last value: the node joins before the first checks have run, and a dead service would
    * seem to be up meanwhile. After ten seconds, only what the plugins say counts.
    */
   async restoreDown(file: string, announce: Announce): Promise<void> {
@@ -143,12 +167,17 @@ export class LocalTags {
         this.#pauseDown(announce);
       }
       if (names.length === 0) return {};
+      this.#notify();
       const set = Object.entries(tags).filter(([name]) => names.includes(name));
       const deleted = names.filter((name) => !Object.hasOwn(tags, name));
       // Not awaited, so that the next change can start while this one is being sent.
       return { announced: announce({ set: Object.fromEntries(set), delete: deleted }) };
     });
     await announced;
+  }
+
+  #notify(): void {
+    this.#listener?.(this.current, this.#tags);
   }
 
   /** A full disk must not keep the tag from the cluster. */
@@ -171,7 +200,7 @@ export class LocalTags {
   /** Called before the tags are written; Serf writes first, and then cannot start with the file. */
   #checkSize(tags: Tags, pluginTags: readonly PluginTag[]): void {
     const problem = tagsProblem(visibleTags(tags, pluginTags), this.#settings.protocol);
-    if (problem !== undefined) throw new Error(problem);
+    if (problem !== undefined) throw new TagsSizeError(problem);
   }
 
   async #keep(tags: Tags): Promise<void> {
@@ -186,15 +215,18 @@ export class LocalTags {
   }
 }
 
-/** The tags for the cluster. One that several plugins have set has the values of all. Those of the operator take precedence. */
-function visibleTags(tags: Tags, pluginTags: readonly PluginTag[]): Tags {
+/** The tags for the cluster. One that several plugins have set has the values of all. Those of the operator take precedence, except for `drain`. */
+export function visibleTags(tags: Tags, pluginTags: readonly PluginTag[]): Tags {
   const values = new Map<string, string>();
   for (const { name, value } of pluginTags) {
     const others = values.get(name);
     const all = others === undefined ? [value] : `${others},${value}`.split(',');
     values.set(name, [...new Set(all)].sort(byCodePoint).join(','));
   }
-  return { ...Object.fromEntries(values), ...tags };
+  const visible = { ...Object.fromEntries(values), ...tags };
+  const drained = values.get(drainTag);
+  if (drained === undefined) return visible;
+  return { ...visible, [drainTag]: mergedDrain(tags[drainTag], drained) };
 }
 
 /** @throws {TagsFileError} if the configuration has both tags and a tags file */

@@ -154,13 +154,13 @@ test('a tag has the values of all plugins, and is sent only when it changes', as
 });
 
 test('the tag of an operator hides those of plugins, until it is deleted', async () => {
-  const tags = await open({ tags: { drain: 'by hand' } });
+  const tags = await open({ tags: { busy: 'by hand' } });
 
-  await tags.setForPlugin({}, 'drain', 'true', announce);
+  await tags.setForPlugin({}, 'busy', 'true', announce);
   expect(announced).toEqual([]);
-  await tags.update({ set: {}, delete: ['drain'] }, announce);
+  await tags.update({ set: {}, delete: ['busy'] }, announce);
 
-  expect(announced).toEqual([{ set: { drain: 'true' }, delete: [] }]);
+  expect(announced).toEqual([{ set: { busy: 'true' }, delete: [] }]);
 });
 
 test('a tag of a plugin that is too long is refused, and does not block others', async () => {

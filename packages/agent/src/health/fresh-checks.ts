@@ -1,0 +1,72 @@
+import { within } from '@tserf/core/internal';
+import type { CheckResult } from './check.js';
+import type { FreshCheck } from './service-report.js';
+
+/** How long a request waits for a check. */
+const waitMs = 1_500;
+
+/** How long a result is reused. One that missed the request that started it is kept longer, for the next request. */
+const reuseMs = { timely: 1_000, late: 3_000 };
+
+/** Failures that are further apart don't count as consecutive. */
+const failureMemoryMs = 60_000;
+
+interface Entry {
+  running: Promise<void> | undefined;
+  latest: { readonly check: FreshCheck; readonly atMs: number; readonly forMs: number } | undefined;
+}
+
+/** Runs the checks of services on demand, one run at a time per service. See docs/protocol/rollouts.md, "Availability". */
+export class FreshChecks {
+  readonly #run: (service: string) => Promise<CheckResult | undefined>;
+  readonly #entries = new Map<string, Entry>();
+
+  /** @param run Checks a service once. It never rejects, and has a timeout of its own. */
+  constructor(run: (service: string) => Promise<CheckResult | undefined>) {
+    this.#run = run;
+  }
+
+  /** The latest result, if it may still be reused. */
+  recent(service: string): FreshCheck | undefined {
+    const latest = this.#entries.get(service)?.latest;
+    return latest && performance.now() - latest.atMs < latest.forMs ? latest.check : undefined;
+  }
+
+  /** Resolves to a recent result or a new one, or to `running` after 1.5 s. */
+  async get(service: string): Promise<FreshCheck> {
+    const recent = this.recent(service);
+    if (recent !== undefined) return recent;
+    const entry = this.#entries.get(service) ?? { running: undefined, latest: undefined };
+    this.#entries.set(service, entry);
+    entry.running ??= this.#refresh(service, entry);
+    await within(waitMs, entry.running, undefined);
+    const consecutiveFailures = failuresOf(this.#entries.get(service));
+    return this.recent(service) ?? { status: 'running', consecutiveFailures };
+  }
+
+  /** Discards what is known about a service, including the result of a run in progress. */
+  forget(service: string): void {
+    this.#entries.delete(service);
+  }
+
+  async #refresh(service: string, entry: Entry): Promise<void> {
+    const startMs = performance.now();
+    const earlierFailures = failuresOf(entry);
+    const check = outcomeOf(await this.#run(service), earlierFailures);
+    const atMs = performance.now();
+    entry.latest = { check, atMs, forMs: atMs - startMs < waitMs ? reuseMs.timely : reuseMs.late };
+    entry.running = undefined;
+  }
+}
+
+function outcomeOf(result: CheckResult | undefined, earlierFailures: number): FreshCheck {
+  if (result === undefined) return { status: 'none' };
+  if (result.problem === undefined) return { status: 'passed' };
+  return { status: 'failed', problem: result.problem, consecutiveFailures: earlierFailures + 1 };
+}
+
+function failuresOf(entry: Entry | undefined): number {
+  if (entry?.latest?.check.status !== 'failed') return 0;
+  const isRecent = performance.now() - entry.latest.atMs < failureMemoryMs;
+  return isRecent ? entry.latest.check.consecutiveFailures : 0;
+}

@@ -1,0 +1,221 @@
+import type { LogLevel, Tags } from '@tserf/core';
+import { byCodePoint, errorText } from '@tserf/core/internal';
+import { downServices } from '../node/tags/down-tag.js';
+import { drainAll, drainTag, isDrained } from '../node/tags/drain-tag.js';
+import { TagsSizeError } from '../node/tags/local-tags.js';
+import type { CheckResult } from './check.js';
+import { FreshChecks } from './fresh-checks.js';
+import {
+  type FreshCheck,
+  propagationMs,
+  type ServiceDeclaration,
+  type ServiceFacts,
+  type ServiceReport,
+  serviceReport,
+} from './service-report.js';
+import type { ServiceState } from './service-state.js';
+
+/** The checks of one plugin. */
+export interface ServiceChecks {
+  /** Undefined if the plugin neither watches nor reports the service. */
+  stateOf(name: string): ServiceState | undefined;
+  /** Runs the check now, without recording its result. Undefined if there is none, or it cannot tell. Never rejects. */
+  checkNow(name: string): Promise<CheckResult | undefined>;
+  /** Records a result that was not scheduled. */
+  record(name: string, result: CheckResult, forMs: number): void;
+}
+
+export interface NodeServicesHost {
+  /** Rejects with a `TagsSizeError` if the value doesn't fit. */
+  setTag(owner: object, name: string, value: string | undefined): Promise<void>;
+  /** Sends a change of the `down` tag that is waiting for its pause to end. */
+  flushTags(): Promise<void>;
+  log(level: LogLevel, text: string): void;
+}
+
+/**
+ * The services of this node across all plugins. It derives the `drain` tag from their declarations, and gathers the facts that decide a
+ * service's availability. See docs/protocol/rollouts.md, "Availability".
+ */
+export class NodeServices {
+  readonly #host: NodeServicesHost;
+  readonly #plugins = new Set<ServiceChecks>();
+  /** During a reload, this still has the declarations of plugins that have stopped. */
+  readonly #declarations = new Map<ServiceChecks, ReadonlyMap<string, ServiceDeclaration>>();
+  readonly #fresh = new FreshChecks((name) => this.#checkForLease(name));
+  #reloads = 0;
+  /** The names for the `drain` tag. Undefined after a failure, so that the next declaration tries again. */
+  #drained: string | undefined = '';
+  #drainSent: Promise<void> = Promise.resolve();
+  #drainProblem: string | undefined;
+  #announced: Tags = {};
+  #operatorDown: readonly string[] = [];
+  /** The announced tags that were replaced within the last `propagationMs`, oldest first. */
+  #replaced: { readonly tags: Tags; readonly atMs: number }[] = [];
+
+  constructor(host: NodeServicesHost) {
+    this.#host = host;
+  }
+
+  add(plugin: ServiceChecks): void {
+    this.#plugins.add(plugin);
+  }
+
+  /** Forgets a plugin that has stopped. During a reload, its declarations stay until its successor has had its turn. */
+  async remove(plugin: ServiceChecks): Promise<void> {
+    this.#plugins.delete(plugin);
+    if (this.#reloads === 0) await this.declare(plugin, []);
+  }
+
+  /** Keeps the declarations of plugins that stop until `started` resolves, so that the `drain` tag has no gap. */
+  async keepDeclarationsUntil(started: Promise<unknown>): Promise<void> {
+    this.#reloads += 1;
+    await started;
+    this.#reloads -= 1;
+    const stopped = [...this.#declarations.keys()].filter((plugin) => !this.#plugins.has(plugin));
+    await Promise.all(stopped.map((plugin) => this.remove(plugin)));
+  }
+
+  /** Replaces the declarations of a plugin. Resolves when the `drain` tag was sent, and never rejects. */
+  declare(plugin: ServiceChecks, services: readonly ServiceDeclaration[]): Promise<void> {
+    const before = this.#declarations.get(plugin);
+    const now = new Map(services.map((service) => [service.name, service]));
+    if (now.size === 0) this.#declarations.delete(plugin);
+    else this.#declarations.set(plugin, now);
+    for (const name of [...(before?.keys() ?? []), ...now.keys()])
+      if (before?.get(name)?.condition !== now.get(name)?.condition) this.#fresh.forget(name);
+
+    const all = [...this.#declarations.values()].flatMap((each) => [...each.values()]);
+    const names = new Set(all.filter(({ isDrained }) => isDrained).map(({ name }) => name));
+    const drained = [...names].sort(byCodePoint).join(',');
+    if (drained !== this.#drained) {
+      this.#drained = drained;
+      this.#drainSent = this.#sendDrain(drained);
+    }
+    return this.#drainSent;
+  }
+
+  /** For a plugin that has crashed: it no longer changes anything, but an empty service stays empty. */
+  keepOnlyEmpty(plugin: ServiceChecks): Promise<void> {
+    const declared = [...(this.#declarations.get(plugin)?.values() ?? [])];
+    return this.declare(
+      plugin,
+      declared.filter(({ condition }) => condition === 'empty'),
+    );
+  }
+
+  /** Takes the tags that are being sent to the cluster, and those among them that the operator has set. */
+  tagsAnnounced(tags: Tags, operatorTags: Tags): void {
+    const nowMs = performance.now();
+    const recent = this.#replaced.filter(({ atMs }) => nowMs - atMs < propagationMs);
+    this.#replaced = [...recent, { tags: this.#announced, atMs: nowMs }];
+    this.#announced = tags;
+    this.#operatorDown = downServices(operatorTags);
+  }
+
+  isChanging(name: string): boolean {
+    return this.#conditionOf(name) === 'changing';
+  }
+
+  /** Runs the checks of all plugins. Resolves to the first failure, if there is one. */
+  async check(name: string): Promise<CheckResult | undefined> {
+    return worstOf(await Promise.all([...this.#plugins].map((plugin) => plugin.checkNow(name))));
+  }
+
+  /** The availability from what is known. Undefined if this node doesn't run the service. */
+  known(name: string): ServiceReport | undefined {
+    return this.#report(name, this.#fresh.recent(name) ?? { status: 'none' });
+  }
+
+  /** The availability from a fresh check. Takes at most 1.5 s. */
+  async probe(name: string): Promise<ServiceReport | undefined> {
+    if (this.#conditionOf(name) !== 'ready') return this.known(name);
+    return this.#report(name, await this.#fresh.get(name));
+  }
+
+  /** Results count only for a service that is down: a lease may speed up its recovery, but must not raise alerts. */
+  async #checkForLease(name: string): Promise<CheckResult | undefined> {
+    const checking = [...this.#plugins].map(async (plugin) => {
+      const result = await plugin.checkNow(name);
+      if (result && plugin.stateOf(name)?.isDown && !this.isChanging(name))
+        plugin.record(name, result, 1);
+      return result;
+    });
+    const results = await Promise.all(checking);
+    const isUp = this.#statesOf(name).every(({ isDown }) => !isDown);
+    if (isUp && downServices(this.#announced).includes(name)) void this.#host.flushTags();
+    return worstOf(results);
+  }
+
+  #report(name: string, fresh: FreshCheck): ServiceReport | undefined {
+    const condition = this.#conditionOf(name);
+    if (condition === undefined) return undefined;
+    const states = this.#statesOf(name);
+    const flapping = states.find(({ isFlapping }) => isFlapping);
+    const down = states.find(({ isDown }) => isDown);
+    const lastCovering = this.#replaced.findLast(
+      ({ tags }) => isDrained(tags, name) || downServices(tags).includes(name),
+    );
+    return serviceReport({
+      name,
+      condition,
+      health: flapping ? 'flapping' : down ? 'down' : 'up',
+      reason: (flapping ?? down)?.reason,
+      announcedDownBy: this.#announcedDownBy(name),
+      isAnnouncedDrained: isDrained(this.#announced, name),
+      sinceReturnMs: performance.now() - (lastCovering?.atMs ?? Number.NEGATIVE_INFINITY),
+      fresh,
+    });
+  }
+
+  #announcedDownBy(name: string): ServiceFacts['announcedDownBy'] {
+    if (this.#operatorDown.includes(name)) return 'operator';
+    return downServices(this.#announced).includes(name) ? 'checks' : undefined;
+  }
+
+  /** Undefined if no plugin watches, reports or declares the service. */
+  #conditionOf(name: string): ServiceDeclaration['condition'] | undefined {
+    const declared = [...this.#declarations.values()].map((each) => each.get(name)?.condition);
+    if (declared.includes('changing')) return 'changing';
+    if (declared.includes('empty')) return 'empty';
+    return declared.includes('ready') || this.#statesOf(name).length > 0 ? 'ready' : undefined;
+  }
+
+  #statesOf(name: string): ServiceState[] {
+    return [...this.#plugins].flatMap((plugin) => plugin.stateOf(name) ?? []);
+  }
+
+  /** If the names don't fit, draining every service is safer than draining none. */
+  async #sendDrain(names: string): Promise<void> {
+    if (await this.#setDrain(names)) return this.#logDrainProblem(undefined);
+    if (this.#drained !== names) return this.#drainSent;
+    const problem = `the tags of this node have no room for ${drainTag}=${names}`;
+    if (await this.#setDrain(drainAll))
+      return this.#logDrainProblem(`${problem}, so all its services are drained`);
+    if (this.#drained === names) this.#drained = undefined;
+    this.#logDrainProblem(`${problem}, so it still gets requests`);
+  }
+
+  /** Resolves to whether the value fits. */
+  async #setDrain(value: string): Promise<boolean> {
+    try {
+      await this.#host.setTag(this, drainTag, value || undefined);
+    } catch (error) {
+      if (error instanceof TagsSizeError) return false;
+      // The tag is set, and gossip goes on.
+      this.#host.log('WARN', `agent: Cannot confirm the tag ${drainTag}: ${errorText(error)}`);
+    }
+    return true;
+  }
+
+  #logDrainProblem(problem: string | undefined): void {
+    if (problem !== undefined && problem !== this.#drainProblem)
+      this.#host.log('ERR', `agent: Cannot drain by name: ${problem} (shorten its other tags)`);
+    this.#drainProblem = problem;
+  }
+}
+
+function worstOf(results: readonly (CheckResult | undefined)[]): CheckResult | undefined {
+  const known = results.filter((result) => result !== undefined);
+  return known.find(({ problem }) => problem !== undefined) ?? known[0];
+}

@@ -1,0 +1,58 @@
+import { randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { mkdir } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { replaceFile } from '@tserf/core/internal';
+import type { NodeServices } from '../health/node-services.js';
+import type { Log } from '../system/log/log-record.js';
+import { reasonOf } from '../system/reason-of.js';
+import { type LeaseHost, LeaseTable } from './lease-table.js';
+
+type PeerStore = Pick<LeaseHost, 'savedPeers' | 'savePeers'>;
+
+/** The lease table of a node that runs in real time. */
+export function nodeLeases(services: NodeServices, peers: PeerStore): LeaseTable {
+  return new LeaseTable({
+    ...peers,
+    nowMs: () => performance.now(),
+    newToken: () => randomBytes(18).toString('base64url'),
+    known: (service) => services.known(service),
+    probe: (service) => services.probe(service),
+  });
+}
+
+/** Keeps the peers of services in a file. They are only hints, so nothing waits for a write. */
+export function openPeerFile(file: string, log: Log): PeerStore {
+  let unsaved: string | undefined;
+  let isSaving = false;
+  async function saveNewest(): Promise<void> {
+    isSaving = true;
+    while (unsaved !== undefined) {
+      const text = unsaved;
+      unsaved = undefined;
+      try {
+        await mkdir(dirname(file), { recursive: true, mode: 0o700 });
+        await replaceFile(file, text, 0o600);
+      } catch (error) {
+        log('WARN', `agent: Cannot save the peers of services in ${file}: ${reasonOf(error)}`);
+      }
+    }
+    isSaving = false;
+  }
+  return {
+    savedPeers: readIfPossible(file),
+    savePeers(text) {
+      unsaved = text;
+      if (!isSaving) void saveNewest();
+    },
+  };
+}
+
+/** Synchronous, because the handlers must subscribe to events before the agent's first turn of the event loop. */
+function readIfPossible(file: string): string | undefined {
+  try {
+    return readFileSync(file, 'utf8');
+  } catch {
+    return undefined;
+  }
+}
