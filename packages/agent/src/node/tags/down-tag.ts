@@ -8,7 +8,7 @@ export const downTag = 'down';
 export const serviceNamePattern = /^(?!(?:true|false)$)[\w.-]{1,64}$/;
 
 /** More than fit into the tags of a member. */
-const serviceLimit = 256;
+const serviceLimit = 100;
 
 /** The services of a member that are down, sorted. The tag comes from another node: names that are invalid are left out. */
 export function downServices(tags: Tags): readonly string[] {
