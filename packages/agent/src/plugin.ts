@@ -7,6 +7,7 @@
 
 export { z } from 'zod';
 export { duration } from './config/duration-schema.js';
+export type { ScheduleEvent } from './node/events/event-pattern.js';
 export {
   defineHandler,
   type HandlerDefinition,
@@ -30,6 +31,10 @@ export {
   type Schema,
 } from '@tserf/client';
 export type { Call, CallFunctions } from './plugins/calls.js';
+
+// Requests between members, and the owners of keys.
+
+export { type IncomingRequest, Owners, RequestError, type RequestErrorCode } from '@tserf/core';
 
 // The health of services.
 

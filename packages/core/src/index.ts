@@ -4,23 +4,30 @@ export {
   type ClusterErrorCode,
   JoinError,
   KeysError,
+  RequestError,
+  type RequestErrorCode,
 } from './cluster/cluster-error.js';
 export {
   type ClusterEvent,
   type ClusterEvents,
+  IncomingRequest,
   type Json,
   type Payload,
   QueryEvent,
   QueryResponse,
   UserEvent,
 } from './cluster/cluster-events.js';
+export type { EventOptions } from './cluster/event-targets.js';
 export type { Logger } from './cluster/listeners.js';
+export { Owners } from './cluster/owners.js';
+export type { OwnerOptions, OwnersListener, ReplicaOptions } from './cluster/ownership.js';
 export type {
   Query,
   QueryOptions,
   QueryResult,
   QueryUpdate,
 } from './cluster/query.js';
+export type { RequestOptions, RequestResponder } from './cluster/requests.js';
 export type { QueryResponder } from './cluster/responders.js';
 export type { Coordinate } from './coordinates/coordinate.js';
 export { distanceMs } from './coordinates/distance.js';

@@ -3,7 +3,11 @@
  * any version.
  */
 
+export { withJson } from './cluster/cluster-events.js';
+export { checkEventOptions, queryForEvent } from './cluster/event-targets.js';
+export { Ownership } from './cluster/ownership.js';
 export { RunningQuery } from './cluster/query.js';
+export { RequestRefusal, Requests, requestPrefix } from './cluster/requests.js';
 export { readMetadata } from './common/ec2-metadata.js';
 export { errorCode, errorText, systemErrorText } from './common/error-text.js';
 export {

@@ -16,6 +16,7 @@ import type { PluginConfig } from '../plugins/load-plugin.js';
 import type { PluginShape } from '../plugins/plugin-shape.js';
 import { EventHandlerError, parseEventHandler } from './event-handler.js';
 import { type HandlerConfig, isPlugin } from './handler-config.js';
+import { parseSchedule, ScheduleError } from './schedule/schedule.js';
 import type { HandlersSettings } from './settings.js';
 
 type Settings = HandlersSettings & Pick<OperatorSettings, 'operators'>;
@@ -32,6 +33,7 @@ export async function* handlerProblems(
   yield* eventHandlerProblems(settings);
   yield* sharedNames(settings);
   yield* patternProblems(settings);
+  yield* scheduleProblems(configs);
   const answered = new Map<string, number>();
   const shapes = loadShapes(configs, isolatesPlugins);
   // An agent stops at the first problem, and then nothing awaits the others.
@@ -86,8 +88,8 @@ function* eventHandlerProblems({ event_handlers: handlers = [] }: Settings): Pro
 /** With `once` and `single`, agents know a handler by its name. */
 function* sharedNames({ handlers = [] }: Settings): Problems {
   const firstByName = new Map<string, number>();
-  for (const [index, { name, use = '', once, single }] of handlers.entries()) {
-    const own = name || use;
+  for (const [index, { name, use = '', script = [], once, single }] of handlers.entries()) {
+    const own = name || use || [script].flat().join(' ');
     if (!once && !single) continue;
     const first = firstByName.get(own);
     if (first !== undefined) {
@@ -114,6 +116,18 @@ async function* patternProblems({ handlers = [] }: Settings): AsyncGenerator<Con
           yield badValue(path, `'handlers[${index}].${key}': ${error.message}`, error);
         }
       }
+    }
+  }
+}
+
+async function* scheduleProblems(configs: readonly HandlerConfig[]): AsyncGenerator<ConfigError> {
+  for (const [index, { schedule }] of configs.entries()) {
+    try {
+      if (schedule !== undefined) await parseSchedule(schedule);
+    } catch (error) {
+      if (!(error instanceof ScheduleError)) throw error;
+      const reason = aboutKey(`handlers[${index}].${error.key}`, error.message);
+      yield badValue(['handlers', String(index), error.key], reason, error);
     }
   }
 }
@@ -158,8 +172,16 @@ async function* pluginProblems(
       if (missing === undefined) continue;
       yield wrong(['on'], `${plugin} has no ${missing} function, so it never runs for ${event}`);
     }
+    const { schedule } = handler;
+    const events = defaultEvents(shape);
+    const hasOnSchedule = shape.functions?.includes('onSchedule');
+    if (schedule !== undefined && hasOnSchedule === false)
+      yield wrong([schedule.type], `${plugin} has no onSchedule function`);
+    if (schedule === undefined && hasOnSchedule && events.length === 0)
+      yield wrong(['use'], `${plugin} only runs on a schedule: add 'every' or 'cron'`);
+    const triggers = schedule === undefined ? events : [...events, 'schedule'];
     // The schema has checked the events of the configuration.
-    for (const key of on === undefined ? keysWithoutEffect(handler, defaultEvents(shape)) : []) {
+    for (const key of on === undefined ? keysWithoutEffect(handler, triggers) : []) {
       // `from` and `signed` also apply to declared queries.
       if (hasDeclared && key !== 'once') continue;
       yield wrong([key], `is only for user events and queries, and ${plugin} handles none`);

@@ -1,4 +1,4 @@
-import type { ClusterEvent, SerfMember } from '@tserf/core';
+import { type ClusterEvent, type IncomingRequest, Owners, type SerfMember } from '@tserf/core';
 import { type MemberMismatch, printable } from '@tserf/core/internal';
 import { eventText } from '../node/events/event-pattern.js';
 import { eventKeyOf } from '../plugins/handle-event.js';
@@ -44,6 +44,8 @@ export class EventGate {
   readonly #host: GateHost;
   readonly #rareLog: RareLog;
   #held: Held[] = [];
+  /** The result of `owners`, until the member list changes. */
+  #ranked: { readonly members: unknown; readonly names: readonly string[] } | undefined;
 
   constructor(options: GateOptions, next: Sink, host: GateHost) {
     this.#options = options;
@@ -57,13 +59,29 @@ export class EventGate {
     return this.isFromSender(event) && this.#handleIfFirst(event, performance.now());
   }
 
-  /** Whether `from` selects the sender of a user event or query. Changes of members have no sender. */
-  isFromSender(event: ClusterEvent): boolean {
+  /** Whether `from` selects the sender of a user event, query or request. Changes of members have no sender. */
+  isFromSender(event: ClusterEvent | IncomingRequest): boolean {
     const { name, from } = this.#options;
     const reason = from === undefined ? undefined : this.#refusal(event, from);
     if (reason === undefined) return true;
-    this.#rareLog.write('INFO', `agent: Ignoring ${eventText(event)} for '${name}': ${reason}`);
+    const subject = 'type' in event ? eventText(event) : `request: ${printable(event.name)}`;
+    this.#rareLog.write('INFO', `agent: Ignoring ${subject} for '${name}': ${reason}`);
     return false;
+  }
+
+  /**
+   * With `single`: the live members that `where` selects, ranked as `ownersOf` ranks them for the handler's name. The first one is in
+   * charge. All members know the same list, so they agree without a message.
+   */
+  owners(): readonly string[] | undefined {
+    const { name, oneOf } = this.#options;
+    if (oneOf === undefined) return undefined;
+    const members = this.#host.members();
+    if (this.#ranked?.members !== members) {
+      const selected = members.filter((each) => each.status === 'alive' && !oneOf(each));
+      this.#ranked = { members, names: new Owners(selected).ownersOf(name).map(nameOf) };
+    }
+    return this.#ranked.names;
   }
 
   /**
@@ -79,7 +97,7 @@ export class EventGate {
       if (names.has(member) && atMs > oldestMs) void this.#handleIfFirst(event, atMs);
   }
 
-  #refusal(event: ClusterEvent, mismatchOf: MemberMismatch): string | undefined {
+  #refusal(event: ClusterEvent | IncomingRequest, mismatchOf: MemberMismatch): string | undefined {
     if ('members' in event) return undefined;
     const { from } = event;
     // Members with a Serf older than 0.9.0 do not name themselves.
@@ -99,18 +117,9 @@ export class EventGate {
     return false;
   }
 
-  /**
-   * Of all living members with the handler, the one with the lowest name. All members know the same list, so they agree without a
-   * message. Members that join with this event come last: to them, all others seem to join.
-   */
+  /** Members that join with this event come last: to them, all others seem to join. */
   #firstMember(event: ClusterEvent): string | undefined {
-    const { oneOf } = this.#options;
-    if (oneOf === undefined) return undefined;
-    const names = this.#host
-      .members()
-      .filter((member) => member.status === 'alive' && oneOf(member) === undefined)
-      .map(nameOf)
-      .sort();
+    const names = this.owners() ?? [];
     const joining = new Set(event.type === 'member-join' ? event.members.map(nameOf) : []);
     return names.find((name) => !joining.has(name)) ?? names[0];
   }

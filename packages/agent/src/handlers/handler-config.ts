@@ -2,6 +2,7 @@ import type { Tags } from '@tserf/core';
 import type { Action } from '../auth/permissions.js';
 import type { PluginConfig } from '../plugins/load-plugin.js';
 import type { HandlerSettings } from './handler-schema.js';
+import type { ScheduleConfig } from './schedule/schedule.js';
 
 /** One checked entry of `handlers:`: a script or a plugin with a queue of its own. Times are milliseconds. */
 export interface HandlerConfig {
@@ -11,6 +12,8 @@ export interface HandlerConfig {
   readonly runs: string | readonly string[] | PluginConfig;
   /** Elements of Serf's filters: `member-join`, `user:deploy`, `query`, `*`. Undefined: the default of the plugin. */
   readonly on: readonly string[] | undefined;
+  /** When it runs without an event. */
+  readonly schedule: ScheduleConfig | undefined;
   /** For `memberMismatch`: selects the nodes on which the handler runs. */
   readonly where: Tags;
   /** Selects the senders whose user events and queries it handles. Undefined: all. */
@@ -19,7 +22,7 @@ export interface HandlerConfig {
   readonly signed: boolean;
   /** Each user event and query is handled once, also when it arrives again after a restart. */
   readonly once: boolean;
-  /** Of the living members that match `where`, the one with the lowest name handles each event. */
+  /** Of the live members that match `where`, the owner of the handler's name handles each event and scheduled run. */
   readonly single: boolean;
   /** The permissions of a script's token. Undefined: the default of `scriptTokens`. */
   readonly permissions: readonly Action[] | undefined;
@@ -62,6 +65,7 @@ export function handlerConfig(settings: HandlerSettings, dir = process.cwd()): H
         ? script
         : { use, dir, with: settings.with, threads: settings.thread ? concurrency : 0 },
     on: typeof on === 'string' ? [on] : on,
+    schedule: scheduleOf(settings),
     where: where ?? {},
     from: settings.from,
     signed: settings.signed ?? false,
@@ -78,6 +82,13 @@ export function handlerConfig(settings: HandlerSettings, dir = process.cwd()): H
     },
     outputLimitBytes: settings.output_limit ?? defaults.outputLimitBytes,
   };
+}
+
+function scheduleOf({ every, cron, timezone }: HandlerSettings): ScheduleConfig | undefined {
+  if (every !== undefined) return { type: 'every', intervalMs: every };
+  // Not the machine's time zone, because members must agree on the times.
+  if (cron !== undefined) return { type: 'cron', expression: cron, timezone: timezone ?? 'UTC' };
+  return undefined;
 }
 
 export function isPlugin(runs: HandlerConfig['runs']): runs is PluginConfig {

@@ -1,4 +1,4 @@
-import type { ClusterEvent, LogLevel } from '@tserf/core';
+import type { LogLevel } from '@tserf/core';
 import {
   after,
   formatGoDuration,
@@ -7,13 +7,13 @@ import {
   within,
   withSignal,
 } from '@tserf/core/internal';
-import { eventText } from '../node/events/event-pattern.js';
+import { eventText, type HandlerEvent } from '../node/events/event-pattern.js';
 import { RareLog } from '../system/log/rare-log.js';
 import { reasonOf } from '../system/reason-of.js';
 import type { HandlerConfig } from './handler-config.js';
 
 /** Handles one event. Rejects when that fails, and ends soon after `signal` is aborted. */
-export type RunHandler = (event: ClusterEvent, signal: AbortSignal) => Promise<void>;
+export type RunHandler = (event: HandlerEvent, signal: AbortSignal) => Promise<void>;
 
 /** Why a handler failed, and what it had written until then. */
 export class HandlerError extends Error {
@@ -73,7 +73,7 @@ export interface HandlerState {
 }
 
 interface Job {
-  readonly event: ClusterEvent;
+  readonly event: HandlerEvent;
   /** Resolves the promise that `add` returned. */
   readonly done: (isFinished: boolean) => void;
 }
@@ -131,7 +131,7 @@ export class HandlerQueue {
    * Resolves to true when the handler has succeeded or failed for good, and to false when the event was dropped or the agent ends.
    * While a run hangs, it resolves early for the events behind that run, which keep their places in the queue.
    */
-  add(event: ClusterEvent): Promise<boolean> {
+  add(event: HandlerEvent): Promise<boolean> {
     const { concurrency, queueLimit } = this.#options;
     if (this.#isOver) return Promise.resolve(false);
     if (this.#running.size >= concurrency && this.#waiting.length >= queueLimit) {
@@ -210,7 +210,7 @@ export class HandlerQueue {
     }
   }
 
-  async #handle(event: ClusterEvent): Promise<boolean> {
+  async #handle(event: HandlerEvent): Promise<boolean> {
     const { retry } = this.#options;
     for (let attempt = 1; ; attempt += 1) {
       const result = await this.#attempt(event);
@@ -228,7 +228,7 @@ export class HandlerQueue {
     }
   }
 
-  async #attempt(event: ClusterEvent): Promise<Result> {
+  async #attempt(event: HandlerEvent): Promise<Result> {
     const { ready, timeoutMs = Infinity, hungMs = Infinity } = this.#options;
     const { abortLimitMs = 10_000 } = this.#options;
     try {
@@ -282,7 +282,7 @@ export class HandlerQueue {
   }
 
   /** Once: some handlers need that long. */
-  #isLong(event: ClusterEvent): void {
+  #isLong(event: HandlerEvent): void {
     if (this.#hasWarned) return;
     this.#hasWarned = true;
     const what = `${this.#label} after ${formatGoDuration(longRunMs)}: ${eventText(event)}`;
@@ -298,7 +298,7 @@ export class HandlerQueue {
 }
 
 /** The asker of a query no longer listens then. */
-function isPastDeadline(event: ClusterEvent, waitMs: number): boolean {
+function isPastDeadline(event: HandlerEvent, waitMs: number): boolean {
   return event.type === 'query' && Date.now() + waitMs >= event.deadline;
 }
 

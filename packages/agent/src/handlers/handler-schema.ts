@@ -14,6 +14,11 @@ const pattern = z.string().refine((text) => parseEventPattern(text) !== undefine
 
 const delay = anyDuration.refine((milliseconds) => milliseconds >= 0, 'must not be negative');
 
+const interval = anyDuration.refine(
+  (milliseconds) => milliseconds >= 1_000 && Number.isInteger(milliseconds),
+  'must be at least 1s, in whole milliseconds',
+);
+
 const retry = z
   .strictObject({
     attempts: z.int().min(0).max(1_000).describe('How often a failed script runs again; 0.'),
@@ -54,6 +59,14 @@ const entry = z.strictObject({
     .describe(
       'Events that it runs for: *, member-join, user:NAME, query:NAME and the like. A plugin has a default.',
     ),
+  every: interval
+    .optional()
+    .describe('Runs it at this interval, such as 5m: at :00, :05 and so on.'),
+  cron: z
+    .string()
+    .optional()
+    .describe('Runs it at the times of a cron expression, such as "30 3 * * mon-fri" or "@daily".'),
+  timezone: z.string().optional().describe('Time zone of `cron`, such as America/New_York; UTC.'),
   where: z
     .record(z.string(), z.string())
     .optional()
@@ -75,7 +88,7 @@ const entry = z.strictObject({
   single: z
     .boolean()
     .optional()
-    .describe('One of the members that match `where` handles each event; false.'),
+    .describe('One of the members that match `where` handles each event and scheduled run; false.'),
   permissions: rightsSchema
     .optional()
     .describe(
@@ -97,15 +110,25 @@ const entry = z.strictObject({
 export const handlerSchema = entry.superRefine(({ script, use, on, ...rest }, { addIssue }) => {
   const problem = (key: string, message: string) =>
     addIssue({ code: 'custom', path: [key], message });
+  const isScheduled = rest.every !== undefined || rest.cron !== undefined;
   if (script === undefined && use === undefined)
     problem('script', 'is missing: a handler runs a script, or uses a plugin (use: NAME)');
   else if (script !== undefined && use !== undefined)
     problem('use', 'a handler has either a script or a plugin');
-  else if (script !== undefined && on === undefined)
-    problem('on', `is missing: it must be an event (${eventForms})`);
+  else if (script !== undefined && on === undefined && !isScheduled)
+    problem(
+      'on',
+      `is missing: it must be an event (${eventForms}), unless there is 'every' or 'cron'`,
+    );
+  if (rest.every !== undefined && rest.cron !== undefined)
+    problem('cron', "a handler has either 'every' or 'cron'");
+  if (rest.timezone !== undefined && rest.cron === undefined)
+    problem('timezone', "is only for 'cron'");
   if (rest.once && use === undefined && !rest.name)
     problem('name', 'is missing: with once, a handler is known by its name');
-  for (const key of keysWithoutEffect(rest, [on ?? []].flat()))
+  // A plugin without `on` has default events, which are known only when it is loaded.
+  const events = [on ?? (isScheduled && use === undefined ? 'schedule' : [])].flat();
+  for (const key of keysWithoutEffect(rest, events))
     problem(key, "is only for user events and queries, and 'on' names none");
   if (use === undefined && rest.with !== undefined) problem('with', 'only plugins have options');
   if (use !== undefined && rest.permissions !== undefined)

@@ -17,6 +17,7 @@ import type { Service } from '../node/service.js';
 import { answerQuery, type QueryTarget } from '../plugins/answer-query.js';
 import { dataDirOf } from '../system/data-dir.js';
 import { Handlers } from './handlers.js';
+import { progressRequest } from './schedule/schedules.js';
 import type { HandlersConfig } from './settings.js';
 
 /** Runs the handlers of an agent. */
@@ -44,7 +45,9 @@ export async function startHandlers(
     },
     self: () => agent.local,
     members: () => agent.members(),
-    event: async (name, payload) => agent.event(name, bytesOf(payload), false),
+    peers: agent.peers,
+    event: async (name, payload, { coalesce = false, to }) =>
+      agent.event(name, bytesOf(payload), coalesce, to),
     query: async (name, payload, options) => agent.query(name, bytesOf(payload), options),
     setTag: (plugin, name, value) => agent.setPluginTag(plugin, name, value),
     timeline: (entry) => agent.timeline.add(entry),
@@ -55,6 +58,7 @@ export async function startHandlers(
     ran: (handler, ms) => agent.telemetry.metrics.add('agent.invoke', ms, handler),
   });
   agent.onQuery(eventResultsQuery, (query) => handlers.results.answer(query));
+  agent.peers.onRequest(progressRequest, (request) => handlers.schedules.respond(request));
   const startedAtMs = Date.now();
   let own: Promise<QueryTarget> | undefined;
   // Loaded by the first query, because its schemas need zod.

@@ -5,6 +5,7 @@ import { abortable, memberMismatch, within } from '@tserf/core/internal';
 import {
   type EventPattern,
   eventText,
+  type HandlerEvent,
   matchesEvent,
   parseEventPattern,
 } from '../node/events/event-pattern.js';
@@ -21,6 +22,8 @@ import { HandlerQueue, type QueueOptions, type RunHandler } from './handler-queu
 import { OrderedHandlers, waitingLimit } from './ordered-handlers.js';
 import { QueryQueue } from './query-queue.js';
 import { RunningPlugins } from './running-plugins.js';
+import { parseSchedule, type Schedule } from './schedule/schedule.js';
+import { type ScheduledHandler, Schedules } from './schedule/schedules.js';
 import { type HandlerHost, type Script, ScriptRunner } from './script-runner.js';
 import type { HandlersConfig } from './settings.js';
 import { SignedEvents, unwrapEvent } from './signed-events.js';
@@ -76,6 +79,7 @@ export class Handlers {
     () => this.#handlers,
     () => this.#host.localNode().name,
   );
+  readonly schedules: Schedules;
   readonly #ending = new AbortController();
   readonly #runs = new Set<Promise<void>>();
   /** Resolves when the plugins that reloads have removed have ended. */
@@ -90,6 +94,7 @@ export class Handlers {
   constructor(host: HandlersHost) {
     this.#host = host;
     this.#scripts = new ScriptRunner(host);
+    this.schedules = new Schedules(host);
     // Every run listens. By default Node.js warns of a leak when there are more than ten.
     setMaxListeners(0, this.#ending.signal);
   }
@@ -98,7 +103,7 @@ export class Handlers {
    * Applies a new configuration from the next event on. Runs in progress are not disturbed, and a handler whose settings did
    * not change keeps its queue, its counters and, if it is a plugin, its state.
    *
-   * @throws {EventHandlerError | GoRegexError | PluginError} when the configuration is invalid; then the old one stays
+   * @throws {EventHandlerError | GoRegexError | PluginError | ScheduleError} when the configuration is invalid; then the old one stays
    */
   async configure(config: HandlersConfig): Promise<void> {
     const eventHandlers = config.eventHandlers.flatMap(parseEventHandler);
@@ -107,6 +112,9 @@ export class Handlers {
         where: await memberMismatch(where),
         from: from && (await memberMismatch(from)),
       })),
+    );
+    const schedules = await Promise.all(
+      config.handlers.map(({ schedule }) => schedule && parseSchedule(schedule)),
     );
     const loaded = await Promise.all(
       config.handlers.map(({ runs }) => (isPlugin(runs) ? prepare(runs) : undefined)),
@@ -165,6 +173,11 @@ export class Handlers {
       };
     });
     this.#runners = runners;
+    this.schedules.configure(
+      this.#handlers.flatMap((handler, index) =>
+        this.#scheduled(handler, config.handlers[index], schedules[index]),
+      ),
+    );
     this.#host.setPrivileged?.(loaded.some((plugin) => plugin?.shape.privileged));
     const kept = new Set([...runners.values()].flatMap(({ queue, plugin }) => [queue, plugin]));
     const removed = old.filter(({ queue }) => !kept.has(queue));
@@ -247,6 +260,7 @@ export class Handlers {
         waiting: state.waiting + held + this.#ordered.waitingFor(queue),
         state: plugin?.trouble ?? busy,
         mismatch,
+        nextRun: this.schedules.nextRun(state.name),
         lastError: state.lastError?.slice(0, longestReason),
         problem: plugin?.problem?.slice(0, longestReason),
         counters: plugin?.counters ?? {},
@@ -263,9 +277,27 @@ export class Handlers {
    */
   async stop(): Promise<void> {
     this.#ending.abort();
+    this.schedules.stop();
     const plugins = [...this.#runners.values()].map(({ plugin }) => plugin?.stop(stopLimits.endMs));
     const removed = within(stopLimits.endMs, this.#removed, undefined);
     await Promise.allSettled([...this.#runs, removed, ...plugins]);
+  }
+
+  #scheduled(
+    { queue, gate, mismatch }: Handler,
+    config: HandlerConfig | undefined,
+    schedule: Schedule | undefined,
+  ): ScheduledHandler[] {
+    if (config?.schedule === undefined || schedule === undefined) return [];
+    const scheduled: ScheduledHandler = {
+      name: queue.state.name,
+      config: config.schedule,
+      schedule,
+      isSingle: config.single,
+      candidates: () => gate.owners() ?? (mismatch() ? [] : [this.#host.self().name]),
+      run: (event) => queue.add(event),
+    };
+    return [scheduled];
   }
 
   #journal(name: string): EventJournal {
@@ -288,7 +320,7 @@ export class Handlers {
       permissions: config.permissions,
     };
     void this.#scripts.check('WARN', script);
-    const run = (event: ClusterEvent, signal: AbortSignal): Promise<void> => {
+    const run = (event: HandlerEvent, signal: AbortSignal): Promise<void> => {
       const running = this.#scripts.run(script, event, signal);
       this.#runs.add(running);
       return running.finally(() => this.#runs.delete(running));
@@ -309,7 +341,11 @@ export class Handlers {
     changed: Map<string, PluginRunner>,
   ): Runner {
     const name = config.name ?? shape.name;
-    const plugin = create(name, this.#host, changed.get(name));
+    const host: PluginHost = {
+      ...this.#host,
+      routeRequest: (runner, request) => this.plugins.respond(runner, request),
+    };
+    const plugin = create(name, host, changed.get(name));
     changed.delete(name);
     const run: RunHandler = (event, signal) => {
       // If the plugin blocks the agent, this is the last line of the log.

@@ -39,7 +39,7 @@ interface Contribution {
 type Report = (later: SettingPath, earlier: SettingPath, reason: string) => void;
 
 /** These decide where and when the whole handler runs, so one file must not narrow them for the others. */
-const selectors = ['on', 'where', 'from', 'single', 'once'] as const;
+const selectors = ['on', 'every', 'cron', 'timezone', 'where', 'from', 'single', 'once'] as const;
 
 /** Two items of a list that agree in one of these keys define the same thing. */
 const identityKeys = ['name', 'path'];

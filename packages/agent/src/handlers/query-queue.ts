@@ -1,4 +1,5 @@
-import { isTimeout, withSignal } from '@tserf/core/internal';
+import type { Payload } from '@tserf/core';
+import { isTimeout, RequestRefusal, withSignal } from '@tserf/core/internal';
 import type { QueryTarget } from '../plugins/answer-query.js';
 import {
   type CallShape,
@@ -8,14 +9,16 @@ import {
   isUnsignedWrite,
   type Outcome,
 } from '../plugins/calls.js';
+import type { RequestData } from '../plugins/plugin-responders.js';
 import type { PluginRunner } from '../plugins/plugin-runner.js';
+import { reasonOf } from '../system/reason-of.js';
 import type { HandlerConfig } from './handler-config.js';
 import type { HandlerQueue } from './handler-queue.js';
 
-/** Maximum number of concurrent calls of one declared query. */
+/** Maximum number of concurrent calls of one declared query or responder. */
 const runningLimit = 32;
 
-/** The calls of one declared query. */
+/** The calls of one declared query or responder. */
 interface Lane {
   running: number;
   readonly waiting: (() => void)[];
@@ -24,7 +27,7 @@ interface Lane {
 type Options = Pick<HandlerConfig, 'queueLimit' | 'timeoutMs' | 'signed'>;
 
 /**
- * Runs the declared queries of one plugin. They don't wait for its events, and a slow query doesn't delay those with other names. The
+ * Runs the declared queries and the responders of one plugin. They don't wait for its events, and a slow query doesn't delay those with other names. The
  * entry's `queue` bounds how many wait in total, and one that waits past its sender's deadline is dropped.
  * They are never retried, because a signed command is valid only once.
  */
@@ -53,8 +56,35 @@ export class QueryQueue implements QueryTarget {
     // The configuration check rejects this combination, but a program can start an agent without that check.
     if (this.#options.signed && isUnsignedWrite(declared))
       return failure('REFUSED', "the handler has 'signed: true', and this query cannot be signed");
-    const lane = this.#lanes.get(call.name) ?? { running: 0, waiting: [] };
-    this.#lanes.set(call.name, lane);
+    const outcome = await this.#inLane(`query ${call.name}`, call, () => this.#run(call, declared));
+    if (outcome === 'full') return failure('BUSY', 'too many queries are waiting for the plugin');
+    if (outcome === 'expired')
+      return failure('BUSY', 'the query expired while it waited for the plugin');
+    return outcome;
+  }
+
+  /** Runs the plugin's responder for a member's request. Rejects with its error, or with a `RequestRefusal`. */
+  async respond(request: RequestData): Promise<Payload> {
+    if (this.#options.signed)
+      throw new RequestRefusal(
+        'REFUSED',
+        "the handler has 'signed: true', and a request cannot be signed",
+      );
+    const result = await this.#inLane(`request ${request.name}`, request, () =>
+      this.#respond(request),
+    );
+    if (typeof result === 'object') return result.response;
+    throw new RequestRefusal('REFUSED', 'too many calls are waiting for the plugin');
+  }
+
+  /** Calls `run` when its lane has a free slot. */
+  async #inLane<Result extends object>(
+    name: string,
+    call: Pick<IncomingCall, 'deadline'>,
+    run: () => Promise<Result>,
+  ): Promise<Result | 'full' | 'expired'> {
+    const lane = this.#lanes.get(name) ?? { running: 0, waiting: [] };
+    this.#lanes.set(name, lane);
     if (lane.running < runningLimit) lane.running += 1;
     else if (this.#waiting < this.#options.queueLimit) {
       this.#waiting += 1;
@@ -62,20 +92,33 @@ export class QueryQueue implements QueryTarget {
       this.#waiting -= 1;
     } else {
       this.#counters.drop('full');
-      return failure('BUSY', 'too many queries are waiting for the plugin');
+      return 'full';
     }
     try {
-      if (isExpired(call)) {
-        this.#counters.drop('expired');
-        return failure('BUSY', 'the query expired while it waited for the plugin');
-      }
-      return await this.#run(call, declared);
+      if (!isExpired(call)) return await run();
+      this.#counters.drop('expired');
+      return 'expired';
     } finally {
       // The next call takes over the slot.
       const next = lane.waiting.shift();
-      if (next === undefined) lane.running -= 1;
-      else next();
+      if (next !== undefined) next();
+      else if (--lane.running === 0) this.#lanes.delete(name);
     }
+  }
+
+  #respond(request: RequestData): Promise<{ readonly response: Payload }> {
+    return withSignal([], this.#options.timeoutMs ?? Infinity, async (signal) => {
+      try {
+        const response = await this.#plugin.respond(request, signal);
+        this.#counters.countQuery('succeeded', {});
+        return { response };
+      } catch (error) {
+        const result = isTimeout(signal) ? 'timed out' : 'failed';
+        if (!(error instanceof RequestRefusal))
+          this.#counters.countQuery(result, { error: reasonOf(error) });
+        throw error;
+      }
+    });
   }
 
   #run(call: IncomingCall, { signedAction }: CallShape): Promise<Outcome> {

@@ -1,6 +1,6 @@
 import type { GaugeRecord, Permission } from '@tserf/client';
-import type { QueryEvent } from '@tserf/core';
-import { printable } from '@tserf/core/internal';
+import type { IncomingRequest, Payload, QueryEvent } from '@tserf/core';
+import { printable, RequestRefusal } from '@tserf/core/internal';
 import type { ServiceStatus } from '../health/protocol.js';
 import type { PluginRequest } from '../node/service.js';
 import type { QueryTarget } from '../plugins/answer-query.js';
@@ -45,6 +45,16 @@ export class RunningPlugins {
           ? queries.answer(call, declared)
           : failure('REFUSED', "the handler's 'from' does not select the sender"),
     };
+  }
+
+  /** Hands a member's request to the plugin that has a responder for it. Rejects with a `RequestRefusal` if its entry doesn't allow that. */
+  async respond(runner: PluginRunner, request: IncomingRequest): Promise<Payload> {
+    const entry = this.#entries().find(({ plugin }) => plugin === runner);
+    if (entry?.queries === undefined || entry.mismatch() !== undefined)
+      throw new RequestRefusal('NO_RESPONDER', `the plugin '${runner.name}' is inactive there`);
+    if (!entry.gate.isFromSender(request))
+      throw new RequestRefusal('REFUSED', "the handler's 'from' does not select the sender");
+    return entry.queries.respond(request);
   }
 
   /** Hands a declared request to its plugin. Never rejects. */

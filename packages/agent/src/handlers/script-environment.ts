@@ -1,5 +1,6 @@
-import type { ClusterEvent, SerfMember, Tags } from '@tserf/core';
+import type { SerfMember, Tags } from '@tserf/core';
 import { byCodePoint, joinHostPort, printable } from '@tserf/core/internal';
+import type { HandlerEvent } from '../node/events/event-pattern.js';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -20,7 +21,7 @@ export interface RpcAccess {
 export function scriptEnvironment(
   inherited: Environment,
   { name, tags }: { readonly name: string; readonly tags: Tags },
-  event: ClusterEvent,
+  event: HandlerEvent,
 ): Record<string, string | undefined> {
   // No process starts with this byte in a variable, so one tag would stop all scripts.
   const textOf = (tag: string) => tags[tag]?.replaceAll('\0', '\ufffd') ?? '';
@@ -31,13 +32,15 @@ export function scriptEnvironment(
     SERF_SELF_ROLE: textOf('role'),
   };
   for (const tag of sortedNames(tags)) environment[tagVariable(tag)] = textOf(tag);
-  environment['TSERF_SIGNER'] = 'members' in event ? undefined : event.signer;
+  environment['TSERF_SIGNER'] = 'signer' in event ? event.signer : undefined;
   if (event.type === 'user') {
     environment['SERF_USER_EVENT'] = event.name;
     environment['SERF_USER_LTIME'] = String(event.ltime);
   } else if (event.type === 'query') {
     environment['SERF_QUERY_NAME'] = event.name;
     environment['SERF_QUERY_LTIME'] = String(event.ltime);
+  } else if (event.type === 'schedule') {
+    environment['TSERF_SCHEDULED_AT'] = new Date(event.scheduledAt).toISOString();
   }
   return environment;
 }
@@ -97,7 +100,8 @@ const lineFeed = 0x0a;
  * The standard input of a script (protocol/agent §15.5): one line for each member, or the payload, followed by a line
  * feed if it does not end with one. An event without payload has no input.
  */
-export function scriptInput(event: ClusterEvent): Uint8Array {
+export function scriptInput(event: HandlerEvent): Uint8Array {
+  if (event.type === 'schedule') return new Uint8Array();
   return 'members' in event
     ? new TextEncoder().encode(event.members.map(memberLine).join(''))
     : withLineEnd(event.payload ?? new Uint8Array());

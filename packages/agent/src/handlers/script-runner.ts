@@ -1,7 +1,8 @@
 import { TextDecoder } from 'node:util';
-import type { ClusterEvent, LogLevel, Tags } from '@tserf/core';
+import type { LogLevel, Tags } from '@tserf/core';
 import { after, errorText } from '@tserf/core/internal';
 import type { ScriptPermissions } from '../auth/script-tokens.js';
+import type { HandlerEvent } from '../node/events/event-pattern.js';
 import {
   failureText,
   type ProcessEnd,
@@ -66,7 +67,7 @@ export class ScriptRunner {
   }
 
   /** @throws {HandlerError} when the script fails or is aborted */
-  async run(script: Script, event: ClusterEvent, signal: AbortSignal): Promise<void> {
+  async run(script: Script, event: HandlerEvent, signal: AbortSignal): Promise<void> {
     const { name } = script;
     const program = programOf(script.script);
     const node = this.#host.localNode();
@@ -100,11 +101,11 @@ export class ScriptRunner {
 
   #logOutput(
     { name, outputLimitBytes }: Script,
-    event: ClusterEvent,
+    event: HandlerEvent,
     { writtenBytes, inputError }: ProcessResult,
     logged: string,
   ): void {
-    if (inputError !== undefined && !('members' in event)) {
+    if (inputError !== undefined && 'payload' in event) {
       this.#host.log('ERR', `Error writing payload: ${inputError}`);
     }
     if (writtenBytes > outputLimitBytes) {
@@ -121,7 +122,7 @@ export class ScriptRunner {
     for (const text of tagCollisions(tags)) this.#host.log('WARN', `agent: ${text}`);
   }
 
-  async #respond(event: ClusterEvent, output: Uint8Array): Promise<void> {
+  async #respond(event: HandlerEvent, output: Uint8Array): Promise<void> {
     if (event.type !== 'query' || output.length === 0) return;
     try {
       await event.respond(output);

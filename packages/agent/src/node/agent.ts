@@ -15,6 +15,7 @@ import {
   ClusterError,
   type ClusterEvent,
   type Coordinate,
+  type EventOptions,
   JoinError,
   type KeyReport,
   type Query,
@@ -38,6 +39,7 @@ import { Telemetry } from '../telemetry/telemetry.js';
 import { askerOf, declaredQueryOptions } from './declared-queries.js';
 import type { EventLoop } from './events/event-loop.js';
 import { eventText } from './events/event-pattern.js';
+import type { Peers } from './peers.js';
 import { isProviderAddress, maskSecrets } from './provider-address.js';
 import type { PluginRequest, Service } from './service.js';
 import type { NodeConfig } from './settings.js';
@@ -153,6 +155,11 @@ export class Agent<Config = unknown> {
     return this.#leaving.signal;
   }
 
+  /** Requests between members, and the owners of keys. */
+  get peers(): Peers {
+    return this.#cluster;
+  }
+
   members(): readonly SerfMember[] {
     return this.#cluster.members;
   }
@@ -220,11 +227,16 @@ export class Agent<Config = unknown> {
     this.#tags.listen(listener);
   }
 
-  /** Sends a user event to every member. Resolves when it was sent. */
-  async event(name: string, payload: Uint8Array | undefined, coalesce: boolean): Promise<void> {
+  /** Sends a user event to every member, or to those that `to` selects. Resolves when it was sent. */
+  async event(
+    name: string,
+    payload: Uint8Array | undefined,
+    coalesce: boolean,
+    to?: EventOptions['to'],
+  ): Promise<void> {
     const text = `${printable(name)}. Coalesced: ${coalesce}. Payload: ${shown(payload)}`;
     this.log('DEBUG', `agent: Requesting user event send: ${text}`);
-    const sending = this.#cluster.event(name, payload, { coalesce });
+    const sending = this.#cluster.event(name, payload, { coalesce, ...(to && { to }) });
     await this.#logFailure('failed to send user event', sending);
   }
 

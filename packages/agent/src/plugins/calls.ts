@@ -61,7 +61,7 @@ export interface IncomingCall extends CallBody {
 }
 
 /** Whether the sender has given up. It may have acted on that, so the call must not start anymore. */
-export function isExpired({ deadline = Infinity }: IncomingCall): boolean {
+export function isExpired({ deadline = Infinity }: Pick<IncomingCall, 'deadline'>): boolean {
   return Date.now() >= deadline;
 }
 

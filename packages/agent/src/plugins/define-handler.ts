@@ -1,7 +1,7 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec';
 import type { Protocol } from '@tserf/client';
 import type { MemberEvent, Payload, QueryEvent, UserEvent } from '@tserf/core';
-import type { EventForm } from '../node/events/event-pattern.js';
+import type { EventForm, ScheduleEvent } from '../node/events/event-pattern.js';
 import type { CallFunctions, Implementation } from './calls.js';
 import type { EventContext, HandlerContext } from './handler-context.js';
 
@@ -14,6 +14,8 @@ export interface HandlerFunctions<Options = unknown> {
   onUser?(event: UserEvent, context: EventContext<Options>): MaybePromise<void>;
   /** Answers an ordinary Serf query. Returns this node's response; `undefined` sends none. */
   onQuery?(query: QueryEvent, context: EventContext<Options>): MaybePromise<Payload>;
+  /** A time of the entry's `every` or `cron` has come. Runs for a schedule never overlap on one node. */
+  onSchedule?(event: ScheduleEvent, context: EventContext<Options>): MaybePromise<void>;
   /**
    * A reload has changed the entry of this handler: `context` has the new options, `before` are the old ones. Without this function, the
    * handler is stopped, and `setup` runs again.

@@ -1,5 +1,7 @@
 import { createHash, randomUUID } from 'node:crypto';
-import type { ClusterEvent, MemberEvent, Payload, QueryEvent } from '@tserf/core';
+import type { MemberEvent, Payload, QueryEvent } from '@tserf/core';
+import { withJson } from '@tserf/core/internal';
+import type { HandlerEvent } from '../node/events/event-pattern.js';
 import { reasonOf } from '../system/reason-of.js';
 import type { HandlerFunctions } from './define-handler.js';
 import type { EventContext } from './handler-context.js';
@@ -7,7 +9,7 @@ import type { EventContext } from './handler-context.js';
 /** Calls the function that a plugin has for this event, and answers a query with what it returns. */
 export async function handleEvent(
   functions: HandlerFunctions,
-  event: ClusterEvent,
+  event: HandlerEvent,
   context: EventContext,
 ): Promise<void> {
   if (event.type === 'user') await functions.onUser?.(event, context);
@@ -15,14 +17,22 @@ export async function handleEvent(
     const result = await functions.onQuery?.(event, context);
     const answer = checkedPayload(result, 'the result of onQuery');
     if (answer !== undefined) await respond(event, answer);
+  } else if (event.type === 'schedule') {
+    if (!functions.onSchedule) throw new Error('it has a schedule, but no onSchedule function');
+    await functions.onSchedule(event, context);
   } else await functions.onMembers?.(event, context);
 }
 
 /** Plugins in JavaScript may pass anything. Checked for agents and tests alike, so that a test finds the mistake. */
-export function checkedPayload(value: unknown, what = 'payload'): Payload {
+function checkedPayload(value: unknown, what: string): Payload {
   if (value === undefined || value === null) return undefined;
   if (typeof value === 'string' || value instanceof Uint8Array) return value;
   throw new TypeError(`${what} must be a string or bytes, got ${typeof value}`);
+}
+
+/** A payload that may also be a value to send as JSON. */
+export function jsonPayload(value: unknown, what = 'payload'): Payload {
+  return checkedPayload(withJson(value as Payload), what);
 }
 
 async function respond(query: QueryEvent, answer: Payload): Promise<void> {
@@ -36,17 +46,18 @@ async function respond(query: QueryEvent, answer: Payload): Promise<void> {
 }
 
 /** `eventIdOf` in 22 characters: names of events may be long, and contain any character. */
-export function eventKeyOf(event: ClusterEvent): string {
+export function eventKeyOf(event: HandlerEvent): string {
   return createHash('sha256').update(eventIdOf(event)).digest('base64').slice(0, 22);
 }
 
 const memberEventIds = new WeakMap<MemberEvent, string>();
 
 /**
- * Identifies an event, also when it is handled again. Every member derives the same text for a user event or a query; changes
- * of members have no number that members share.
+ * Identifies an event, also when it is handled again. Every member derives the same text for a user event, a query or a scheduled run;
+ * changes of members have no number that members share.
  */
-export function eventIdOf(event: ClusterEvent): string {
+export function eventIdOf(event: HandlerEvent): string {
+  if (event.type === 'schedule') return `schedule:${event.scheduledAt}`;
   if (event.type === 'query') return `query:${event.name}:${event.ltime}:${event.id}`;
   if (event.type === 'user') {
     // Events for some members have the Lamport times of queries, which may equal those of other events.

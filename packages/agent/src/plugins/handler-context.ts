@@ -1,5 +1,18 @@
 import type { Asker } from '@tserf/client';
-import type { Payload, Query, QueryOptions, SerfMember } from '@tserf/core';
+import type {
+  EventOptions,
+  Json,
+  OwnerOptions,
+  OwnersListener,
+  Payload,
+  Query,
+  QueryOptions,
+  QueryResponse,
+  ReplicaOptions,
+  RequestOptions,
+  RequestResponder,
+  SerfMember,
+} from '@tserf/core';
 import type { Operators } from '@tserf/signing';
 import type { Services } from '../health/services.js';
 import type { LocalLeases } from '../leases/lease-table.js';
@@ -13,8 +26,38 @@ export interface HandlerLog {
   error(text: string): void;
 }
 
+/** Requests between members and the owners of keys, as on `Cluster`. See docs/embedding.md. */
+export interface PeerFunctions {
+  /**
+   * Sends a request to one member, and resolves to its response. The responder may be a plugin, or a program that embeds `@tserf/core`.
+   *
+   * @param payload Up to 59 kB. Objects and numbers are sent as JSON.
+   * @throws {RequestError} With `code` `UNKNOWN_MEMBER`, `UNREACHABLE`, `NO_RESPONDER`, `REFUSED`, `REMOTE_ERROR` or `TIMEOUT`.
+   */
+  request(
+    member: string,
+    name: string,
+    payload?: Payload | Json,
+    options?: RequestOptions,
+  ): Promise<QueryResponse>;
+  /**
+   * Answers requests of one name with the return value of `responder`, until the handler stops. Call it in `setup`. Any member can send
+   * any payload, unless the entry has `from`; for validated or signed input, declare a query instead.
+   *
+   * @throws If the name has a responder on this node already.
+   */
+  onRequest(name: string, responder: RequestResponder): void;
+  offRequest(name: string): void;
+  /** The live member that owns a key, by rendezvous hashing; undefined if none has the `tags`. */
+  ownerOf(key: string, options?: OwnerOptions): SerfMember | undefined;
+  /** The owner of a key, followed by the members that would take over from it in turn: `replicas` at most. */
+  ownersOf(key: string, options?: ReplicaOptions): SerfMember[];
+  /** Calls `listener` whenever keys change owners, until the returned function is called or the handler stops. */
+  watchOwners(options: OwnerOptions, listener: OwnersListener): () => void;
+}
+
 /** What a handler gets from its agent. It can be destructured or spread: its functions need no `this`, and `self` stays current. */
-export interface HandlerContext<Options = unknown> extends Asker {
+export interface HandlerContext<Options = unknown> extends Asker, PeerFunctions {
   /** The validated `with:` of the configuration, with defaults. It changes only for a plugin with `reconfigure`, which gets the new value. */
   readonly options: Options;
   readonly log: HandlerLog;
@@ -22,10 +65,10 @@ export interface HandlerContext<Options = unknown> extends Asker {
   readonly self: SerfMember;
   /** All members of any status, including this node. */
   members(): readonly SerfMember[];
-  /** Sends a user event to the whole cluster. Resolves when it is on its way. */
-  event(name: string, payload?: Payload): Promise<void>;
+  /** Sends a user event to the whole cluster, or to the members that `to` selects. Resolves when it is on its way. */
+  event(name: string, payload?: Payload | Json, options?: EventOptions): Promise<void>;
   /** Sends an ordinary Serf query, which scripts can answer. Resolves when it is on its way. For queries between plugins, use `ask`. */
-  query(name: string, payload?: Payload, options?: QueryOptions): Promise<Query>;
+  query(name: string, payload?: Payload | Json, options?: QueryOptions): Promise<Query>;
   /**
    * Sets a tag of this node; without a value, removes what this handler has set. Resolves when the change was sent to the cluster. If
    * several handlers set a tag, it has the values of all, separated by commas. A tag that the operator has set takes precedence. The tag is
@@ -72,7 +115,7 @@ export interface HandlerContext<Options = unknown> extends Asker {
 
 /** The context of one event. */
 export interface EventContext<Options = unknown> extends HandlerContext<Options> {
-  /** Identifies the event, also when it is handled again. For user events and queries, it is the same on all members. */
+  /** Identifies the event, also when it is handled again. For user events, queries and scheduled runs, it is the same on all members. */
   readonly eventId: string;
 }
 

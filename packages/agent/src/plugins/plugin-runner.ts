@@ -1,12 +1,30 @@
 import { setMaxListeners } from 'node:events';
 import type { GaugeRecord } from '@tserf/client';
-import type { ClusterEvent, LogLevel, Payload, Query, QueryOptions, SerfMember } from '@tserf/core';
-import { after, formatGoDuration, printable, within, withSignal } from '@tserf/core/internal';
+import type {
+  EventOptions,
+  IncomingRequest,
+  LogLevel,
+  Payload,
+  Query,
+  QueryOptions,
+  SerfMember,
+} from '@tserf/core';
+import {
+  after,
+  checkEventOptions,
+  formatGoDuration,
+  printable,
+  RequestRefusal,
+  within,
+  withSignal,
+} from '@tserf/core/internal';
 import type { Operators } from '@tserf/signing';
 import type { NodeServices } from '../health/node-services.js';
 import { ServiceTracker } from '../health/services.js';
 import type { LocalLeases } from '../leases/lease-table.js';
 import { askerOf } from '../node/declared-queries.js';
+import type { HandlerEvent } from '../node/events/event-pattern.js';
+import type { Peers } from '../node/peers.js';
 import { type TimelineEntry, timelineEntry } from '../node/timeline.js';
 import { createDir } from '../system/create-dir.js';
 import { reasonOf, stackOf, withPlace } from '../system/reason-of.js';
@@ -21,10 +39,12 @@ import {
   type Outcome,
 } from './calls.js';
 import type { HandlerFunctions } from './define-handler.js';
-import { checkedPayload, eventIdOf, handleEvent } from './handle-event.js';
+import { eventIdOf, handleEvent, jsonPayload } from './handle-event.js';
 import { eventContext, type HandlerContext, liveMember } from './handler-context.js';
 import type { LoadedPlugin } from './load-plugin.js';
 import { Counters, Gauges } from './measurements.js';
+import { PluginPeers } from './plugin-peers.js';
+import type { RequestData } from './plugin-responders.js';
 import { allFunctions, namesOf, type PluginShape, setupProblem, shapeOf } from './plugin-shape.js';
 import { SignedCall } from './signed-call.js';
 
@@ -32,7 +52,10 @@ import { SignedCall } from './signed-call.js';
 export interface PluginHost {
   self(): SerfMember;
   members(): readonly SerfMember[];
-  event(name: string, payload: Payload): Promise<void>;
+  readonly peers: Peers;
+  /** Applies the rules of the plugin's entry to a member's request, and then calls `respond`. */
+  routeRequest?(runner: PluginRunner, request: IncomingRequest): Promise<Payload>;
+  event(name: string, payload: Payload, options: EventOptions): Promise<void>;
   query(name: string, payload: Payload, options: QueryOptions): Promise<Query>;
   setTag(plugin: object, name: string, value: string | undefined): Promise<void>;
   readonly services: NodeServices;
@@ -72,6 +95,7 @@ export class PluginRunner {
   readonly #label: string;
   readonly #host: PluginHost;
   readonly #ending = new AbortController();
+  readonly #peers: PluginPeers;
   readonly #context: HandlerContext;
   readonly #runs = new Set<Promise<unknown>>();
   /** The names of the tags that the plugin has set. */
@@ -125,6 +149,10 @@ export class PluginRunner {
       host.services,
     );
     const { watch, report, remove, list, declare, check } = this.services;
+    this.#peers = new PluginPeers(
+      host.peers,
+      (request) => host.routeRequest?.(this, request) ?? this.respond(request),
+    );
     this.#context = {
       get options() {
         return current().options;
@@ -138,9 +166,12 @@ export class PluginRunner {
       self: liveMember(() => host.self()),
       log,
       members: () => host.members(),
-      event: async (name, payload) => host.event(name, checkedPayload(payload)),
-      query: async (name, payload, options = {}) =>
-        host.query(name, checkedPayload(payload), options),
+      ...this.#peers.functions,
+      async event(name, payload, options = {}) {
+        checkEventOptions(options);
+        await host.event(name, jsonPayload(payload), options);
+      },
+      query: async (name, payload, options = {}) => host.query(name, jsonPayload(payload), options),
       ...askerOf((name, payload, options) => host.query(name, payload, options)),
       setTag: (tag, value) => {
         this.#tags.add(tag);
@@ -204,7 +235,7 @@ export class PluginRunner {
     }
   }
 
-  async run(event: ClusterEvent, signal: AbortSignal): Promise<void> {
+  async run(event: HandlerEvent, signal: AbortSignal): Promise<void> {
     await this.ready();
     signal.throwIfAborted();
     const ending = this.#ending.signal;
@@ -259,11 +290,25 @@ export class PluginRunner {
     );
   }
 
+  /** Runs the responder for a member's request. Rejects with its error, or with a `RequestRefusal` if it was not called. */
+  async respond(request: RequestData, signal?: AbortSignal): Promise<Payload> {
+    const ending = this.#ending.signal;
+    if (!ending.aborted) await this.ready();
+    if (isExpired(request))
+      throw new RequestRefusal('REFUSED', `it expired while ${this.#label} started`);
+    const run = withSignal(signal ? [signal, ending] : [ending], Infinity, (limit) =>
+      this.#peers.responders.respond(request, limit),
+    );
+    this.#runs.add(run);
+    return run.finally(() => this.#runs.delete(run));
+  }
+
   /** The threads of the plugin have ended by themselves. */
   threadEnded(reason: string): void {
     this.#setup = undefined;
     this.#isReady = false;
     this.#hasThreadEnded = true;
+    this.#peers.reset();
     void this.#removeTags();
     void this.services.clear();
     this.#setupError = `its thread exited: ${reason} (the next event starts another one)`;
@@ -295,6 +340,7 @@ export class PluginRunner {
   /** Resolves when the plugin has ended, or after `limitMs`. Safe to call twice. */
   async stop(limitMs: number): Promise<void> {
     this.#ending.abort();
+    this.#peers.close();
     this.#teardown ??= this.#tearDown();
     const hasEnded = await within(limitMs, this.#teardown, false);
     if (hasEnded) return;
@@ -360,6 +406,7 @@ export class PluginRunner {
         this.#setupError = undefined;
       } catch (error) {
         const placed = withPlace(error, this.#plugin.file);
+        this.#peers.reset();
         void this.services.clear();
         this.#setup = undefined;
         this.#hasThreadEnded = false;

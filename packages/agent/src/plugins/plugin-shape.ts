@@ -6,7 +6,7 @@ import { eventForms, matchesEvent, parseEventPattern } from '../node/events/even
 import { type ProtocolShape, protocolShape, signedRoles } from './calls.js';
 import type { HandlerDefinition, HandlerFunctions } from './define-handler.js';
 
-const eventFunctions = ['onMembers', 'onUser', 'onQuery'] as const;
+const eventFunctions = ['onMembers', 'onUser', 'onQuery', 'onSchedule'] as const;
 const functionNames = [...eventFunctions, 'reconfigure', 'stop'] as const;
 const definitionKeys = [
   'name',

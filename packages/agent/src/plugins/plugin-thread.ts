@@ -1,6 +1,6 @@
 import { MessageChannel, parentPort, workerData } from 'node:worker_threads';
-import { type ClusterEvent, QueryEvent, QueryResponse, UserEvent } from '@tserf/core';
-import { RunningQuery } from '@tserf/core/internal';
+import { QueryEvent, QueryResponse, RequestError, UserEvent } from '@tserf/core';
+import { abortable, Ownership, RunningQuery } from '@tserf/core/internal';
 import { createBirpc } from 'birpc';
 import {
   checkedDeclarations,
@@ -9,15 +9,17 @@ import {
   type ServiceCheck,
 } from '../health/services.js';
 import { askerOf } from '../node/declared-queries.js';
+import type { HandlerEvent } from '../node/events/event-pattern.js';
 import { timelineEntry } from '../node/timeline.js';
 import { createDir } from '../system/create-dir.js';
 import { reasonOf, withPlace } from '../system/reason-of.js';
 import { type Dispatch, dispatcher, failure, implementationProblem } from './calls.js';
 import type { HandlerFunctions } from './define-handler.js';
-import { checkedPayload, handleEvent } from './handle-event.js';
+import { handleEvent, jsonPayload } from './handle-event.js';
 import { eventContext, type HandlerContext, liveMember } from './handler-context.js';
 import { type LoadedPlugin, loadPlugin, type PluginConfig, PluginError } from './load-plugin.js';
 import { checkGauge } from './measurements.js';
+import { PluginResponders } from './plugin-responders.js';
 import { allFunctions, setupProblem, shapeOf } from './plugin-shape.js';
 import { guardProcess } from './process-guard.js';
 import type {
@@ -44,9 +46,15 @@ let dispatch: Dispatch;
 let known: Snapshot;
 /** The agent schedules the checks of services, and this thread runs them. */
 const checks = new Map<string, ServiceCheck>();
+const responders = new PluginResponders();
+const ownership = new Ownership(
+  () => known.all,
+  (error) => log('error', `a listener for 'watchOwners' threw: ${reasonOf(error)}`),
+);
 
 function update(members: Snapshot): void {
   if (known === undefined || members.version > known.version) known = members;
+  if (!stopping.signal.aborted) void ownership.membersChanged();
 }
 
 /** Checks the plugin and its options. A clone of a PluginError would lose its problems. */
@@ -78,7 +86,7 @@ export function start({ config, members }: Start): Promise<Result> {
   });
 }
 
-/** Runs the plugin's function for an event or a declared call. */
+/** Runs the plugin's function for an event, a declared call or a request. */
 export function run({ id, members, work }: Task): Promise<Result> {
   update(members);
   const aborter = new AbortController();
@@ -89,6 +97,7 @@ export function run({ id, members, work }: Task): Promise<Result> {
       const own = eventContext(context, { eventId: work.eventId, signal });
       return handleEvent(functions, revived(work.event, id), own);
     }
+    if (work.type === 'request') return responders.respond(work.request, signal);
     const authorize = async (resource: string) =>
       (await agent.authorize(id, resource)) ?? failure('REFUSED', 'the call has finished');
     return dispatch(work.call, { signal, authorize });
@@ -110,7 +119,7 @@ async function resultOf(work: () => Promise<unknown>): Promise<Result> {
 }
 
 /** Events are cloned on their way, which leaves their data only. */
-function revived(event: ClusterEvent, id: number): ClusterEvent {
+function revived(event: HandlerEvent, id: number): HandlerEvent {
   if (event.type === 'user') return new UserEvent(event);
   if (event.type !== 'query') return event;
   return new QueryEvent({ ...event, respond: (answer) => agent.respond(id, answer) });
@@ -197,7 +206,26 @@ const context: HandlerContext = {
     warn: (text) => log('warn', text),
     error: (text) => log('error', text),
   },
-  event: (name, payload) => limited(() => agent.event(name, checkedPayload(payload))),
+  event: (name, payload, options) =>
+    limited(() => agent.event(name, jsonPayload(payload), options)),
+  async request(member, name, payload, { signal, ...options } = {}) {
+    const result = await abortable(signal, () =>
+      limited(() => agent.request(member, name, jsonPayload(payload), options)),
+    );
+    if (result.status === 'error') throw new RequestError(result.code, member, result.message);
+    return new QueryResponse({ from: member, payload: result.payload });
+  },
+  onRequest(name, responder) {
+    responders.add(name, responder);
+    send(() => agent.onRequest(name));
+  },
+  offRequest(name) {
+    responders.remove(name);
+    send(() => agent.offRequest(name));
+  },
+  ownerOf: (key, options) => ownership.ownerOf(key, options),
+  ownersOf: (key, options) => ownership.ownersOf(key, options),
+  watchOwners: (options, listener) => ownership.watchOwners(options, listener),
   setTag: async (name, value) => update(await limited(() => agent.setTag(name, value))),
   ...askerOf((name, payload, options) => context.query(name, payload, options)),
   // Arguments are checked here, too, so that the plugin gets the same errors as without a thread.
@@ -246,7 +274,7 @@ const context: HandlerContext = {
     });
     queries.set(number, query);
     try {
-      const asked = () => agent.query(number, name, checkedPayload(payload), options);
+      const asked = () => agent.query(number, name, jsonPayload(payload), options);
       query.deadline = await limited(asked);
       query.endOnAbort(signal);
       return query;

@@ -1,13 +1,23 @@
 /** What the agent and the threads of a plugin with `thread: true` send each other. */
 
-import type { ClusterEvent, Payload, QueryOptions, QueryUpdate, SerfMember } from '@tserf/core';
+import type {
+  EventOptions,
+  Payload,
+  QueryOptions,
+  QueryUpdate,
+  RequestErrorCode,
+  RequestOptions,
+  SerfMember,
+} from '@tserf/core';
 import type { CheckResult } from '../health/check.js';
 import type { ServiceStatus } from '../health/protocol.js';
 import type { ServiceDeclaration } from '../health/service-report.js';
 import type { WatchOptions } from '../health/services.js';
+import type { HandlerEvent } from '../node/events/event-pattern.js';
 import type { Authorization, IncomingCall } from './calls.js';
 import type { HandlerContext } from './handler-context.js';
 import type { PluginConfig, PluginError } from './load-plugin.js';
+import type { RequestData } from './plugin-responders.js';
 import type { PluginShape } from './plugin-shape.js';
 
 /** What a thread gets when it starts. */
@@ -31,8 +41,14 @@ export interface Start {
 }
 
 export type Work =
-  | { readonly type: 'event'; readonly event: ClusterEvent; readonly eventId: string }
-  | { readonly type: 'call'; readonly call: IncomingCall };
+  | { readonly type: 'event'; readonly event: HandlerEvent; readonly eventId: string }
+  | { readonly type: 'call'; readonly call: IncomingCall }
+  | { readonly type: 'request'; readonly request: RequestData };
+
+/** What became of a request that a thread sent. A clone of a RequestError would lose its code. */
+export type RequestResult =
+  | { readonly status: 'ok'; readonly payload: Uint8Array | undefined }
+  | { readonly status: 'error'; readonly code: RequestErrorCode; readonly message: string };
 
 export interface Task {
   readonly id: number;
@@ -77,7 +93,16 @@ export interface AgentFunctions
   /** Checks the signed command of a call in progress. */
   authorize(id: number, resource: string): Promise<Authorization | undefined>;
   log(level: keyof HandlerContext['log'], text: string): void;
-  event(name: string, payload: Payload): Promise<void>;
+  event(name: string, payload: Payload, options: EventOptions | undefined): Promise<void>;
+  request(
+    member: string,
+    name: string,
+    payload: Payload,
+    options: RequestOptions,
+  ): Promise<RequestResult>;
+  /** Has the requests of this name passed to the threads. */
+  onRequest(name: string): void;
+  offRequest(name: string): void;
   /** Sends a query under a number that the thread chose. Resolves to its deadline. */
   query(number: number, name: string, payload: Payload, options: QueryOptions): Promise<number>;
   closeQuery(number: number): void;

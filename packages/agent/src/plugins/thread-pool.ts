@@ -1,5 +1,5 @@
 import type { MessagePort } from 'node:worker_threads';
-import type { Query, QueryEvent } from '@tserf/core';
+import { type Query, type QueryEvent, RequestError, type RequestResponder } from '@tserf/core';
 import { after, errorCode, formatGoDuration, type Timer, within } from '@tserf/core/internal';
 import { type BirpcReturn, createBirpc } from 'birpc';
 import type { Piscina } from 'piscina';
@@ -7,8 +7,10 @@ import { reasonOf } from '../system/reason-of.js';
 import type { CallHooks, IncomingCall, Outcome } from './calls.js';
 import type { HandlerContext } from './handler-context.js';
 import type { PluginConfig } from './load-plugin.js';
+import type { PluginResponder } from './plugin-responders.js';
 import type {
   AgentFunctions,
+  RequestResult,
   Result,
   Snapshot,
   Start,
@@ -72,6 +74,8 @@ export class PluginThreads {
   readonly #queries = new Map<number, QueryEvent>();
   /** The hooks of the declared calls in progress, by call. */
   readonly #hooks = new Map<number, CallHooks>();
+  /** The names of the requests that the threads answer. Each thread adds its own responder. */
+  readonly #requestNames = new Set<string>();
   readonly #update: NodeJS.Timeout;
   #version = 0;
   #sent: Snapshot | undefined;
@@ -104,7 +108,7 @@ export class PluginThreads {
     this.#update = setInterval(() => this.#sendSnapshot(), updateMs).unref();
   }
 
-  /** Hands an event or a declared call to the thread with the least to do. */
+  /** Hands an event, a declared call or a request to the thread with the least to do. */
   async run(work: Work, signal?: AbortSignal, id = ++this.#lastCall): Promise<unknown> {
     if (work.type === 'event' && work.event.type === 'query') this.#queries.set(id, work.event);
     let grace: Timer | undefined;
@@ -195,6 +199,14 @@ export class PluginThreads {
     for (const thread of this.#threads) void thread.update.asEvent(members);
   }
 
+  #forwardRequests(name: string): void {
+    if (this.#requestNames.has(name) || this.#reason !== undefined) return;
+    const forward: PluginResponder = ({ from, payload, deadline }, limit) =>
+      this.run({ type: 'request', request: { name, from, payload, deadline } }, limit);
+    this.#context.onRequest(name, forward as RequestResponder);
+    this.#requestNames.add(name);
+  }
+
   /** Each thread sends a port when it starts. */
   #connect(port: MessagePort): void {
     const { log, event, setTag, count, gauge, problem, query, services, timeline } = this.#context;
@@ -208,6 +220,12 @@ export class PluginThreads {
     const functions: AgentFunctions = {
       log: (level, text) => log[level](text),
       event,
+      request: (...args) => resultOfRequest(this.#context.request(...args)),
+      onRequest: (name) => this.#forwardRequests(name),
+      offRequest: (name) => {
+        this.#requestNames.delete(name);
+        this.#context.offRequest(name);
+      },
       setTag: (name, value) => setTag(name, value).then(() => this.#snapshot()),
       watchService: (name, options) =>
         services.watch(name, (signal) => checkService(name, signal), options),
@@ -247,6 +265,17 @@ export class PluginThreads {
 
 export function endReason(error: unknown): string {
   return errorCode(error) === 'ERR_WORKER_OUT_OF_MEMORY' ? outOfMemory : reasonOf(error);
+}
+
+async function resultOfRequest(
+  request: ReturnType<HandlerContext['request']>,
+): Promise<RequestResult> {
+  try {
+    return { status: 'ok', payload: (await request).payload };
+  } catch (error) {
+    if (!(error instanceof RequestError)) throw error;
+    return { status: 'error', code: error.code, message: error.message };
+  }
 }
 
 function unwrapped({ value, error }: Result): unknown {

@@ -1,5 +1,5 @@
-import type { ClusterEvent } from '@tserf/core';
 import { within } from '@tserf/core/internal';
+import type { HandlerEvent } from '../node/events/event-pattern.js';
 import type { Dispatch } from './calls.js';
 import type { HandlerDefinition, HandlerFunctions } from './define-handler.js';
 import type { EventContext, HandlerContext } from './handler-context.js';
@@ -65,12 +65,13 @@ function definitionOf({ name, on, privileged }: PluginShape): HandlerDefinition 
     ...(on && { on: on as NonNullable<HandlerDefinition['on']> }),
     async setup(context) {
       const threads = await PluginThreads.start(context as HandlerContext<ThreadedOptions>);
-      const onEvent = (event: ClusterEvent, { eventId, signal }: EventContext) =>
+      const onEvent = (event: HandlerEvent, { eventId, signal }: EventContext) =>
         threads.run({ type: 'event', event, eventId }, signal) as Promise<undefined>;
       const functions: Required<HandlerFunctions> = {
         onMembers: onEvent,
         onUser: onEvent,
         onQuery: onEvent,
+        onSchedule: onEvent,
         reconfigure: () => threads.reconfigure(),
         stop: () => threads.stop(),
       };

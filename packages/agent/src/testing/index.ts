@@ -7,4 +7,5 @@ export { TestHandler, type TestHandlerOptions } from './test-handler.js';
 export { testMember } from './test-member.js';
 export type { TestNode } from './test-node.js';
 export { type CommandFields, type Signing, TestOperator } from './test-operator.js';
+export type { SentRequest, TestResponders } from './test-peers.js';
 export { waitFor } from './wait-for.js';

@@ -24,16 +24,19 @@ import {
 } from '@tserf/client/protocol';
 import {
   type ClusterEvent,
+  type Json,
   type MemberEventType,
   type MemberStatus,
   type Payload,
   type Query,
   QueryEvent,
   type QueryOptions,
+  type QueryResponse,
   type SerfMember,
   type Tags,
   UserEvent,
 } from '@tserf/core';
+import { queryForEvent } from '@tserf/core/internal';
 import type { AuditRecord } from '@tserf/signing';
 import { signatureProblems } from '../handlers/check-settings.js';
 import { handlerConfig } from '../handlers/handler-config.js';
@@ -53,6 +56,7 @@ import { refuseUnknownKeys } from './option-keys.js';
 import { answeredQuery, encodeReplies, readSentQuery, type SentQuery } from './sent-queries.js';
 import { testMember } from './test-member.js';
 import { type Signing, signedCommandOf, type TestOperator } from './test-operator.js';
+import { type SentRequest, TestPeers, type TestResponders } from './test-peers.js';
 import { TestTags } from './test-tags.js';
 
 export interface TestHandlerOptions<Input> {
@@ -75,6 +79,8 @@ export interface TestHandlerOptions<Input> {
   readonly reply?: (query: SentQuery) => Readonly<Record<string, unknown>>;
   /** Answers the ordinary queries that the handler sends: by member, as the cluster would. */
   readonly answer?: (name: string, payload: Payload) => Readonly<Record<string, Payload>>;
+  /** Answers the plugin's requests to other members, by name: `{ get: ({ text }, member) => … }`. Other names get `NO_RESPONDER`. */
+  readonly responders?: TestResponders;
   /** The handler's directory. Default: a new directory, which `stop` removes. */
   readonly dir?: string;
 }
@@ -99,8 +105,8 @@ interface ArrivalOptions extends Signing {
  * ```
  */
 export class TestHandler {
-  /** The events that the handler sent. */
-  readonly events: { readonly name: string; readonly payload: Payload }[] = [];
+  /** The events that the handler sent. Only those for some members have `to`. */
+  readonly events: { readonly name: string; readonly payload: Payload; readonly to?: Tags }[] = [];
   /** The declared queries that the handler sent. */
   readonly asked: SentQuery[] = [];
   /** The ordinary queries that the handler sent. */
@@ -110,6 +116,7 @@ export class TestHandler {
   readonly #definition: HandlerDefinition;
   readonly #on: readonly string[];
   readonly #runner: PluginRunner;
+  readonly #peers: TestPeers;
   readonly #members = new Map<string, SerfMember>();
   readonly #tags: TestTags;
   /** Answers `leaseProtocol`, as the agent does. */
@@ -140,6 +147,7 @@ export class TestHandler {
       'operators',
       'reply',
       'answer',
+      'responders',
       'dir',
     ]);
     const checked = await checkOptions(definition as HandlerDefinition, options.options);
@@ -172,19 +180,27 @@ export class TestHandler {
     this.#on = given.on ?? defaultEvents(shapeOf(definition));
     const { name } = definition;
     const prefix = `agent: ${name}: `;
+    const allMembers = () => [...this.#members.values()];
+    this.#peers = new TestPeers({ node, members: allMembers, responders: given.responders });
     const setTag: PluginHost['setTag'] = async (owner, tag, value) =>
       this.#tags.setForPlugin(owner, tag, value);
     const services = new NodeServices({ setTag, flushTags: async () => {}, log: () => {} });
     this.#tags = new TestTags(tags, (announced, operatorTags) => {
       this.#members.set(node, { ...this.member(node), tags: announced });
       services.tagsAnnounced(announced, operatorTags);
+      this.#peers.tagsChanged();
     });
     const leases = nodeLeases(services, { savePeers: () => {} });
     this.#leaseTarget = builtInTarget(leaseProtocol, leases);
     this.#runner = new PluginRunner({ file: '', definition, options }, name, {
       self: () => this.member(node),
-      members: () => [...this.#members.values()],
-      event: async (name, payload) => void this.events.push({ name, payload }),
+      members: allMembers,
+      peers: this.#peers,
+      event: async (name, payload, { to }) => {
+        // It rejects as in an agent if `to` is invalid or selects nobody.
+        if (to !== undefined) await queryForEvent(name, to, allMembers());
+        this.events.push({ name, payload, ...(to && { to }) });
+      },
       query: (name, payload, options) => this.#send(name, payload, options),
       operators: () => this.#operators?.verifier,
       timeline: (entry) => this.#timeline.add(entry),
@@ -197,6 +213,11 @@ export class TestHandler {
       },
       dir: () => dir ?? join(this.#dir, 'handler'),
     });
+  }
+
+  /** The requests that the handler sent to members. */
+  get requests(): readonly SentRequest[] {
+    return this.#peers.sent;
   }
 
   get counters(): Readonly<Record<string, number>> {
@@ -261,6 +282,7 @@ export class TestHandler {
   async reap(name: string): Promise<void> {
     const member = this.member(name);
     this.#members.delete(name);
+    await this.#peers.membersChanged();
     await this.handle({ type: 'member-reap', members: [member] });
   }
 
@@ -279,6 +301,25 @@ export class TestHandler {
       new QueryEvent({ name, payload, from: 'asker', ltime: ++this.#ltime, respond }),
     );
     return textOf(answer);
+  }
+
+  /** A time of the schedule has come; by default, now. Resolves when `onSchedule` has finished, and rejects when it fails. */
+  schedule(at: Date | number = Date.now()): Promise<void> {
+    const event = { type: 'schedule', scheduledAt: Number(at) } as const;
+    return this.#runner.run(event, new AbortController().signal);
+  }
+
+  /**
+   * A member's request arrives for a responder of `onRequest`. Resolves to the response.
+   *
+   * @throws {RequestError} As the sender would get it.
+   */
+  request(
+    name: string,
+    payload?: Payload | Json,
+    { from = 'asker' }: Pick<ArrivalOptions, 'from'> = {},
+  ): Promise<QueryResponse> {
+    return this.#peers.receive(from, name, payload);
   }
 
   /**
@@ -398,7 +439,7 @@ export class TestHandler {
     return answeredQuery(name, replies, own);
   }
 
-  #change(
+  async #change(
     type: MemberEventType,
     status: MemberStatus,
     members: readonly (SerfMember | string)[],
@@ -408,7 +449,7 @@ export class TestHandler {
       status,
     }));
     for (const member of changed) this.#members.set(member.name, member);
-    return this.handle({ type, members: changed });
+    await Promise.all([this.#peers.membersChanged(), this.handle({ type, members: changed })]);
   }
 }
 

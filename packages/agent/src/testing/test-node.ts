@@ -12,7 +12,7 @@ import {
   type RequestOptions,
   type TwoWayQuery,
 } from '@tserf/client';
-import type { SerfMember, Tags } from '@tserf/core';
+import type { Cluster, SerfMember, Tags } from '@tserf/core';
 import { byCodePoint, joinHostPort } from '@tserf/core/internal';
 import type { AuditRecord } from '@tserf/signing';
 import { type ServiceStatus, servicesQuery } from '../health/protocol.js';
@@ -137,6 +137,13 @@ export class TestNode {
       replies.push(reply);
     return replies.sort((a, b) => byCodePoint(a.from, b.from));
   }
+
+  /** Sends a request from this node to a member's responder, as `context.request` does. */
+  readonly request: Cluster['request'] = async (...args) =>
+    this.#current.agent.peers.request(...args);
+
+  /** The owner of a key, as this node sees it. */
+  readonly ownerOf: Cluster['ownerOf'] = (...args) => this.#current.agent.peers.ownerOf(...args);
 
   /** Sends a one-way query through this node. Resolves when it is on its way. */
   async tell<Query extends OneWayQuery>(

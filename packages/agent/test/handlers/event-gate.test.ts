@@ -59,7 +59,10 @@ describe('from', () => {
   });
 });
 
-/** Members with the same handler, `single: true` and `where: { role: web }`. Each has its own view of the others. */
+/**
+ * Members with the same handler, `single: true` and `where: { role: web }`. Each has its own view of the others. For this handler's name,
+ * they rank as a, b, c, d.
+ */
 class World {
   readonly runs: string[] = [];
   readonly #gates = new Map<string, EventGate>();
@@ -79,7 +82,7 @@ class World {
         this.runs.push(`${self}: ${'members' in event ? event.type : event.name}`);
         return true;
       };
-      const options = { name: 'job', from: undefined, oneOf: isWeb, journal: undefined };
+      const options = { name: 'job-50', from: undefined, oneOf: isWeb, journal: undefined };
       this.#gates.set(self, new EventGate(options, next, host));
       this.#failed.set(self, failed);
     }
@@ -105,7 +108,7 @@ describe('single', () => {
   beforeEach(() => void vi.useFakeTimers());
   afterEach(() => void vi.useRealTimers());
 
-  test('the first living member that matches `where` handles an event', () => {
+  test('the owner among the live members that match `where` handles an event', () => {
     const world = new World(['c', 'b', 'd'], ['a']);
 
     world.send(userEvent('one'));
@@ -266,8 +269,8 @@ describe('in a cluster', () => {
     await cluster.stop('a');
     await cluster.untilLines(3);
 
-    // The next member repeats what the first one may not have finished.
-    expect(cluster.lines()).toEqual(['a user', 'b user', 'b member-failed']);
+    // For the key 'deploy', the members rank as a, c, b. The next one repeats what the first one may not have finished.
+    expect(cluster.lines()).toEqual(['a user', 'c user', 'c member-failed']);
   }, 120_000);
 
   test('an event that is replayed after a restart is not handled again with `once`', async () => {

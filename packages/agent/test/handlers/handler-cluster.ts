@@ -29,7 +29,7 @@ export class HandlerCluster implements AsyncDisposable {
         rpcAddr: '127.0.0.1:0',
         profile: 'local',
         dataDir: join(this.dir, 'data'),
-        handlers: handlers.map((entry) => handlerConfig(handlerSchema.parse(entry), this.dir)),
+        handlers: this.#configs(handlers),
       },
       { onLog: ({ level, text }) => this.log.push(`${node} [${level}] ${text}`) },
     );
@@ -41,6 +41,15 @@ export class HandlerCluster implements AsyncDisposable {
       await vi.waitFor(() => agent.join([address], { replay }));
     }
     return agent;
+  }
+
+  async reload(node: string, handlers: readonly unknown[]): Promise<void> {
+    const agent = this.#agents.get(node);
+    await agent?.reload({ ...agent.config, handlers: this.#configs(handlers) });
+  }
+
+  #configs(handlers: readonly unknown[]) {
+    return handlers.map((entry) => handlerConfig(handlerSchema.parse(entry), this.dir));
   }
 
   async stop(node: string): Promise<void> {

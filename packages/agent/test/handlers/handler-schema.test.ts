@@ -75,6 +75,10 @@ describe('an entry of handlers:', () => {
     [{ script: 'x', on: 'member-join', from: { role: 'ci' } }, 'from'],
     [{ script: 'x', on: 'user', once: true }, 'name'],
     [{ name: 'x', script: 'x', on: ['member-join', 'member-leave'], once: true }, 'once'],
+    [{ script: 'x', every: '500ms' }, 'every'],
+    [{ script: 'x', every: '5m', cron: '@daily' }, 'cron'],
+    [{ script: 'x', every: '24h', timezone: 'UTC' }, 'timezone'],
+    [{ script: 'x', every: '5m', signed: true }, 'signed'],
     [{ script: 'x', on: '*', thread: true }, 'thread'],
     [{ script: 'x', on: '*', time_out: '5s' }, undefined],
   ])('%j is refused, and the error names the key', (entry, key) => {

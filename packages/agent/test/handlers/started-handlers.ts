@@ -7,6 +7,7 @@ import { handlerConfig } from '../../src/handlers/handler-config.js';
 import { handlerSchema } from '../../src/handlers/handler-schema.js';
 import { Handlers } from '../../src/handlers/handlers.js';
 import type { HandlersConfig } from '../../src/handlers/settings.js';
+import { TestPeers } from '../../src/testing/test-peers.js';
 import { incomingQuery } from '../events.js';
 import { idleServices } from '../health/idle-services.js';
 import { member } from '../rpc/fake-host.js';
@@ -47,6 +48,7 @@ export class Started {
       self: () => member('nodeA'),
       services: idleServices(),
       members: () => [],
+      peers: new TestPeers({ node: 'nodeA', members: () => [] }),
       event: async () => {},
       dir: () => '',
       setTag: async () => {},

@@ -6,6 +6,7 @@ import { RunningQuery } from '@tserf/core/internal';
 import { handlerConfig } from '../../src/handlers/handler-config.js';
 import { Handlers } from '../../src/handlers/handlers.js';
 import { testMember } from '../../src/testing/index.js';
+import { TestPeers } from '../../src/testing/test-peers.js';
 import { idleServices } from '../health/idle-services.js';
 import { eventually } from '../running.js';
 
@@ -22,7 +23,8 @@ export class FakeCluster {
     self: () => this.#self(),
     services: idleServices(),
     members: () => this.members,
-    event: async (...event) => void this.sent.push(event),
+    peers: new TestPeers({ node: 'web-1', members: () => this.members }),
+    event: async (name, payload) => void this.sent.push([name, payload]),
     setTag: async (_, ...tag) => void this.sent.push(tag),
     query: async (name) => {
       const query = new RunningQuery(name, () => {});

@@ -104,7 +104,7 @@ test('the directory of a handler exists until it stops', async () => {
 test('what an agent refuses fails in a test, too', async () => {
   const wrong = defineHandler({
     name: 'wrong',
-    onUser: ({ name }, { event }) => event(name, { text: 'no' } as never),
+    onUser: ({ name }, { event }) => event(name, new Map()),
     onQuery: () => ({ load: 1 }) as never,
   });
   const handler = await TestHandler.start(wrong);

@@ -21,6 +21,7 @@ export function handlerText(handler: HandlerRecord, nowMs: number): string {
     `waiting ${waiting}, succeeded ${succeeded}, failed ${failed}, timed out ${timedOut}, retried ${retried}, dropped ${dropped}`,
     resultText(handler, nowMs),
     errorText(handler, nowMs),
+    nextRunText(handler, nowMs),
     counters.length > 0 && `counters: ${counters.join(', ')}`,
     gauges.length > 0 && `gauges: ${gauges.join(', ')}`,
   ];
@@ -66,6 +67,8 @@ export function handlerJson(handler: HandlerRecord): JsonValue {
     last_result_at: isoTime(lastResultAt),
     last_error: lastError,
     last_error_at: isoTime(lastErrorAt),
+    next_run_at: isoTime(handler.nextRun?.at),
+    next_run_on: handler.nextRun?.member,
     counters: new Map(Object.entries(counters)),
     plugin: handler.plugin,
     traits: handler.plugin === undefined ? undefined : handler.traits,
@@ -94,6 +97,12 @@ function resultText({ lastResult, lastResultAt = 0 }: HandlerRecord, nowMs: numb
   return (
     lastResult && `last event: ${showValue(lastResult)} ${showDuration(nowMs - lastResultAt)} ago`
   );
+}
+
+function nextRunText({ nextRun }: HandlerRecord, nowMs: number) {
+  if (nextRun === undefined) return undefined;
+  const wait = showDuration(Math.max(0, nextRun.at - nowMs));
+  return `next run: in ${wait}, on ${showValue(nextRun.member)}`;
 }
 
 function errorText({ lastError, lastErrorAt = 0 }: HandlerRecord, nowMs: number) {

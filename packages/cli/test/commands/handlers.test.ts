@@ -37,6 +37,7 @@ test('it shows state, problem, queue, last result and last error of each handler
       state: 'setup failed',
       problem: 'the port is taken',
       waiting: 4,
+      nextRun: { at: ago(-630), member: 'web-2' },
       counters: { reloads: 3 },
       gauges: [{ name: 'servers', value: 2, labels: { pool: 'web' } }],
       failed: 2,
@@ -64,6 +65,7 @@ test('it shows state, problem, queue, last result and last error of each handler
 \twaiting 4, succeeded 0, failed 2, timed out 0, retried 0, dropped 0
 \tlast event: failed 10 s ago
 \tlast error 10 s ago: the port\\x1b is taken
+\tnext run: in 10 min, on web-2
 \tcounters: reloads 3
 \tgauges: servers{pool=web} 2
 ./a | b (script): running 2 events for 10 min

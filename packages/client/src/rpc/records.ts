@@ -218,6 +218,8 @@ export interface HandlerRecord {
   readonly mismatch?: string | undefined;
   /** Why the setup failed, or the problem that the plugin reports. */
   readonly problem: string | undefined;
+  /** For a handler with a schedule: its next time, and the member that would run it now. */
+  readonly nextRun?: { readonly at: number; readonly member: string } | undefined;
   /** Events in progress. */
   readonly running: number;
   /** When the oldest event in progress began. */
@@ -261,6 +263,10 @@ export function readHandlers(value: unknown): readonly HandlerRecord[] {
       state: text(handler['state']),
       mismatch: optional(handler['mismatch'], text),
       problem: optional(handler['problem'], text),
+      nextRun: optional(handler['nextRun'], (value) => {
+        const run = fields(value);
+        return { at: number(run['at']), member: text(run['member']) };
+      }),
       running: total('running'),
       runningSince: optional(handler['runningSince'], number),
       waiting: total('waiting'),

@@ -9,6 +9,7 @@ export type ClusterErrorCode =
   | 'JOIN_FAILED'
   /** The node refused a request, or could not finish it in time. */
   | 'REFUSED'
+  | RequestErrorCode
   /** A change of keys failed on some members. */
   | 'KEYS_FAILED'
   /** Another member has this node's name and won the vote of the cluster. The node was shut down. */
@@ -18,6 +19,21 @@ export type ClusterErrorCode =
   /** The engine failed. `cause` is the error. */
   | 'ENGINE_DIED';
 
+/** Why a request failed. After `UNREACHABLE` and `TIMEOUT`, the responder may or may not have run. */
+export type RequestErrorCode =
+  /** No member has this name. For an event with `to`: no live member matches. */
+  | 'UNKNOWN_MEMBER'
+  /** The member has failed or left, or the connection to it failed. */
+  | 'UNREACHABLE'
+  /** The member has no responder for this name. */
+  | 'NO_RESPONDER'
+  /** The responder was not called: the request is too large, too many are in progress, or the sender is not allowed. */
+  | 'REFUSED'
+  /** The responder threw an error, whose message is included, or its response is too large. */
+  | 'REMOTE_ERROR'
+  /** No response arrived in time. A member that runs Serf never responds. */
+  | 'TIMEOUT';
+
 /** The error of all operations of a Cluster. `code` is stable; the message is for people, and Serf's where Serf has one. */
 export class ClusterError extends Error {
   override readonly name: string = 'ClusterError';
@@ -26,6 +42,19 @@ export class ClusterError extends Error {
   constructor(code: ClusterErrorCode, message: string, options?: ErrorOptions) {
     super(message, options);
     this.code = code;
+  }
+}
+
+/** A request to one member failed. */
+export class RequestError extends ClusterError {
+  override readonly name = 'RequestError';
+  declare readonly code: RequestErrorCode;
+  /** The name of the member that was asked. */
+  readonly member: string;
+
+  constructor(code: RequestErrorCode, member: string, message: string) {
+    super(code, message);
+    this.member = member;
   }
 }
 

@@ -1,4 +1,5 @@
 import { printable } from '../common/printable.js';
+import { longestDelayMs } from '../common/timer.js';
 import type { MemberEvent, MemberEventType } from '../serf/member.js';
 import type { ClusterError } from './cluster-error.js';
 
@@ -148,7 +149,47 @@ export class QueryEvent extends Message {
   }
 }
 
-/** A member's answer to a query. */
+/**
+ * A request that a member sent to this node.
+ *
+ * To test a responder, create one: `new IncomingRequest({ name: 'get', payload: 'user:42' })`.
+ */
+export class IncomingRequest extends Message {
+  readonly name: string;
+  /** The name of the sender, as it states it. */
+  readonly from: string;
+  /** When the sender stops waiting, in milliseconds since the epoch. */
+  readonly deadline: number;
+  #signal: AbortSignal | undefined;
+
+  constructor(fields: {
+    readonly name: string;
+    readonly payload?: Payload;
+    readonly from?: string;
+    /** Default: in one minute. */
+    readonly deadline?: number | undefined;
+    readonly signal?: AbortSignal;
+  }) {
+    super(fields.payload);
+    this.name = fields.name;
+    this.from = fields.from ?? '';
+    this.deadline = fields.deadline ?? Date.now() + 60_000;
+    this.#signal = fields.signal;
+  }
+
+  /** Aborted at the deadline. Pass it to `fetch` and the like. */
+  get signal(): AbortSignal {
+    const leftMs = Math.max(0, Math.ceil(this.deadline - Date.now()));
+    this.#signal ??= AbortSignal.timeout(Math.min(leftMs, longestDelayMs));
+    return this.#signal;
+  }
+
+  override toString(): string {
+    return `request '${this.name}'`;
+  }
+}
+
+/** A member's answer to a query or a request. */
 export class QueryResponse extends Message {
   readonly type = 'response';
   /** The name of the member that answered. */

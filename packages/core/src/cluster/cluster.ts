@@ -18,19 +18,29 @@ import {
   type Json,
   type Payload,
   QueryEvent,
+  type QueryResponse,
   UserEvent,
   withJson,
 } from './cluster-events.js';
 import { type NodeOptions, resolveOptions } from './cluster-options.js';
 import { type ClusterNotice, type Command, EngineLink, unexpected } from './engine-link.js';
+import { checkEventOptions, type EventOptions, queryForEvent } from './event-targets.js';
 import { Listeners } from './listeners.js';
+import {
+  type OwnerOptions,
+  Ownership,
+  type OwnersListener,
+  type ReplicaOptions,
+} from './ownership.js';
 import {
   type Query,
   type QueryOptions,
   queryRequest,
   RunningQueries,
   RunningQuery,
+  type UndeliveredListener,
 } from './query.js';
+import { type RequestOptions, type RequestResponder, Requests, requestPrefix } from './requests.js';
 import { type QueryResponder, Responders } from './responders.js';
 
 /** Every event of every cluster in this process, as `{ node, event }`, for tools such as OpenTelemetry. */
@@ -72,6 +82,15 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   readonly #listeners: Listeners;
   readonly #responders = new Responders((level, text) => this.#listeners.log(level, text));
   readonly #queries = new RunningQueries();
+  readonly #requests = new Requests({
+    member: (name) => this.member(name),
+    query: (...args) => this.#query(...args),
+    log: (level, text) => this.#listeners.log(level, text),
+  });
+  readonly #ownership = new Ownership(
+    () => this.members,
+    (error) => this.#listeners.failed('watchOwners', error),
+  );
   readonly #metrics = new Metrics(nodeMetrics);
   readonly #members = new Map<string, SerfMember>();
   /** The same members as an array, until one changes. */
@@ -181,15 +200,22 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   }
 
   /**
-   * Sends a user event to every member, including this one. Resolves when it was sent. `name` and `payload` together may have
-   * almost 512 bytes (`serf.userEventSizeLimit`). Objects and numbers are sent as JSON. With `coalesce`, an agent that receives several events of this name within
-   * seconds may pass only the last one to its handlers.
+   * Sends a user event to every member, including this one, or to those that `to` selects. Resolves when it was sent.
+   *
+   * @param payload Objects and numbers are sent as JSON. With the name, it may have almost 512 bytes (`serf.userEventSizeLimit`); with
+   * `to`, about 850 bytes including the patterns.
+   * @throws {ClusterError} With `code` `REFUSED` if it is too large, or `UNKNOWN_MEMBER` if `to` selects no live member.
+   * @example
+   * await cluster.event('invalidate', key, { to: { role: 'cache' } });
    */
-  async event(
-    name: string,
-    payload?: Payload | Json,
-    options: { readonly coalesce?: boolean } = {},
-  ): Promise<void> {
+  async event(name: string, payload?: Payload | Json, options: EventOptions = {}): Promise<void> {
+    checkEventOptions(options);
+    if (options.to !== undefined) {
+      const carrier = await queryForEvent(name, options.to, this.members);
+      const query = await this.#query(carrier.name, payload, carrier.options);
+      // Nobody answers. Gossip spreads it all the same.
+      return query.close();
+    }
     await this.#link.expectOk({
       type: 'userEvent',
       name: textOf(name, 'name'),
@@ -207,7 +233,16 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    * for await (const { from, text } of query.responses()) console.log(from, text);
    * ```
    */
-  async query(name: string, payload?: Payload | Json, options: QueryOptions = {}): Promise<Query> {
+  query(name: string, payload?: Payload | Json, options: QueryOptions = {}): Promise<Query> {
+    return this.#query(name, payload, options);
+  }
+
+  async #query(
+    name: string,
+    payload: Payload | Json,
+    options: QueryOptions,
+    onUndelivered?: UndeliveredListener,
+  ): Promise<Query> {
     const asked = queryRequest(name, payload, options);
     const request = this.#link.nextRequest();
     const query = new RunningQuery(name, () => {
@@ -215,7 +250,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
       // Fails only when the node has ended, and its queries with it.
       this.#link.expectOk({ type: 'endQuery', query: request }).catch(() => undefined);
     });
-    this.#queries.add(request, query);
+    this.#queries.add(request, query, onUndelivered);
     const { signal } = options;
     try {
       await abortable(signal, () => this.#link.request({ type: 'query', query: asked }, request));
@@ -239,6 +274,77 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   offQuery(name: string): this {
     this.#responders.remove(name);
     return this;
+  }
+
+  /**
+   * Sends a request to one member, which may be this node, and waits for its response. Both travel over TCP. It is never retried.
+   *
+   * @param payload Up to 59 kB. Objects and numbers are sent as JSON.
+   * @returns The response, up to 1 MiB. It has no payload if the responder returned nothing.
+   * @throws {RequestError} As soon as the reason is known, with `code` `UNKNOWN_MEMBER`, `UNREACHABLE`, `NO_RESPONDER`, `REFUSED`,
+   * `REMOTE_ERROR` or `TIMEOUT`.
+   * @example
+   * const { text } = await cluster.request('cache-2', 'get', key, { timeoutMs: 500 });
+   */
+  request(
+    member: string,
+    name: string,
+    payload?: Payload | Json,
+    options?: RequestOptions,
+  ): Promise<QueryResponse> {
+    return this.#requests.send(member, name, payload, options);
+  }
+
+  /**
+   * Answers requests of one name with the return value of `responder`. If it throws, the sender gets the error's message. Up to 1,024
+   * calls run at once.
+   *
+   * @throws {ClusterError} With `code` `BAD_OPTION` if the name has a responder already.
+   * @example
+   * cluster.onRequest('get', ({ text }) => values.get(text));
+   */
+  onRequest(name: string, responder: RequestResponder): this {
+    this.#requests.add(name, responder);
+    return this;
+  }
+
+  offRequest(name: string): this {
+    this.#requests.remove(name);
+    return this;
+  }
+
+  /**
+   * The live member that owns a key, by rendezvous hashing; undefined if none has the `tags`. It sends nothing: members with the same
+   * member list agree. They can disagree for seconds after a change, and throughout a partition, so this is not a lock.
+   *
+   * @example
+   * if (cluster.ownerOf('invoices', { tags: { role: 'api' } })?.name === cluster.name) await sendInvoices();
+   */
+  ownerOf(key: string, options?: OwnerOptions): SerfMember | undefined {
+    return this.#ownership.ownerOf(key, options);
+  }
+
+  /**
+   * The owner of a key, followed by the members that would take over from it in turn.
+   *
+   * @example
+   * const [primary, backup] = cluster.ownersOf(key, { tags: { role: 'cache' }, replicas: 2 });
+   */
+  ownersOf(key: string, options?: ReplicaOptions): SerfMember[] {
+    return this.#ownership.ownersOf(key, options);
+  }
+
+  /**
+   * Calls `listener` whenever keys change owners, that is, when the set of live members with the `tags` changes. Its errors are logged.
+   *
+   * @returns A function that stops watching.
+   * @example
+   * cluster.watchOwners({ tags }, (owners) => {
+   *   for (const key of values.keys()) if (owners.ownerOf(key)?.name !== cluster.name) values.delete(key);
+   * });
+   */
+  watchOwners(options: OwnerOptions, listener: OwnersListener): () => void {
+    return this.#ownership.watchOwners(options, listener);
   }
 
   /**
@@ -345,6 +451,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
       case 'memberForgotten':
         this.#members.delete(notice.name);
         this.#memberList = undefined;
+        void this.#ownership.membersChanged();
         break;
       case 'event':
         this.#handleEvent(notice.event);
@@ -352,6 +459,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
       case 'queryStarted':
       case 'queryAck':
       case 'queryResponse':
+      case 'queryUndelivered':
       case 'queryDone':
         this.#queries.handleNotice(notice);
         break;
@@ -372,6 +480,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   #memberChanged(member: SerfMember): void {
     this.#members.set(member.name, member);
     this.#memberList = undefined;
+    void this.#ownership.membersChanged();
   }
 
   #handleEvent(event: Extract<ClusterNotice, { type: 'event' }>['event']): void {
@@ -386,7 +495,8 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
         };
         const query = new QueryEvent({ ...event, respond });
         if (!query.name.startsWith(programPrefix)) this.#deliver(query);
-        void this.#responders.answer(query);
+        if (query.name.startsWith(requestPrefix)) void this.#requests.answer(query);
+        else void this.#responders.answer(query);
         break;
       }
       default:

@@ -99,14 +99,15 @@ export class Listeners {
     for (const listener of this.#emitter.rawListeners(type)) {
       try {
         const result: unknown = Reflect.apply(listener, this.#emitter, [value]);
-        if (result instanceof Promise) result.catch((error) => this.#failed(type, error));
+        if (result instanceof Promise) result.catch((error) => this.failed(type, error));
       } catch (error) {
-        this.#failed(type, error);
+        this.failed(type, error);
       }
     }
   }
 
-  #failed(type: keyof ClusterEvents, error: unknown): void {
+  /** Reports the error of a listener. */
+  failed(type: string, error: unknown): void {
     const reason = error instanceof Error ? (error.stack ?? error.message) : String(error);
     const text = `cluster: a listener for '${type}' threw: ${reason}`;
     if (this.#logger === undefined) process.emitWarning(text, 'ClusterWarning');

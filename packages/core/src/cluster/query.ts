@@ -25,8 +25,8 @@ export interface QueryOptions {
   /** How long to wait for answers, in milliseconds. Default: Serf's value for the size of the cluster, at least 3.2 s. */
   readonly timeoutMs?: number;
   /**
-   * Sends the query straight to each of `filterNodes`, not by gossip: it takes one round trip, costs the other members nothing, and
-   * the payload may have almost 60 kB. Default: false.
+   * Sends the query to each of `filterNodes` over TCP instead of by gossip. It costs the other members nothing, and the payload may have
+   * almost 60 kB. To call a single member, use `request`, which also reports why there is no answer. Default: false.
    */
   readonly isDirect?: boolean;
   /** Ends the query. Its readers and `finished` get the reason. */
@@ -194,12 +194,18 @@ export class RunningQuery implements Query {
 
 type QueryNotice = Extract<
   ClusterNotice,
-  { type: 'queryStarted' | 'queryAck' | 'queryResponse' | 'queryDone' }
+  { type: 'queryStarted' | 'queryAck' | 'queryResponse' | 'queryUndelivered' | 'queryDone' }
 >;
+
+/** Called when a direct query could not be sent to one of its targets. */
+export type UndeliveredListener = (node: string, reason: string) => void;
 
 /** The running queries of this node, by request. */
 export class RunningQueries {
-  readonly #byRequest = new Map<number, RunningQuery>();
+  readonly #byRequest = new Map<
+    number,
+    { readonly query: RunningQuery; readonly onUndelivered: UndeliveredListener | undefined }
+  >();
   #dropped = 0;
 
   /** Answers that were dropped because a query had too many. */
@@ -207,8 +213,8 @@ export class RunningQueries {
     return this.#dropped;
   }
 
-  add(request: number, query: RunningQuery): void {
-    this.#byRequest.set(request, query);
+  add(request: number, query: RunningQuery, onUndelivered?: UndeliveredListener): void {
+    this.#byRequest.set(request, { query, onUndelivered });
   }
 
   remove(request: number): void {
@@ -216,7 +222,7 @@ export class RunningQueries {
   }
 
   handleNotice(notice: QueryNotice): void {
-    const query = this.#byRequest.get(notice.request);
+    const { query, onUndelivered } = this.#byRequest.get(notice.request) ?? {};
     if (query === undefined) return;
     switch (notice.type) {
       case 'queryStarted':
@@ -227,6 +233,9 @@ export class RunningQueries {
         break;
       case 'queryResponse':
         if (!query.add(new QueryResponse(notice))) this.#dropped += 1;
+        break;
+      case 'queryUndelivered':
+        onUndelivered?.(notice.node, notice.reason);
         break;
       case 'queryDone':
         query.done(notice.early);
@@ -239,7 +248,7 @@ export class RunningQueries {
 
   /** The node has ended. */
   fail(error: Error, isDeath: boolean): void {
-    for (const query of this.#byRequest.values()) query.fail(error, isDeath);
+    for (const { query } of this.#byRequest.values()) query.fail(error, isDeath);
     this.#byRequest.clear();
   }
 }

@@ -89,6 +89,8 @@ export type EngineNotice =
       event: { event: MemberEvent | IncomingEvent | QueryNotice };
       /** A query of this node was sent; `deadline` is in milliseconds since the epoch. */
       queryStarted: { request: number; deadline: number };
+      /** A direct query could not be sent to one of its targets. */
+      queryUndelivered: { request: number; node: string; reason: string };
       /** This node lost its name to another member and must end. */
       conflictLost: object;
       memberChanged: { member: SerfMember };

@@ -191,7 +191,7 @@ export class Shell {
         this.#exchanges.merged(output.exchange, output.refusal);
         break;
       case 'streamUser':
-        this.#own(this.#dialled.sendUser(output));
+        this.#own(this.#sendByStream(output));
         break;
       case 'keyringChanged':
         this.#changeKeys(output);
@@ -240,6 +240,13 @@ export class Shell {
       default:
         output satisfies never; // a new output does not compile until it is carried out
     }
+  }
+
+  async #sendByStream(output: Extract<SerfEffect, { type: 'streamUser' }>): Promise<void> {
+    const { request, node } = output;
+    const reason = await this.#dialled.sendUser(output);
+    if (reason !== undefined && request !== undefined)
+      this.#world.tell({ type: 'queryUndelivered', request, node, reason });
   }
 
   #timerDue(timer: SerfTimer): void {

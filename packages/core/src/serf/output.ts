@@ -19,10 +19,16 @@ export type SerfEffect =
        */
       contact: { to: Endpoint; replay: boolean };
       /**
-       * Send a message of the Serf layer that is too large for a packet (protocol/serf §14.5). It is useless after its
-       * deadline.
+       * Send a message of the Serf layer by stream (protocol/serf §14.5). It is useless after its deadline. `request` is that of
+       * the application's direct query, if the message is one.
        */
-      streamUser: { to: Endpoint; node: string; message: Uint8Array; deadlineMs: number };
+      streamUser: {
+        to: Endpoint;
+        node: string;
+        message: Uint8Array;
+        deadlineMs: number;
+        request?: RequestId | undefined;
+      };
       /**
        * Use these encryption keys from now on, the primary first. A shell that writes them to a keyring file feeds
        * `keyringKept` with this `change`.

@@ -40,13 +40,15 @@ function fileValue(type: Setting['type'], value: unknown): SettingValue {
 
 /** An entry of `handlers:` with all its defaults. */
 export function handlerEntry(handler: HandlerConfig): SettingValue {
-  const { name, runs, on, retry, timeoutMs } = handler;
+  const { name, runs, on, schedule, retry, timeoutMs } = handler;
   return {
     ...(name === undefined ? {} : { name }),
     ...(isPlugin(runs)
       ? { use: runs.use, ...(runs.with === undefined ? {} : { with: runs.with as SettingValue }) }
       : { script: runs }),
     ...(on === undefined ? {} : { on }),
+    ...(schedule?.type === 'every' && { every: formatGoDuration(schedule.intervalMs) }),
+    ...(schedule?.type === 'cron' && { cron: schedule.expression, timezone: schedule.timezone }),
     where: handler.where,
     ...(handler.from === undefined ? {} : { from: handler.from }),
     ...(handler.permissions === undefined ? {} : { permissions: handler.permissions }),

@@ -2,6 +2,16 @@ import { isMemberEventType, type MemberEventType } from '@tserf/client/protocol'
 import type { ClusterEvent } from '@tserf/core';
 import { printable } from '@tserf/core/internal';
 
+/** A time of a handler's `every` or `cron` has come. */
+export interface ScheduleEvent {
+  readonly type: 'schedule';
+  /** The time that this run is for, in milliseconds since the epoch. It is the same for a retry, and on a member that takes over. */
+  readonly scheduledAt: number;
+}
+
+/** Whatever makes a handler run. */
+export type HandlerEvent = ClusterEvent | ScheduleEvent;
+
 /** One element of a handler's filter (protocol/agent §15.1). */
 export interface EventPattern {
   readonly event: MemberEventType | 'user' | 'query' | '*';
@@ -58,23 +68,30 @@ export function parseEventFilter(list: string): EventFilter | undefined {
   return (event) => patterns.some((pattern) => pattern && matchesEvent(pattern, event));
 }
 
-/** Changes of members have no sender, and no identity that outlives a restart. So these keys do nothing when a handler is only for them. */
+/**
+ * Changes of members and scheduled runs have no sender, and don't arrive again after a restart. So these keys do nothing when a handler is
+ * only for them. `events` has `schedule` for a handler with one.
+ */
 export function keysWithoutEffect(
   handler: { readonly from?: unknown; readonly once?: unknown; readonly signed?: unknown },
   events: readonly string[],
 ): readonly ('from' | 'once' | 'signed')[] {
-  const isForMessages = events.some((event) => !event.startsWith('member-'));
+  const isForMessages = events.some(
+    (event) => !event.startsWith('member-') && event !== 'schedule',
+  );
   if (isForMessages || events.length === 0) return [];
   return (['from', 'once', 'signed'] as const).filter((key) => handler[key]);
 }
 
 /** Names an event in the log (protocol/agent §12.6). */
-export function eventText(event: ClusterEvent): string {
+export function eventText(event: HandlerEvent): string {
   switch (event.type) {
     case 'user':
       return `user-event: ${printable(event.name)}`;
     case 'query':
       return `query: ${printable(event.name)}`;
+    case 'schedule':
+      return `schedule: ${new Date(event.scheduledAt).toISOString()}`;
     default:
       return event.type;
   }

@@ -258,6 +258,29 @@ test('mistakes in the use of a plugin are reported at their places', async () =>
   ]);
 });
 
+test('a schedule that cannot run is reported with its line', async () => {
+  await write('timed.mjs', "export default { name: 'timed', onSchedule() {} };");
+  await write('untimed.mjs', "export default { name: 'untimed', onUser() {} };");
+  const entries = [
+    '- script: "true"\n  cron: 0 25 * * *',
+    '- script: "true"\n  timezone: Mars\n  cron: "@daily"',
+    '- use: ./untimed.mjs\n  every: 5m',
+    '- use: ./timed.mjs',
+  ];
+  const file = await write('agent.yaml', `handlers:\n${entries.join('\n')}`);
+
+  const [report] = await checkConfigFiles([file]);
+
+  expect(report?.problems.map((problem) => problem.slice(file.length))).toMatchInlineSnapshot(`
+    [
+      ":3:3: 'handlers[0].cron': Invalid value for hour: 25 (example: "30 3 * * mon-fri")",
+      ":5:3: 'handlers[1].timezone': unknown time zone 'Mars' (example: America/New_York)",
+      ":8:3: 'handlers[2].every': plugin 'untimed' has no onSchedule function",
+      ":9:3: 'handlers[3].use': plugin 'timed' only runs on a schedule: add 'every' or 'cron'",
+    ]
+  `);
+});
+
 test('secrets that every user can read get a warning, which does not show them', async () => {
   // The temporary directory of a user may be closed to others.
   await rm(dir, { recursive: true });

@@ -133,20 +133,20 @@ export class DialledStreams {
     }
   }
 
-  /** Sends a message in the background. The result is logged and counted. */
-  async sendUser({ to, node, message, deadlineMs }: UserStream): Promise<void> {
+  /** Sends a message in the background. The result is logged and counted. Resolves to the reason if it fails. */
+  async sendUser({ to, node, message, deadlineMs }: UserStream): Promise<string | undefined> {
     const { metrics, log } = this.#parts;
     const { length } = message;
     const where = `${printable(node)} (${joinHostPort(to.host, to.port)})`;
-    const fail = (reason: string): void => {
+    const fail = (reason: string): string => {
       const text = `serf: Failed to send ${length} bytes to ${where} by stream: ${reason}`;
       log.write({ level: 'WARN', text, limit: 'user stream' });
+      return reason;
     };
     const turn = this.#userStreams.begin(to.host, length);
     if (turn === undefined) {
       metrics.add('dropped_user_streams');
-      fail('too many other messages are being sent');
-      return;
+      return fail('too many other messages are being sent');
     }
     const endMs = Math.min(deadlineMs, this.#world.nowMs() + longestUserStreamMs);
     await turn;
@@ -158,11 +158,12 @@ export class DialledStreams {
       await this.#writeUser(connection, message);
       connection.finish();
       metrics.add('sent_user_streams');
+      return undefined;
     } catch (error) {
       connection?.destroy();
       if (!isStreamFailure(error)) throw error;
       metrics.add('failed_user_streams');
-      fail(error.message);
+      return fail(error.message);
     } finally {
       this.#userStreams.end(to.host, length);
     }

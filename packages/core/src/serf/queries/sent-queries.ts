@@ -12,6 +12,8 @@ import { queryFlags, type ReceivedQueries } from './received-queries.js';
 
 /** Receives the results of one query. */
 export interface QuerySink {
+  /** Set for a query of the application. */
+  readonly request?: RequestId;
   /** The query was sent. Called first, unless the query cannot be sent. */
   started?(deadlineMs: number): void;
   ack?(from: string): void;
@@ -137,7 +139,7 @@ export class SentQueries {
       const bytes = encoded.length;
       emit({ type: 'report', code: 'tooLongToSpread', kind: 'query', name, bytes });
     }
-    if (request.isDirect) this.#sendDirectly(request.filterNodes, encoded, query.deadlineMs);
+    if (request.isDirect) this.#sendDirectly(request.filterNodes, encoded, query);
     this.#endIfComplete(query);
     return undefined;
   }
@@ -178,18 +180,21 @@ export class SentQueries {
     }
   }
 
-  #sendDirectly(names: readonly string[], message: Uint8Array, deadlineMs: number): void {
+  #sendDirectly(names: readonly string[], message: Uint8Array, query: RunningQuery): void {
+    const { deadlineMs } = query;
+    const { request } = query.sink;
     for (const node of new Set(names)) {
       const member = this.#parts.members.get(node);
       if (member?.status !== 'alive' || node === this.#context.self) continue;
       const to = endpointOfMember(member);
-      this.#context.emit({ type: 'streamUser', to, node, message, deadlineMs });
+      this.#context.emit({ type: 'streamUser', to, node, message, deadlineMs, request });
     }
   }
 
   #applicationSink(request: RequestId): QuerySink {
     const { emit } = this.#context;
     return {
+      request,
       started: (deadlineMs) => {
         emit({ type: 'queryStarted', request, deadlineMs });
         emit({ type: 'done', request, error: undefined });

@@ -1,0 +1,196 @@
+/*
+ * Runs one handler on its schedule. The guarantee is in docs/handlers.md, "On one member".
+ *
+ * The scheduler is level-triggered: a run is due while a scheduled time lies between the cursor (`Progress`) and now. The cursor moves
+ * only when a run has finished, here or on another member. So a run that a crashed member owed is still due on the one that takes over.
+ *
+ *   owner                          its successors                 any standby
+ *     |-- exchange (before a run) -->|                               |   has somebody run it, or is somebody running it?
+ *     |   run                        |                               |
+ *     |-- exchange (after it) ------>|                               |
+ *     |<------------------ exchange (while a run seems overdue) -----|   the standby catches up, or a restarted owner learns what is due
+ */
+
+import { pause, printable } from '@tserf/core/internal';
+import type { ScheduleEvent } from '../../node/events/event-pattern.js';
+import type { Log } from '../../system/log/log-record.js';
+import { RareLog } from '../../system/log/rare-log.js';
+import type { Schedule } from './schedule.js';
+
+/** What a member knows about the runs of a handler. Times are milliseconds since the epoch. */
+export interface Progress {
+  /** The earliest time at which any member is known to have had this schedule. Earlier times are not made up for. */
+  readonly sinceMs: number;
+  /** The scheduled time of the latest run that any member is known to have finished; 0 if there is none. */
+  readonly finishedMs: number;
+  /** Whether this member is running the handler now. */
+  readonly isRunning: boolean;
+}
+
+/** Another member's progress; `absent` if it doesn't have this handler with this schedule, `silent` if it didn't respond. */
+export type PeerReply = Progress | 'absent' | 'silent';
+
+export interface SchedulerHost {
+  /** The name of the handler. */
+  readonly name: string;
+  /** The name of this node. */
+  self(): string;
+  /** The members that may run the handler, in the order in which they take over. Without `single`, at most this node. */
+  candidates(): readonly string[];
+  /** Sends this node's progress to a member, and resolves to that member's. Never rejects. */
+  exchange(member: string, own: Progress): Promise<PeerReply>;
+  /** Resolves to true when the handler has succeeded or failed for good, and to false if the run was dropped or interrupted. */
+  run(event: ScheduleEvent): Promise<boolean>;
+  readonly log: Log;
+}
+
+/** The longest sleep. Timers follow neither changes of the wall clock nor those of members. */
+const tickMs = 1_000;
+
+/** A standby waits this long for each member ahead of it before it asks about an overdue run, which spreads the questions out. */
+const standbyMs = 5_000;
+
+/** How many members are asked before a run, and told after it. */
+const witnesses = 3;
+
+/** A run that finished further in the future comes from a wrong clock, and must not suspend the schedule until then. */
+const clockSkewLimitMs = 60_000;
+
+export class Scheduler {
+  readonly #schedule: Schedule;
+  readonly #host: SchedulerHost;
+  readonly #rareLog: RareLog;
+  readonly #stopping = new AbortController();
+  #sinceMs = Date.now();
+  #finishedMs = 0;
+  #isRunning = false;
+  /** When this node, as a standby, last asked those ahead of it. */
+  #askedMs = 0;
+  /** Evaluating a cron expression in a time zone is too slow to repeat at each tick. */
+  #due: { readonly cursorMs: number; readonly atMs: number } | undefined;
+
+  constructor(schedule: Schedule, host: SchedulerHost) {
+    this.#schedule = schedule;
+    this.#host = host;
+    this.#rareLog = new RareLog(host.log);
+  }
+
+  /** The next scheduled time after now; `Infinity` if there is none. */
+  get nextMs(): number {
+    return this.#schedule.next(Date.now());
+  }
+
+  /** Resolves after `stop`, when the run in progress has finished. */
+  async start(): Promise<void> {
+    const { signal } = this.#stopping;
+    await pause(this.#sleepMs(), signal);
+    while (!signal.aborted) {
+      const hasFinishedRun = await this.#reconcile();
+      await pause(
+        hasFinishedRun ? Math.min(this.#dueMs - Date.now(), tickMs) : this.#sleepMs(),
+        signal,
+      );
+    }
+  }
+
+  stop(): void {
+    this.#stopping.abort();
+  }
+
+  /** Takes the progress of another member, and returns this node's. */
+  merge({ sinceMs, finishedMs }: Progress): Progress {
+    this.#sinceMs = Math.min(this.#sinceMs, sinceMs);
+    if (finishedMs <= Date.now() + clockSkewLimitMs)
+      this.#finishedMs = Math.max(this.#finishedMs, finishedMs);
+    return this.#progress;
+  }
+
+  get #progress(): Progress {
+    return { sinceMs: this.#sinceMs, finishedMs: this.#finishedMs, isRunning: this.#isRunning };
+  }
+
+  /** The earliest scheduled time that still needs a run. */
+  get #dueMs(): number {
+    const cursorMs = Math.max(this.#sinceMs, this.#finishedMs);
+    if (this.#due?.cursorMs !== cursorMs)
+      this.#due = { cursorMs, atMs: this.#schedule.next(cursorMs) };
+    return this.#due.atMs;
+  }
+
+  #sleepMs(): number {
+    const leftMs = this.#dueMs - Date.now();
+    return leftMs > 0 ? Math.min(leftMs, tickMs) : tickMs;
+  }
+
+  /** Runs the handler if a run is due and it is this node's turn. Resolves to whether one has finished. */
+  async #reconcile(): Promise<boolean> {
+    const nowMs = Date.now();
+    this.#followClock(nowMs);
+    if (nowMs < this.#dueMs) return false;
+    const candidates = this.#host.candidates();
+    const rank = candidates.indexOf(this.#host.self());
+    if (rank === -1) {
+      // A node that `where` doesn't select owes nothing.
+      this.#sinceMs = nowMs;
+      return false;
+    }
+    if (rank > 0 && !(await this.#areAllAbsent(candidates.slice(0, rank)))) return false;
+    // After a change of members, the previous owner is among the successors.
+    const replies = await this.#exchangeWith(candidates.slice(rank + 1));
+    const isRunningElsewhere = replies.some(
+      (reply) => typeof reply === 'object' && reply.isRunning,
+    );
+    if (isRunningElsewhere || Date.now() < this.#dueMs || this.#stopping.signal.aborted)
+      return false;
+    return this.#run();
+  }
+
+  /** The clock may have been set back. */
+  #followClock(nowMs: number): void {
+    this.#sinceMs = Math.min(this.#sinceMs, nowMs);
+    this.#askedMs = Math.min(this.#askedMs, nowMs);
+    if (this.#finishedMs > nowMs + clockSkewLimitMs) this.#finishedMs = nowMs;
+  }
+
+  /** Whether none of the members ahead of this node has the handler. A silent one keeps its turn until it is declared failed. */
+  async #areAllAbsent(ahead: readonly string[]): Promise<boolean> {
+    if (Date.now() < Math.max(this.#dueMs, this.#askedMs) + ahead.length * standbyMs) return false;
+    this.#askedMs = Date.now();
+    for (const member of ahead) {
+      const reply = await this.#exchange(member);
+      if (reply === 'silent')
+        this.#warn(`waits for '${member}', which doesn't respond (it is down, or runs Serf)`);
+      if (reply !== 'absent') return false;
+    }
+    const remedy = "all members that 'where' selects need the same entry";
+    this.#warn(`runs late, because its owner '${ahead[0]}' doesn't have it (${remedy})`);
+    return true;
+  }
+
+  async #run(): Promise<boolean> {
+    const dueMs = this.#dueMs;
+    const scheduledAt = Math.max(dueMs, this.#schedule.latest(Date.now()));
+    if (scheduledAt > dueMs) this.#warn('is behind its schedule, and runs once for several times');
+    this.#isRunning = true;
+    const isFinished = await this.#host.run({ type: 'schedule', scheduledAt });
+    this.#isRunning = false;
+    if (!isFinished) return false;
+    this.#finishedMs = Math.max(this.#finishedMs, scheduledAt);
+    await this.#exchangeWith(this.#host.candidates().filter((name) => name !== this.#host.self()));
+    return true;
+  }
+
+  #exchangeWith(members: readonly string[]): Promise<PeerReply[]> {
+    return Promise.all(members.slice(0, witnesses).map((member) => this.#exchange(member)));
+  }
+
+  async #exchange(member: string): Promise<PeerReply> {
+    const reply = await this.#host.exchange(member, this.#progress);
+    if (typeof reply === 'object') this.merge(reply);
+    return reply;
+  }
+
+  #warn(text: string): void {
+    this.#rareLog.write('WARN', printable(`agent: Scheduled handler '${this.#host.name}' ${text}`));
+  }
+}

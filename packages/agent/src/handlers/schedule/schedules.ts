@@ -1,0 +1,122 @@
+import { type Cluster, ClusterError, type IncomingRequest } from '@tserf/core';
+import type { ScheduleEvent } from '../../node/events/event-pattern.js';
+import type { Log } from '../../system/log/log-record.js';
+import type { Schedule, ScheduleConfig } from './schedule.js';
+import { type PeerReply, type Progress, Scheduler } from './scheduler.js';
+
+/** The request with which agents exchange their progress. Its payload is `{ key, progress }`; the response is a `Progress`, or nothing. */
+export const progressRequest = '_tserf_schedule';
+
+const exchangeTimeoutMs = 2_000;
+
+/** An entry of `handlers:` that has a schedule. */
+export interface ScheduledHandler {
+  readonly name: string;
+  readonly config: ScheduleConfig;
+  readonly schedule: Schedule;
+  readonly isSingle: boolean;
+  /** See `SchedulerHost`. */
+  candidates(): readonly string[];
+  run(event: ScheduleEvent): Promise<boolean>;
+}
+
+interface SchedulesHost {
+  self(): { readonly name: string };
+  readonly peers: Pick<Cluster, 'request'>;
+  readonly log: Log;
+}
+
+interface Active {
+  handler: ScheduledHandler;
+  readonly scheduler: Scheduler;
+}
+
+/** The schedulers of an agent, and their connection to those of other members. */
+export class Schedules {
+  readonly #host: SchedulesHost;
+  #byKey = new Map<string, Active>();
+
+  constructor(host: SchedulesHost) {
+    this.#host = host;
+  }
+
+  /** A handler with the same name and schedule as before keeps its progress, so a reload neither repeats nor loses a run. */
+  configure(handlers: readonly ScheduledHandler[]): void {
+    const before = this.#byKey;
+    this.#byKey = new Map();
+    for (const handler of handlers) {
+      let key = keyOf(handler);
+      // Without `single`, several entries may have one name, such as a script with different `where`.
+      while (this.#byKey.has(key)) key += '+';
+      const active = before.get(key) ?? this.#start(key, handler);
+      active.handler = handler;
+      this.#byKey.set(key, active);
+    }
+    for (const [key, { scheduler }] of before) if (!this.#byKey.has(key)) scheduler.stop();
+  }
+
+  /** When a handler runs next, and which member would run it now. Undefined if it has no schedule, or no member is selected. */
+  nextRun(name: string): { readonly at: number; readonly member: string } | undefined {
+    const [next] = [...this.#byKey.values()]
+      .filter(({ handler }) => handler.name === name)
+      .map(({ handler, scheduler }) => ({ at: scheduler.nextMs, member: handler.candidates()[0] }))
+      .sort((a, b) => a.at - b.at);
+    if (next?.member === undefined || next.at === Infinity) return undefined;
+    return { at: next.at, member: next.member };
+  }
+
+  /** Answers `progressRequest`. */
+  respond(request: IncomingRequest): Progress | undefined {
+    const { key, progress } = Object(request.json());
+    const active = this.#byKey.get(key);
+    if (!active?.handler.isSingle) return undefined;
+    if (!isProgress(progress)) throw new Error('invalid progress');
+    return active.scheduler.merge(progress);
+  }
+
+  stop(): void {
+    this.configure([]);
+  }
+
+  #start(key: string, handler: ScheduledHandler): Active {
+    const active: Active = {
+      handler,
+      scheduler: new Scheduler(handler.schedule, {
+        name: handler.name,
+        self: () => this.#host.self().name,
+        candidates: () => active.handler.candidates(),
+        exchange: (member, progress) => this.#exchange(member, key, progress),
+        run: (event) => active.handler.run(event),
+        log: this.#host.log,
+      }),
+    };
+    void active.scheduler.start();
+    return active;
+  }
+
+  async #exchange(member: string, key: string, progress: Progress): Promise<PeerReply> {
+    const { peers } = this.#host;
+    const options = { timeoutMs: exchangeTimeoutMs };
+    try {
+      const response = await peers.request(member, progressRequest, { key, progress }, options);
+      if (response.payload === undefined) return 'absent';
+      const theirs = response.json();
+      return isProgress(theirs) ? theirs : 'silent';
+    } catch (error) {
+      // A program that embeds the library has no responder.
+      return error instanceof ClusterError && error.code === 'NO_RESPONDER' ? 'absent' : 'silent';
+    }
+  }
+}
+
+/** Members share progress only for the same schedule: the times of an old one say nothing about a new one. */
+function keyOf({ name, config, isSingle }: ScheduledHandler): string {
+  const when = config.type === 'every' ? [config.intervalMs] : [config.expression, config.timezone];
+  return JSON.stringify([name, isSingle, ...when]);
+}
+
+function isProgress(value: unknown): value is Progress {
+  const { sinceMs, finishedMs, isRunning } = Object(value);
+  const isTime = (ms: unknown) => Number.isSafeInteger(ms) && (ms as number) >= 0;
+  return isTime(sinceMs) && isTime(finishedMs) && typeof isRunning === 'boolean';
+}

@@ -1,0 +1,58 @@
+import type { RequestResponder } from '@tserf/core';
+import type { Peers } from '../node/peers.js';
+import { jsonPayload } from './handle-event.js';
+import type { PeerFunctions } from './handler-context.js';
+import { PluginResponders } from './plugin-responders.js';
+
+/** Gives a plugin the requests and the key ownership of `Cluster`, and undoes what it has registered when it stops. */
+export class PluginPeers {
+  readonly responders = new PluginResponders();
+  /** For the plugin's context. */
+  readonly functions: PeerFunctions;
+  /** The names whose requests the node passes to this plugin. */
+  readonly #claimed = new Set<string>();
+  readonly #watches = new Set<() => void>();
+  #isClosed = false;
+
+  /** @param route Gets every request for the plugin. It applies the rules of the plugin's entry, and then calls `responders`. */
+  constructor(peers: Peers, route: RequestResponder) {
+    this.functions = {
+      request: async (member, name, payload, options) =>
+        peers.request(member, name, jsonPayload(payload), options),
+      onRequest: (name, responder) => {
+        if (this.#isClosed) return;
+        if (!this.#claimed.has(name)) peers.onRequest(name, route);
+        this.#claimed.add(name);
+        this.responders.add(name, responder);
+      },
+      offRequest: (name) => {
+        this.responders.remove(name);
+        if (this.#claimed.delete(name)) peers.offRequest(name);
+      },
+      ownerOf: (key, options) => peers.ownerOf(key, options),
+      ownersOf: (key, options) => peers.ownersOf(key, options),
+      watchOwners: (options, listener) => {
+        if (this.#isClosed) return () => {};
+        const stop = peers.watchOwners(options, listener);
+        this.#watches.add(stop);
+        return () => {
+          this.#watches.delete(stop);
+          stop();
+        };
+      },
+    };
+  }
+
+  /** `setup` has failed, or the plugin's threads have exited. The names stay claimed, so that a request runs `setup` again. */
+  reset(): void {
+    this.responders.clear();
+    for (const stop of this.#watches) stop();
+    this.#watches.clear();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.reset();
+    for (const name of this.#claimed) this.functions.offRequest(name);
+  }
+}

@@ -1,0 +1,45 @@
+import { IncomingRequest, type Payload } from '@tserf/core';
+import { RequestRefusal, withSignal } from '@tserf/core/internal';
+import { jsonPayload } from './handle-event.js';
+
+/** A request of a member as plain data, which can be passed to a thread. */
+export type RequestData = Pick<IncomingRequest, 'name' | 'from' | 'payload' | 'deadline'>;
+
+/**
+ * `limit` is aborted at the entry's `timeout` and when the plugin stops, but unlike `request.signal` not at the deadline, which the sender
+ * chooses. Only the proxy of a plugin with threads uses it, to terminate them.
+ */
+export type PluginResponder = (request: IncomingRequest, limit: AbortSignal) => unknown;
+
+/** The responders that a plugin has added with `onRequest`. They are kept in the plugin's thread, if it has one. */
+export class PluginResponders {
+  readonly #byName = new Map<string, PluginResponder>();
+
+  add(name: string, responder: PluginResponder): void {
+    if (typeof name !== 'string' || typeof responder !== 'function')
+      throw new TypeError('onRequest takes a name and a function');
+    if (this.#byName.has(name)) throw new Error(`the request '${name}' has a responder already`);
+    this.#byName.set(name, responder);
+  }
+
+  remove(name: string): void {
+    this.#byName.delete(name);
+  }
+
+  clear(): void {
+    this.#byName.clear();
+  }
+
+  async respond(
+    { name, from, payload, deadline }: RequestData,
+    limit: AbortSignal,
+  ): Promise<Payload> {
+    const responder = this.#byName.get(name);
+    if (responder === undefined)
+      throw new RequestRefusal('NO_RESPONDER', 'the member has no responder for it');
+    return withSignal([limit], deadline - Date.now(), async (signal) => {
+      const request = new IncomingRequest({ name, from, payload, deadline, signal });
+      return jsonPayload(await responder(request, limit), 'the response');
+    });
+  }
+}

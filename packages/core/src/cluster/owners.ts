@@ -1,0 +1,73 @@
+import { createHash } from 'node:crypto';
+import type { SerfMember } from '../serf/member.js';
+import { byCodePoint } from '../wire/tags.js';
+import { integerOf, textOf } from './arguments.js';
+
+/**
+ * Assigns keys to a fixed set of members by rendezvous hashing (Thaler and Ravishankar, 1998): each pair of a key and a member's name has
+ * a score, and the highest score wins. So everybody with the same names gets the same result, and a key moves only to a member that is
+ * added, or from one that is removed.
+ *
+ * @example
+ * const owners = new Owners(cluster.members.filter(({ status, tags }) => status === 'alive' && !tags.drain));
+ * owners.ownerOf('user:42')?.name;
+ */
+export class Owners<Member extends { readonly name: string } = SerfMember> {
+  /** Sorted by name. */
+  readonly members: readonly Member[];
+  readonly #hashed: readonly { readonly member: Member; readonly hash: Hash }[];
+
+  constructor(members: readonly Member[]) {
+    this.members = Object.freeze([...members].sort((a, b) => byCodePoint(a.name, b.name)));
+    this.#hashed = this.members.map((member) => ({ member, hash: hashOf(member.name) }));
+  }
+
+  /** The owner of a key; undefined if there are no members. */
+  ownerOf(key: string): Member | undefined {
+    const keyHash = hashOf(textOf(key, 'key'));
+    let owner: Member | undefined;
+    let highest = -1;
+    for (const { member, hash } of this.#hashed) {
+      const score = scoreOf(keyHash, hash);
+      if (score <= highest) continue;
+      owner = member;
+      highest = score;
+    }
+    return owner;
+  }
+
+  /** The owner of a key, followed by those that would take over from it in turn: `replicas` members at most, by default all. */
+  ownersOf(key: string, replicas: number = Number.MAX_SAFE_INTEGER): Member[] {
+    const keyHash = hashOf(textOf(key, 'key'));
+    return this.#hashed
+      .map(({ member, hash }) => ({ member, score: scoreOf(keyHash, hash) }))
+      .sort((a, b) => b.score - a.score)
+      .slice(0, integerOf(replicas, [1, Number.MAX_SAFE_INTEGER], 'replicas'))
+      .map(({ member }) => member);
+  }
+}
+
+// Members with different versions of tserf must agree, so the functions below can never change.
+
+/** The first 64 bits of a SHA-256 digest. */
+interface Hash {
+  readonly high: number;
+  readonly low: number;
+}
+
+function hashOf(text: string): Hash {
+  const digest = createHash('sha256').update(text).digest();
+  return { high: digest.readUInt32BE(0), low: digest.readUInt32BE(4) };
+}
+
+/** 53 bits. Mixing two digests instead of hashing each pair keeps a lookup among a thousand members at microseconds. */
+function scoreOf(key: Hash, member: Hash): number {
+  return mix(key.high ^ member.high) * 2 ** 21 + (mix(key.low ^ member.low) >>> 11);
+}
+
+/** The finalizer of MurmurHash3: each bit of the input affects all bits of the result. */
+function mix(value: number): number {
+  const first = Math.imul(value ^ (value >>> 16), 0x85ebca6b);
+  const second = Math.imul(first ^ (first >>> 13), 0xc2b2ae35);
+  return (second ^ (second >>> 16)) >>> 0;
+}

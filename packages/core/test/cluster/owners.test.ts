@@ -1,0 +1,118 @@
+import { describe, expect, test, vi } from 'vitest';
+import { Owners } from '../../src/cluster/owners.js';
+import { Ownership } from '../../src/cluster/ownership.js';
+import type { SerfMember } from '../../src/serf/member.js';
+
+const member = (name: string, changes: Partial<SerfMember> = {}) =>
+  ({ name, status: 'alive', tags: { role: 'cache' }, ...changes }) as SerfMember;
+const ownersAmong = (names: readonly string[]) => new Owners(names.map((name) => ({ name })));
+const namesOf = (members: readonly { name: string }[]) => members.map(({ name }) => name);
+
+const names = Array.from({ length: 10 }, (_, index) => `cache-${index}`);
+const keys = Array.from({ length: 10_000 }, (_, index) => `user:${index}`);
+
+describe('rendezvous hashing', () => {
+  test('gives the same result in every version, and for any order of the members', () => {
+    const ranked = ownersAmong(names).ownersOf('user:42', 4);
+
+    expect(namesOf(ranked).join()).toMatchInlineSnapshot(`"cache-7,cache-2,cache-5,cache-4"`);
+    expect(ownersAmong([...names].reverse()).ownersOf('user:42', 4)).toEqual(ranked);
+  });
+
+  test('spreads similar keys evenly, and so the keys of a member that is removed', () => {
+    const owners = ownersAmong(names);
+    const counts = new Map<string, number>();
+    for (const key of keys) {
+      const pair = namesOf(owners.ownersOf(key, 2)).join();
+      counts.set(pair, (counts.get(pair) ?? 0) + 1);
+    }
+
+    // 111 are expected for each pair of an owner and its successor.
+    expect(counts.size).toBe(90);
+    expect(Math.min(...counts.values())).toBeGreaterThan(70);
+    expect(Math.max(...counts.values())).toBeLessThan(155);
+  });
+
+  test('moves only the keys of a member that is removed, each to its first replica', () => {
+    const before = ownersAmong(names);
+    const after = ownersAmong(names.slice(1));
+
+    const expected = keys.map((key) => before.ownersOf(key).find(({ name }) => name !== 'cache-0'));
+
+    expect(keys.map((key) => after.ownerOf(key))).toEqual(expected);
+  });
+
+  test('returns fewer replicas than asked for if there are fewer members', () => {
+    expect(ownersAmong(['a']).ownersOf('key', 3)).toEqual([{ name: 'a' }]);
+    expect(ownersAmong([]).ownerOf('key')).toBeUndefined();
+  });
+});
+
+describe('the owners in a cluster', () => {
+  const tags = { role: 'cache' };
+
+  function open(...first: SerfMember[]) {
+    let members = first;
+    const failed = vi.fn();
+    const ownership = new Ownership(() => members, failed);
+    const change = (...next: SerfMember[]) => {
+      members = next;
+      void ownership.membersChanged();
+    };
+    return { ownership, change, failed };
+  }
+  const settled = () => new Promise(setImmediate);
+
+  test('are the live members with the tags, as they are now', () => {
+    const others = [member('b', { status: 'leaving' }), member('c', { tags: { role: 'cache2' } })];
+    const { ownership, change } = open(member('a'), ...others);
+    expect(namesOf(ownership.ownersOf('key', { tags }))).toEqual(['a']);
+    expect(namesOf(ownership.ownersOf('key')).sort()).toEqual(['a', 'c']);
+
+    change(...others);
+
+    expect(ownership.ownerOf('key', { tags })).toBeUndefined();
+  });
+
+  test('are reported once for changes that arrive together, and only if keys move', async () => {
+    const { ownership, change } = open(member('a'));
+    const seen: string[] = [];
+    const stop = ownership.watchOwners({ tags }, (current, previous) =>
+      seen.push(`${namesOf(previous.members)} to ${namesOf(current.members)}`),
+    );
+
+    change(member('a'), member('b'));
+    change(member('a'), member('b'), member('c'));
+    await settled();
+    change(member('a', { tags: { ...tags, load: '1' } }), member('b'), member('c'));
+    await settled();
+    change(member('a'), member('b', { tags: {} }), member('c'));
+    await settled();
+    stop();
+    change();
+    await settled();
+
+    expect(seen).toEqual(['a to a,b,c', 'a,b,c to a,c']);
+  });
+
+  test('reach the other listeners when one throws', async () => {
+    const { ownership, change, failed } = open();
+    const listener = vi.fn();
+    ownership.watchOwners({}, () => JSON.parse('{'));
+    ownership.watchOwners({}, listener);
+
+    change(member('a'));
+    await settled();
+
+    expect(listener).toHaveBeenCalledOnce();
+    expect(failed).toHaveBeenCalledExactlyOnceWith(expect.any(SyntaxError));
+  });
+
+  test('refuse wrong arguments', () => {
+    const { ownership } = open();
+
+    expect(() => ownership.ownerOf('key', { tag: tags } as never)).toThrow("did you mean 'tags'");
+    expect(() => ownership.ownerOf(7 as never)).toThrow('key must be a string');
+    expect(() => ownership.ownersOf('key', { replicas: 0 })).toThrow('replicas must be');
+  });
+});

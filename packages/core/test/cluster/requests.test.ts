@@ -1,0 +1,176 @@
+import { once } from 'node:events';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import type { Cluster } from '../../src/cluster/cluster.js';
+import { RequestError } from '../../src/cluster/cluster-error.js';
+import { QueryEvent } from '../../src/cluster/cluster-events.js';
+import { Requests, requestPrefix } from '../../src/cluster/requests.js';
+import { addressOf, shutDownAll, soon, start, startThree } from './nodes.js';
+
+let a: Cluster;
+let b: Cluster;
+let c: Cluster;
+beforeAll(async () => {
+  [a, b, c] = await startThree((name) => ({ tags: { role: name === 'a' ? 'web' : 'cache' } }));
+}, 60_000);
+afterAll(shutDownAll);
+
+/** Longer than a test may take, so a failure that waits for the timeout fails the test. */
+const patient = { timeoutMs: 600_000 };
+const never = () => new Promise(() => {});
+
+describe('a request', { timeout: 30_000 }, () => {
+  test('gets the response of one member, and is no event', async () => {
+    const seen = vi.fn();
+    b.on('query', seen);
+    b.onRequest('echo', (request) => ({ from: request.from, got: request.json() }));
+
+    const response = await a.request('b', 'echo', { key: 'x'.repeat(58_000) }, patient);
+
+    expect(response.json()).toEqual({ from: 'a', got: { key: 'x'.repeat(58_000) } });
+    expect(seen).not.toHaveBeenCalled();
+  });
+
+  test('may go to this node, and tells an empty response from none', async () => {
+    const values = new Map([['empty', '']]);
+    a.onRequest('get', ({ text }) => values.get(text));
+
+    expect((await a.request('a', 'get', 'empty', patient)).payload).toHaveLength(0);
+    expect((await b.request('a', 'get', 'missing', patient)).payload).toBeUndefined();
+  });
+
+  test.each([
+    ['UNKNOWN_MEMBER', 'nobody', 'any', 'there is no such member'],
+    ['NO_RESPONDER', 'b', 'missing', 'the member has no responder for it'],
+    ['NO_RESPONDER', 'b', 'removed', 'the member has no responder for it'],
+    ['REMOTE_ERROR', 'b', 'throw', 'disk\\nfull'],
+    ['REMOTE_ERROR', 'b', 'forward', "request 'missing' to 'c' failed"],
+    ['REMOTE_ERROR', 'b', 'huge', 'its response was not sent: response exceeds limit'],
+  ])('rejects promptly with %s: %s, %s', async (code, member, name, reason) => {
+    const responders: Record<string, () => unknown> = {
+      throw: () => Promise.reject(new Error('disk\nfull')),
+      forward: () => b.request('c', 'missing', undefined, patient),
+      huge: () => new Uint8Array(2 ** 20),
+    };
+    if (name === 'removed') b.onRequest(name, never).offRequest(name);
+    if (responders[name]) b.onRequest(name, responders[name]);
+
+    const error = await a.request(member, name, undefined, patient).catch((thrown) => thrown);
+
+    expect(error).toBeInstanceOf(RequestError);
+    expect(error).toMatchObject({ code, member });
+    expect(error.message).toContain(`request '${name}' to '${member}' failed: ${reason}`);
+  });
+
+  test('is refused if it is too large', async () => {
+    const request = a.request('b', 'echo', new Uint8Array(60_000), patient);
+
+    await expect(request).rejects.toMatchObject({ code: 'REFUSED', member: 'b' });
+  });
+
+  test('times out, or ends with its signal', async () => {
+    b.onRequest('hang', never);
+    const signal = AbortSignal.timeout(20);
+
+    await expect(a.request('b', 'hang', '', { timeoutMs: 20 })).rejects.toMatchObject({
+      code: 'TIMEOUT',
+    });
+    await expect(a.request('b', 'hang', '', { ...patient, signal })).rejects.toMatchObject({
+      name: 'TimeoutError',
+    });
+  });
+
+  test('is refused while too many calls of its responder are running', async () => {
+    const requests = new Requests({ member: () => undefined, query: vi.fn(), log() {} });
+    requests.add('hang', never);
+    const respond = vi.fn(async (_: unknown) => {});
+    const answer = () => requests.answer(new QueryEvent({ name: `${requestPrefix}hang`, respond }));
+    for (let count = 0; count < 1_024; count += 1) void answer();
+
+    await answer();
+
+    expect(respond).toHaveBeenCalledOnce();
+    expect(String(Buffer.from(respond.mock.calls[0]?.[0] as Uint8Array))).toContain(
+      'still running',
+    );
+  });
+
+  test('does not run if it expired before this thread got to it', async () => {
+    const requests = new Requests({ member: () => undefined, query: vi.fn(), log() {} });
+    const responder = vi.fn();
+    requests.add('late', responder);
+
+    await requests.answer(new QueryEvent({ name: `${requestPrefix}late`, deadline: Date.now() }));
+
+    expect(responder).not.toHaveBeenCalled();
+  });
+
+  test('rejects as soon as a member that crashed refuses the connection', async () => {
+    // This node never suspects anybody, so only the connection can tell.
+    const asker = await start('asker', { thread: false, swim: { probeIntervalMs: 600_000 } });
+    const victim = await start('victim', { thread: false, join: [addressOf(asker)] });
+    await vi.waitFor(() => expect(asker.member('victim')).toBeDefined(), soon);
+    await victim.shutdown();
+
+    await expect(asker.request('victim', 'get', '', patient)).rejects.toMatchObject({
+      code: 'UNREACHABLE',
+      message: expect.stringContaining('refused'),
+    });
+  });
+
+  test('rejects when its member leaves before it responds, and from then on', async () => {
+    const leaver = await start('leaver', { thread: false, join: [addressOf(a)] });
+    const responder = vi.fn(never);
+    leaver.onRequest('hang', responder);
+    await vi.waitFor(() => expect(a.member('leaver')).toBeDefined(), soon);
+    const pending = a.request('leaver', 'hang', '', patient).catch((error) => error);
+    await vi.waitFor(() => expect(responder).toHaveBeenCalled(), soon);
+
+    void leaver.close();
+
+    expect(await pending).toMatchObject({ code: 'UNREACHABLE' });
+    await expect(a.request('leaver', 'hang')).rejects.toThrow("the member's status is 'left'");
+  });
+});
+
+describe('an event for some members', { timeout: 30_000 }, () => {
+  test('reaches only those that the patterns select, and names its sender', async () => {
+    const received: string[] = [];
+    for (const member of [a, b, c])
+      member.on('user', ({ name, text, from }) =>
+        received.push(`${member.name} ${name} ${text} ${from}`),
+      );
+
+    await a.event('flush', { key: 1 }, { to: { role: 'cache|db' } });
+    await a.event('stop', 'now', { to: { name: 'c' } });
+
+    await vi.waitFor(() => expect(received).toHaveLength(3), soon);
+    expect(received.sort()).toEqual(['b flush {"key":1} a', 'c flush {"key":1} a', 'c stop now a']);
+  });
+
+  test.each([
+    ['UNKNOWN_MEMBER', { to: { role: 'cach' } }],
+    ['BAD_OPTION', { to: { role: '(' } }],
+    ['BAD_OPTION', { to: { role: 'cache' }, coalesce: true }],
+    ['BAD_OPTION', { too: { role: 'cache' } }],
+  ])('is not sent: %s for %j', async (code, options) => {
+    await expect(a.event('flush', '', options as never)).rejects.toMatchObject({ code });
+  });
+});
+
+test('members agree on owners, and learn when keys move', { timeout: 30_000 }, async () => {
+  const tags = { role: 'cache' };
+  const owner = a.ownerOf('user:42', { tags })?.name === 'b' ? b : c;
+  const [, successor] = a.ownersOf('user:42', { tags, replicas: 2 });
+  expect([b, c].map((each) => each.ownerOf('user:42', { tags }))).toEqual([
+    owner.local,
+    owner.local,
+  ]);
+  const moves: unknown[] = [];
+  a.watchOwners({ tags }, (...both) =>
+    moves.push(both.map((each) => each.ownerOf('user:42')?.name)),
+  );
+
+  await Promise.all([once(a, 'member-update'), owner.updateTags({ delete: ['role'] })]);
+
+  await vi.waitFor(() => expect(moves).toEqual([[successor?.name, owner.name]]));
+});
