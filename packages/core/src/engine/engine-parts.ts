@@ -1,6 +1,7 @@
 import { AddressError } from '../common/host-port.js';
 import { withRemedy } from '../common/remedy.js';
 import { type AdvertiseChoice, AdvertiseError, chooseAdvertise } from '../net/advertise.js';
+import { containerAddresses } from '../net/container-addresses.js';
 import { defaultInterface, networkAddresses } from '../net/interfaces.js';
 import { BindError, Transport } from '../net/transport.js';
 import { type SerfOptions, serfDefaults } from '../serf/options.js';
@@ -68,6 +69,11 @@ export async function prepare(options: EngineOptions): Promise<EngineParts> {
   }
 }
 
+/** Whether the configuration leaves the choice of the advertised address to the engine. */
+export function picksAddress({ bind, advertise }: EngineOptions): boolean {
+  return advertise === undefined && bind.host === '0.0.0.0';
+}
+
 function sealFor({ keys, compression, label }: EngineOptions): PacketSeal {
   try {
     const keyring = keys.length === 0 ? undefined : new Keyring(keys, keys[0]);
@@ -98,6 +104,7 @@ async function chooseAddress(options: EngineOptions, boundPort: number): Promise
       advertise,
       addresses,
       defaultInterface: await defaultInterface(addresses),
+      containerAddresses: picksAddress(options) ? await containerAddresses() : [],
     });
   } catch (cause) {
     if (!(cause instanceof AdvertiseError || cause instanceof AddressError)) throw cause;

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 import { systemErrorText } from '../common/error-text.js';
 import { isLoopback, joinHostPort } from '../common/host-port.js';
 import { after } from '../common/timer.js';
-import type { AdvertiseChoice } from '../net/advertise.js';
+import { type AdvertiseChoice, addressNearer } from '../net/advertise.js';
 import { accepted, Dialler } from '../net/connection.js';
 import { networkAddresses } from '../net/interfaces.js';
 import { parseJoinAddress } from '../net/join-address.js';
@@ -18,7 +18,7 @@ import type { Random } from '../swim/random.js';
 import type { Endpoint } from '../wire/endpoint.js';
 import { freeBytes } from '../wire/free-bytes.js';
 import { Networks } from '../wire/networks.js';
-import { type EngineParts, prepare } from './engine-parts.js';
+import { type EngineParts, picksAddress, prepare } from './engine-parts.js';
 import type { Snapshot } from './files/snapshot.js';
 import { joinAll, rejoin } from './join.js';
 import { observeNode } from './metrics.js';
@@ -205,6 +205,7 @@ export class Engine {
       pushPull: async (to) => {
         this.#refuseFromLoopback(to);
         await this.#shell.join(to, replay);
+        this.#warnOfOtherNetwork(to);
       },
       log: (line) => this.#shell.log.write(line),
     });
@@ -222,6 +223,17 @@ export class Engine {
     throw new ExchangeError(
       `other machines cannot reach this node at ${own}: set "bind" to an address of its network`,
     );
+  }
+
+  /** A join succeeds over any network, but probes go to the advertised address. */
+  #warnOfOtherNetwork({ host }: Endpoint): void {
+    const { options, choice } = this.#parts;
+    const nearer = picksAddress(options) && addressNearer(host, choice.host, networkAddresses());
+    if (!nearer) return;
+    const text =
+      `memberlist: Joined ${host} over ${nearer.interface}, but this node advertises ${choice.host} of another ` +
+      `interface. If members report it as failed, set -advertise=${nearer.address}`;
+    this.#shell.log.write({ level: 'WARN', text, limit: 'other network', lasting: true });
   }
 
   async #lookUp(text: string): Promise<readonly Endpoint[]> {

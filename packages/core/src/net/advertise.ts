@@ -1,6 +1,6 @@
 import { joinHostPort } from '../common/host-port.js';
 import { addressBytes } from '../wire/endpoint.js';
-import { isUnspecifiedHost, nonForwardable, specialPurpose } from '../wire/networks.js';
+import { isUnspecifiedHost, Networks, nonForwardable, specialPurpose } from '../wire/networks.js';
 import type { NetworkAddress } from './interfaces.js';
 
 /** There is no address that other members could reach. The message names the option that sets one. */
@@ -26,6 +26,8 @@ export interface AdvertiseQuestion {
   readonly addresses: readonly NetworkAddress[];
   /** The interface with the default route, if there is one. */
   readonly defaultInterface: string | undefined;
+  /** In a container, the addresses that its host name resolves to. */
+  readonly containerAddresses?: readonly string[];
 }
 
 /**
@@ -46,8 +48,28 @@ export function chooseAdvertise(question: AdvertiseQuestion): AdvertiseChoice {
   }
   const [best, ...others] = privateAddresses(question);
   if (best === undefined) throw new AdvertiseError(noneFitting);
-  const reason = reasonFor(best, others, question.defaultInterface);
+  const reason = reasonFor(best, others, question);
   return choice(best.address, boundPort, 'mapped', reason);
+}
+
+/**
+ * The local address in the subnet of `peer`, if that subnet is on another interface than the `advertised` address. The peer may
+ * then have no route to the advertised one.
+ */
+export function addressNearer(
+  peer: string,
+  advertised: string,
+  addresses: readonly NetworkAddress[],
+): NetworkAddress | undefined {
+  if (nonForwardable.includes(peer) || addresses.some(({ address }) => address === peer))
+    return undefined;
+  const own = addresses.find(({ address }) => address === advertised);
+  const near = addresses.filter(
+    ({ address, prefixBits }) =>
+      !nonForwardable.includes(address) &&
+      new Networks([`${address}/${prefixBits}`]).includes(peer),
+  );
+  return near.some((each) => each.interface === own?.interface) ? undefined : near[0];
 }
 
 function choice(
@@ -71,9 +93,15 @@ const noneFitting =
   'failed to get final advertise address: no private IP address found, and explicit IP not provided: ' +
   'set one with -advertise (or -bind)';
 
-/** The private addresses that other members can reach, the best one first (protocol/agent §6.4). */
-function privateAddresses({ addresses, defaultInterface }: AdvertiseQuestion): NetworkAddress[] {
+/**
+ * The private addresses that other members can reach, the best one first (protocol/agent §6.4). Unlike in Serf, the address of a
+ * container's host name beats the default route: on an overlay network, that route leads through a bridge that carries no traffic
+ * between containers.
+ */
+function privateAddresses(question: AdvertiseQuestion): NetworkAddress[] {
+  const { addresses, defaultInterface, containerAddresses = [] } = question;
   const rank = (a: NetworkAddress): number[] => [
+    containerAddresses.includes(a.address) ? 0 : 1,
     a.interface === defaultInterface ? 0 : 1,
     a.address.includes(':') ? 1 : 0,
     a.prefixBits,
@@ -96,9 +124,12 @@ const namedAlternatives = 3;
 function reasonFor(
   best: NetworkAddress,
   others: readonly NetworkAddress[],
-  defaultInterface: string | undefined,
+  { defaultInterface, containerAddresses = [] }: AdvertiseQuestion,
 ): string {
-  const role = best.interface === defaultInterface ? ', which has the default route' : '';
+  let role = '';
+  if (best.interface === defaultInterface) role = ', which has the default route';
+  else if (containerAddresses.includes(best.address))
+    role = ", which the container's host name resolves to";
   const reason = `private address of interface ${best.interface}${role}`;
   if (others.length === 0) return reason;
   const named = others

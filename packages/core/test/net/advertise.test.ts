@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { AdvertiseError, chooseAdvertise } from '../../src/net/advertise.js';
+import { AdvertiseError, addressNearer, chooseAdvertise } from '../../src/net/advertise.js';
 import type { NetworkAddress } from '../../src/net/interfaces.js';
 
 const on = (name: string, address: string, prefixBits: number): NetworkAddress => ({
@@ -122,4 +122,46 @@ test('a configured address is preferred, but must be specific', () => {
   expect(chooseAdvertise(question('8.8.8.8', 7, 0))).toMatchObject({ port: 50_000 });
   expect(() => chooseAdvertise(question('0.0.0.0', 1))).toThrow(AdvertiseError);
   expect(() => chooseAdvertise(question('', 1))).toThrow(AdvertiseError);
+});
+
+describe('on an overlay network', () => {
+  const addresses = [
+    on('lo', '127.0.0.1', 8),
+    on('eth0', '10.0.0.7', 24), // The ingress network.
+    on('eth1', '10.0.1.7', 24),
+    on('eth2', '172.18.0.3', 16),
+  ];
+  const chooseIn = (containerAddresses: readonly string[]) =>
+    chooseAdvertise({
+      bind: everywhere,
+      boundPort: 7946,
+      advertise: undefined,
+      addresses,
+      defaultInterface: 'eth2',
+      containerAddresses,
+    });
+
+  test("the address of the container's host name beats the default route", () => {
+    expect(chooseIn(['10.0.1.7'])).toMatchObject({
+      host: '10.0.1.7',
+      reason: expect.stringContaining("eth1, which the container's host name resolves to"),
+    });
+  });
+
+  test.each([[['127.0.0.1']], [['192.168.0.9']], [['10.0.1.7', '172.18.0.3']]])(
+    'the default route decides if the host name resolves to %j',
+    (resolved) => {
+      expect(chooseIn(resolved).host).toBe('172.18.0.3');
+    },
+  );
+
+  test.each([
+    ['10.0.1.8', '10.0.1.7'],
+    ['172.18.0.4', undefined],
+    ['192.168.0.9', undefined],
+    ['10.0.1.7', undefined],
+    ['127.0.0.2', undefined],
+  ])('for the peer %s, the address on a nearer interface is %s', (peer, nearer) => {
+    expect(addressNearer(peer, '172.18.0.3', addresses)?.address).toBe(nearer);
+  });
 });
