@@ -92,6 +92,7 @@ export class Shell {
             log,
             failed: () => this.#metrics.add('failed_keyring_writes'),
           });
+    void this.#keyringWriter?.warnIfReadOnly();
     const parts: StreamParts = {
       world: {
         nowMs: () => world.nowMs(),

@@ -1,3 +1,5 @@
+import { access, constants } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import { systemErrorText } from '../../common/error-text.js';
 import { replaceFile } from '../../common/replace-file.js';
 import { after, type Timer } from '../../common/timer.js';
@@ -35,6 +37,21 @@ export class KeyringWriter {
     this.#parts = parts;
   }
 
+  /** Logs a warning if changes could not be saved, as with a file that is mounted from a secret. Never rejects. */
+  async warnIfReadOnly(): Promise<void> {
+    const { path, log } = this.#parts;
+    try {
+      // The file is either written in place or replaced.
+      await access(path, constants.W_OK).catch(() => access(dirname(path), constants.W_OK));
+    } catch (error) {
+      if (this.#isClosed) return;
+      const text =
+        `serf: keyring file ${path} is not writable (${systemErrorText(error)}): key changes would last only ` +
+        'until this node restarts. To rotate keys, change the file and restart the node';
+      log({ level: 'WARN', text });
+    }
+  }
+
   /** Takes raw keys, the primary first. Calls `tried` after the first attempt, unless the node ends before. */
   save(keys: readonly Uint8Array[], tried: (error: string | undefined) => void = ignore): void {
     this.#waiting.push(tried);
@@ -63,7 +80,7 @@ export class KeyringWriter {
     });
   }
 
-  /** Resolves to Serf's error message when writing failed. */
+  /** Resolves to the message for the member that asked for the change, if writing failed. It begins as Serf's does. */
   async #write(content: string): Promise<string | undefined> {
     const { path, log, failed } = this.#parts;
     try {
@@ -81,7 +98,7 @@ export class KeyringWriter {
             : 'The keys in use are kept in memory; retrying'),
         limit: 'keyring file',
       });
-      return reason;
+      return `${reason}. The change is in effect, but a restart will undo it unless the file is updated`;
     }
     if (this.#wanted === content) this.#wanted = undefined;
     if (this.#failures > 0) log({ level: 'INFO', text: `serf: keyring file written: ${path}` });

@@ -103,7 +103,8 @@ test('saving reports the result of the first attempt', async () => {
   await writer.close();
 
   expect(received).toEqual([
-    `Failed to write keyring file: open ${path}: no such file or directory`,
+    `Failed to write keyring file: open ${path}: no such file or directory. ` +
+      'The change is in effect, but a restart will undo it unless the file is updated',
     undefined,
     undefined,
   ]);
@@ -118,4 +119,14 @@ test('a failed write at the end logs that a restart will use old keys', async ()
   await writer.close();
 
   expect(lines.at(-1)).toMatch(/a restart will use old ones$/);
+});
+
+test('a file that cannot be written causes a warning before any change', async () => {
+  const writable = writerOf(join(folder, 'keyring'));
+  const unwritable = writerOf(join(folder, 'missing', 'keyring'));
+
+  await Promise.all([writable.writer.warnIfReadOnly(), unwritable.writer.warnIfReadOnly()]);
+
+  expect(writable.lines).toEqual([]);
+  expect(unwritable.lines).toEqual([expect.stringMatching(/^WARN .* is not writable .* restarts/)]);
 });
