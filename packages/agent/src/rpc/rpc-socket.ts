@@ -1,8 +1,8 @@
 import { once } from 'node:events';
-import { rmSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import { chmod, lstat, mkdir, mkdtemp, rename, rm, stat } from 'node:fs/promises';
 import { connect, createServer, type Server, type Socket } from 'node:net';
-import { dirname, join, resolve } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { isPrivateDir, privateDirs, privateSocketName } from '@tserf/client/protocol';
 import { errorCode, errorText, systemErrorText } from '@tserf/core/internal';
 
@@ -25,10 +25,11 @@ export class RpcSocket {
     this.server.maxConnections = maxConnections;
   }
 
-  /** Opens a socket, by default for the agent's user and group. Replaces one that a crashed agent has left. */
+  /** Opens a socket, by default for the agent's user and group. Creates its directory, and replaces a socket that a crashed agent has left. */
   static async open(path: string, accept: Accept, mode = 0o660): Promise<RpcSocket> {
     const socket = new RpcSocket(resolve(path), accept);
     try {
+      if (!existsSync(dirname(socket.path))) await mkdir(dirname(socket.path), 0o750);
       await checkPlace(socket.path);
       await socket.#listen(mode);
       return socket;
@@ -80,9 +81,19 @@ export class RpcSocket {
   }
 }
 
+/** Rejects if every user can write to the existing directory of a socket, as to /tmp or an `emptyDir` of Kubernetes. */
+export async function refusePublicDir(path: string): Promise<void> {
+  if (((await stat(dirname(path))).mode & 0o002) === 0) return;
+  const nested = join(dirname(path), 'tserf', basename(path));
+  throw new Error(
+    `other users can write to its directory (use a subdirectory, which the agent creates: ${nested})`,
+  );
+}
+
 async function checkPlace(path: string): Promise<void> {
-  const { mode, uid } = await stat(dirname(path));
-  if (mode & 0o002 || (uid !== 0 && uid !== process.geteuid?.()))
+  await refusePublicDir(path);
+  const { uid } = await stat(dirname(path));
+  if (uid !== 0 && uid !== process.geteuid?.())
     throw new Error(
       "other users can write to its directory (choose one that belongs to the agent's user)",
     );

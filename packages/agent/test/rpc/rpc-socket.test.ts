@@ -50,6 +50,16 @@ test('a file, a long path and a directory that others can write to are refused',
   await expect(open(`${path}2`)).rejects.toThrow('other users can write to its directory');
 });
 
+test('in a directory that all can write to, the error names a path that works', async () => {
+  fs.chmodSync(dir, 0o777);
+  const nested = join(dir, 'tserf', 'rpc.sock');
+  await expect(open()).rejects.toThrow(nested);
+
+  await (await open(nested)).close();
+
+  expect(fs.statSync(join(dir, 'tserf')).mode & 0o027).toBe(0);
+});
+
 test('a link, or a directory that is open to others, is not searched for sockets', () => {
   fs.symlinkSync(dir, path);
   expect([dir, path].map(isPrivateDir)).toEqual([true, false]);

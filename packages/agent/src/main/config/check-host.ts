@@ -1,6 +1,6 @@
 import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
-import { constants } from 'node:fs';
+import { constants, existsSync } from 'node:fs';
 import { access } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { dirname } from 'node:path';
@@ -18,6 +18,7 @@ import type { SettingPath } from '../../config/setting.js';
 import { scriptProblem } from '../../handlers/script-problem.js';
 import { isProviderAddress } from '../../node/provider-address.js';
 import { readTagsFile } from '../../node/tags/tags-file.js';
+import { refusePublicDir } from '../../rpc/rpc-socket.js';
 import { Syslog } from '../../system/syslog/syslog.js';
 import { interfaceProblems, resolveAddresses, resolving } from './addresses.js';
 import { defaultConfig, type SettingKey, type Settings, settingRows } from './agent-config.js';
@@ -58,7 +59,7 @@ async function checkServer(text: string, usualPort: number): Promise<{ host: str
 
 /** Checks what depends on this host: its interfaces and addresses, the names that it can resolve, and its files. */
 export async function hostProblems(settings: Settings): Promise<ConfigError[]> {
-  const { rpc_addr, keyring_file, tags_file, enable_syslog } = settings;
+  const { rpc_addr, rpc_socket, keyring_file, tags_file, enable_syslog } = settings;
   const checks: readonly (readonly [SettingKey, unknown, () => unknown])[] = [
     [
       'bind',
@@ -66,11 +67,14 @@ export async function hostProblems(settings: Settings): Promise<ConfigError[]> {
       () => resolveAddresses(settings, () => {}).then(({ bind }) => checkListen(bind)),
     ],
     ['rpc_addr', rpc_addr, () => checkServer(rpc_addr ?? '', 7_373).then(checkListen)],
+    ['rpc_socket', rpc_socket, () => checkSocketDir(rpc_socket ?? '')],
     ['keyring_file', keyring_file, () => readKeyringFile(keyring_file ?? '')],
     ['tags_file', tags_file, () => readTagsFile(tags_file ?? '')],
     ...settingRows
       // A keyring may be read-only.
-      .filter(([key, { type }]) => type === 'file' && key !== 'keyring_file')
+      .filter(
+        ([key, { type }]) => type === 'file' && key !== 'keyring_file' && key !== 'rpc_socket',
+      )
       .map(([key]) => [key, settings[key], () => checkDir(String(settings[key]))] as const),
     ['enable_syslog', enable_syslog, checkSyslog],
   ];
@@ -127,6 +131,13 @@ async function checkDir(path: string): Promise<void> {
   await access(dir, constants.W_OK).catch((cause: unknown) => {
     throw new Error(`cannot write to ${dir}: ${systemErrorText(cause)}`, { cause });
   });
+}
+
+/** The agent creates the directory of its socket if it is missing. */
+async function checkSocketDir(path: string): Promise<void> {
+  if (!existsSync(dirname(path))) return checkDir(dirname(path));
+  await checkDir(path);
+  await refusePublicDir(path);
 }
 
 async function checkSyslog(): Promise<void> {

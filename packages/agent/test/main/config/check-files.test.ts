@@ -404,3 +404,13 @@ test("'signed: true' names the queries of a plugin that it would not cover", asy
     expect.stringContaining("plugin 'store' needs the setting 'operators'"),
   ]);
 });
+
+test('a socket needs a directory that not everybody can write to, which need not exist', async () => {
+  const check = async (socket: string) => {
+    const [report] = await checkConfigFiles([await write('a.yaml', `rpc_socket: ${socket}`)]);
+    return report?.problems;
+  };
+
+  expect(await check('/tmp/rpc.sock')).toEqual([expect.stringContaining('/tmp/tserf/rpc.sock')]);
+  expect(await check(`/tmp/tserf-missing-${process.pid}/rpc.sock`)).toEqual([]);
+});
