@@ -1,4 +1,5 @@
-import { errorText, joinHostPort } from '@tserf/core/internal';
+import { networkInterfaces } from 'node:os';
+import { canonicalIp, errorText, joinHostPort } from '@tserf/core/internal';
 import type { Agent } from '../node/agent.js';
 import type { Log } from '../system/log/log-record.js';
 
@@ -85,6 +86,19 @@ export class HostJoiner {
 
 export function isSame(a: FoundHost, b: FoundHost): boolean {
   return a.host === b.host && a.port === b.port;
+}
+
+/** Whether the agent itself listens at this address. */
+export function isItself(
+  { host, port }: FoundHost,
+  { local, bindAddress }: Pick<Agent, 'local' | 'bindAddress'>,
+): boolean {
+  if (host === local.address && port === local.port) return true;
+  if (port !== bindAddress.port) return false;
+  if (!['0.0.0.0', '::'].includes(bindAddress.host)) return host === bindAddress.host;
+  return Object.values(networkInterfaces())
+    .flat()
+    .some((own) => own !== undefined && canonicalIp(own.address) === host);
 }
 
 /** A host that does not answer is tried again after 1, 2, 4, … polls, up to this many. */

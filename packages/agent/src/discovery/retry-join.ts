@@ -1,6 +1,8 @@
-import { ClusterError } from '@tserf/core';
+import { ClusterError, JoinError } from '@tserf/core';
 import { errorText, formatGoDuration, pause } from '@tserf/core/internal';
+import type { Agent } from '../node/agent.js';
 import { type JoiningAgent, joinListed } from './providers/join-listed.js';
+import { findOtherSeeds, hasMetOthers } from './seeds.js';
 import type { DiscoveryConfig } from './settings.js';
 
 export type RetryJoinEnd = 'joined' | 'gave up' | 'stopped';
@@ -50,6 +52,33 @@ export async function retryJoin(
     }
   }
   return 'stopped';
+}
+
+/**
+ * Continues after a `retryJoin` that reached only the agent itself, which Serf counts as success. That is common where one name
+ * resolves to all members. Retries until the agent has met another member, or the seeds resolve to no other address.
+ */
+export async function joinOtherSeeds(
+  agent: JoiningAgent & Pick<Agent, 'members'>,
+  config: Pick<DiscoveryConfig, 'retryJoin' | 'retryIntervalMs' | 'replayOnJoin'>,
+  signal: AbortSignal,
+): Promise<void> {
+  let pauseMs = firstPauseMs;
+  for (;;) {
+    await pause(pauseMs, signal);
+    if (signal.aborted || hasMetOthers(agent)) return;
+    try {
+      const { addresses, problems } = await findOtherSeeds(agent, config.retryJoin, signal);
+      if (addresses.length > 0) await agent.join(addresses, { replay: config.replayOnJoin });
+      else if (problems.length > 0) throw new JoinError(problems);
+      return;
+    } catch (error) {
+      if (signal.aborted || hasEnded(error)) return;
+      pauseMs = Math.min(2 * pauseMs, config.retryIntervalMs);
+      const retry = `retrying in ${formatGoDuration(pauseMs)}`;
+      agent.log('WARN', `agent: No other member joined yet: ${errorText(error)}, ${retry}`);
+    }
+  }
 }
 
 /** Whether a request failed because the agent has ended. */

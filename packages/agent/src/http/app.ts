@@ -11,7 +11,7 @@ import type { Log } from '../system/log/log-record.js';
 export type StartHttpApp = (host: HttpHost) => HttpApp | Promise<HttpApp>;
 
 /**
- * Serves the HTTP paths other than `/metrics` and `/healthz`.
+ * Serves the HTTP paths other than `/metrics`, `/healthz` and `/readyz`.
  *
  * The agent sets the security headers, limits connections, rejects requests from other websites, authenticates the client and
  * enforces its rate limit. The app checks permissions. If one of its functions throws an `HttpError`, the client gets that

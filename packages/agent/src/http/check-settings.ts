@@ -4,6 +4,7 @@ import { badValue, type Problems } from '../config/config-error.js';
 import type { HttpSettings } from './settings.js';
 
 const usualPort = 7_380;
+const usualHealthPort = 7_381;
 
 /** Everybody who reaches the port can read what runs in the cluster. */
 export function* httpProblems({
@@ -22,4 +23,13 @@ export function* httpProblems({
   }
   const remedy = `add one from "tserf token new" to tokens, or listen on 127.0.0.1:${usualPort}`;
   yield badValue(['http_addr'], `HTTP at ${address} needs a token (${remedy})`);
+}
+
+export function* healthProblems({ health_addr: address }: HttpSettings): Problems {
+  if (!address) return;
+  try {
+    parsePort(splitHostPort(address, usualHealthPort).port);
+  } catch (error) {
+    yield badValue(['health_addr'], `'health_addr': ${textWithRemedy(error)}`);
+  }
 }

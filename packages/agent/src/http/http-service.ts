@@ -16,6 +16,7 @@ import { dataDirOf } from '../system/data-dir.js';
 import { AgentStartError } from '../system/start-error.js';
 import type { HttpHost, StartHttpApp } from './app.js';
 import { Connections } from './connections.js';
+import type { ProbeTarget } from './probes.js';
 import type { HttpConfig } from './settings.js';
 import type { Site } from './site.js';
 
@@ -25,6 +26,7 @@ const otherLoopback: Readonly<Record<string, string>> = { '127.0.0.1': '::1', ':
 /** Opens the HTTP listener and mounts the app. The code that answers is loaded by the first request. */
 export async function startHttp(
   agent: Agent<HttpConfig>,
+  probes: ProbeTarget,
   startApp?: StartHttpApp,
 ): Promise<Service> {
   const { httpAddr } = agent.config;
@@ -58,7 +60,7 @@ export async function startHttp(
   const loadSite = async () => {
     const { Site } = await import('./site.js');
     const app = await startingApp;
-    return new Site({ agent, app, connections, isOnLoopback: isLoopback(host) });
+    return new Site({ agent, app, probes, connections, isOnLoopback: isLoopback(host) });
   };
   let site: Promise<Site> | undefined;
   server.on('request', (request, response) => {

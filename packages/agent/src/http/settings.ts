@@ -8,6 +8,15 @@ export const httpSettings = {
     about: 'Address of the dashboard, its API and the metrics: HOST:PORT, such as 127.0.0.1:7380.',
     more: 'Off by default. Addresses that other machines reach need tokens.',
   },
+  health_addr: {
+    field: 'healthAddr',
+    type: 'text',
+    flag: 'health-addr=ADDR',
+    default: '',
+    isOwn: true,
+    about: 'Address that serves only /healthz and /readyz, without a token: HOST:PORT.',
+    more: 'Off unless `TSERF_HEALTH_ADDR` is set, as in the image. See [health checks](orchestrators.md#health-checks).',
+  },
 } as const satisfies SettingTable;
 
 export type HttpSettings = SettingsOf<typeof httpSettings>;

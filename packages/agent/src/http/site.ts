@@ -8,19 +8,15 @@ import type { HttpApp, HttpClient } from './app.js';
 import type { Connections } from './connections.js';
 import { closeSignal, HttpError, sendJson, statusOf } from './exchange.js';
 import { demand, hasLocalHost, refuseOtherSites, rightsOf, securityHeaders } from './guard.js';
+import { type ProbeTarget, serveProbe } from './probes.js';
 
 /** A client that stops reading a response is disconnected after this time. */
 const readTimeoutMs = 30_000;
 
-/** The paths that the agent serves itself. */
-const ownPaths = new Map([
-  ['/healthz', sendHealth],
-  ['/metrics', sendMetrics],
-]);
-
 interface SiteParts {
   readonly agent: Agent;
   readonly app: HttpApp | undefined;
+  readonly probes: ProbeTarget;
   readonly connections: Connections;
   readonly isOnLoopback: boolean;
 }
@@ -50,17 +46,18 @@ export class Site {
   }
 
   async #route(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const { agent, app, connections, isOnLoopback } = this.#parts;
+    const { agent, app, probes, connections, isOnLoopback } = this.#parts;
+    if (await serveProbe(probes, request, response)) return;
     const { headers, method, url = '' } = request;
     const isLocal = isOnLoopback && hasLocalHost(headers);
     if (!isLocal && agent.config.tokens.length === 0 && agent.config.rpcAuth === '')
       throw new HttpError(403, 'this agent has no tokens: use the address 127.0.0.1 or localhost');
     const [path = ''] = url.split('?');
     const exchange = { path, request, response };
-    const serveOwn = ownPaths.get(path);
+    const isMetrics = path === '/metrics';
     const isGet = method === 'GET' || method === 'HEAD';
-    if (serveOwn && !isGet) throw new HttpError(405, 'use GET');
-    if (!serveOwn && isGet && (await app?.servePublic?.(exchange))) return;
+    if (isMetrics && !isGet) throw new HttpError(405, 'use GET');
+    if (!isMetrics && isGet && (await app?.servePublic?.(exchange))) return;
 
     refuseOtherSites(headers);
     const permissions = rightsOf(agent.access, headers, isLocal);
@@ -68,12 +65,11 @@ export class Site {
     // Most requests cause work on other members.
     const isRateLimited =
       permissions.isReadOnly || (method !== 'POST' && !permissions.allows('all'));
-    if (isRateLimited && path !== '/healthz')
-      await this.#budget.clusterWide(permissions.holder, closeSignal(response));
-    if (app && !serveOwn) return app.serve(exchange, this.#clientOf(permissions, response));
+    if (isRateLimited) await this.#budget.clusterWide(permissions.holder, closeSignal(response));
+    if (app && !isMetrics) return app.serve(exchange, this.#clientOf(permissions, response));
     demand(permissions, 'read');
-    if (!serveOwn) throw new HttpError(404, 'no such page: try /metrics or /healthz');
-    await serveOwn(agent, response);
+    if (!isMetrics) throw new HttpError(404, 'no such page: try /metrics, /healthz or /readyz');
+    await sendMetrics(agent, response);
   }
 
   #clientOf(permissions: Permissions, response: ServerResponse): HttpClient {
@@ -88,11 +84,6 @@ export class Site {
       withinBudget: (work) => this.#budget.local(permissions.holder, closeSignal(response), work),
     };
   }
-}
-
-async function sendHealth({ local, leaving }: Agent, response: ServerResponse): Promise<void> {
-  response.writeHead(leaving.aborted ? 503 : 200, { 'content-type': 'text/plain; charset=utf-8' });
-  response.end(leaving.aborted ? `${local.name} is leaving the cluster\n` : 'ok\n');
 }
 
 async function sendMetrics(agent: Agent, response: ServerResponse): Promise<void> {

@@ -3,7 +3,7 @@ import { remedyOf, within } from '@tserf/core/internal';
 import { ConfigError } from '../config/config-error.js';
 import { mergeLayers } from '../config/layers.js';
 import { joinListed } from '../discovery/providers/join-listed.js';
-import { hasEnded, retryJoin } from '../discovery/retry-join.js';
+import { hasEnded, joinOtherSeeds, retryJoin } from '../discovery/retry-join.js';
 import { isPlugin } from '../handlers/handler-config.js';
 import type { StartHttpApp } from '../http/app.js';
 import { guardProcess } from '../plugins/process-guard.js';
@@ -34,6 +34,10 @@ const shutdownLimitMs = 3_000;
 /** The remedy when no address of `start_join` answered, for whatever reason. */
 const noneAnswered =
   'No agent could be joined: correct the address of -join, start an agent there, or use -retry-join to keep trying';
+
+/** The kernel hands orphans to PID 1, and Node.js can wait only for its own children. */
+const pidOneWarning =
+  'agent: Running as PID 1, so background processes of handlers stay behind as zombies (start the container with "docker run --init", or the agent with tini)';
 
 export interface AgentProcessParts {
   readonly flags: AgentFlags;
@@ -122,17 +126,23 @@ export class AgentProcess {
       if (config.enableSyslog) this.#syslog = await this.#openSyslog(config);
       signal.throwIfAborted();
       this.#console.output('Starting Serf agent...');
-      this.#starting = startAgent(config, {
-        onLog: (record) => this.#log(record),
-        httpApp: this.#httpApp,
-        rpcListener,
-      });
+      // The container image sets this variable, so that its health check works with any command line.
+      const healthAddr = config.healthAddr || (process.env['TSERF_HEALTH_ADDR'] ?? '');
+      this.#starting = startAgent(
+        { ...config, healthAddr },
+        {
+          onLog: (record) => this.#log(record),
+          httpApp: this.#httpApp,
+          rpcListener,
+        },
+      );
       const agent = await this.#starting;
       signal.throwIfAborted();
       // Only now: an agent that cannot start must not replace the file of one that runs.
       if (config.pidFile !== undefined) await writePidFile(config.pidFile);
       this.#reloader = this.#makeReloader(agent, { config, settings });
       this.#showBanner(agent);
+      if (this.#ownsProcess && process.pid === 1) agent.log('WARN', pidOneWarning);
       await this.#startJoin(agent);
       signal.throwIfAborted();
       this.#console.info('');
@@ -238,6 +248,7 @@ export class AgentProcess {
     if (agent.config.retryJoin.length > 0) {
       const end = await retryJoin(agent, agent.config, this.#stopRetrying.signal);
       if (end === 'gave up') return 1;
+      await joinOtherSeeds(agent, agent.config, this.#stopRetrying.signal);
     }
     return new Promise(() => {});
   }

@@ -11,7 +11,7 @@ export interface RunOptions {
   readonly stdout: TextSink;
   /** The metrics that SIGUSR1 asks for. */
   readonly stderr: TextSink;
-  /** Serves the HTTP paths other than `/metrics` and `/healthz`, for example `startDashboard` of `@tserf/dashboard`. */
+  /** Serves the HTTP paths other than `/metrics`, `/healthz` and `/readyz`, for example `startDashboard` of `@tserf/dashboard`. */
   readonly httpApp?: StartHttpApp | undefined;
   /**
    * Default: the signals of this process. The process then belongs to the agent: it is called `tserf`, and its signals

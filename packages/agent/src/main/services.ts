@@ -1,4 +1,5 @@
 import type { StartHttpApp } from '../http/app.js';
+import type { ProbeTarget } from '../http/probes.js';
 import type { Agent as NodeAgent } from '../node/agent.js';
 import { isProviderAddress } from '../node/provider-address.js';
 import type { Service } from '../node/service.js';
@@ -42,7 +43,7 @@ export const services: readonly ServiceEntry[] = [
     isEnabled: ({ httpAddr }) => httpAddr !== '',
     async load({ httpApp }) {
       const { startHttp } = await import('../http/http-service.js');
-      return (agent) => startHttp(agent, httpApp);
+      return async (agent) => startHttp(agent, await probesOf(agent), httpApp);
     },
   },
   {
@@ -52,4 +53,18 @@ export const services: readonly ServiceEntry[] = [
       return (agent) => startRpc(agent, rpcListener);
     },
   },
+  {
+    // Last, so that an agent is healthy only when everything else has started.
+    isEnabled: ({ healthAddr }) => healthAddr !== '',
+    async load() {
+      const { startHealth } = await import('../http/health-service.js');
+      return async (agent) => startHealth(agent, await probesOf(agent));
+    },
+  },
 ];
+
+async function probesOf(agent: Agent): Promise<ProbeTarget> {
+  const { Readiness } = await import('../discovery/readiness.js');
+  const readiness = new Readiness(agent);
+  return { leaving: agent.leaving, isReady: () => readiness.check() };
+}

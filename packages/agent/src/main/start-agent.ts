@@ -23,7 +23,7 @@ export interface AgentOptions extends Partial<AgentConfig> {
 export interface StartOptions {
   /** Called for every log record of every level. */
   readonly onLog?: ((record: LogRecord) => void) | undefined;
-  /** Serves the HTTP paths other than `/metrics` and `/healthz`, for example `startDashboard` of `@tserf/dashboard`. */
+  /** Serves the HTTP paths other than `/metrics`, `/healthz` and `/readyz`, for example `startDashboard` of `@tserf/dashboard`. */
   readonly httpApp?: StartHttpApp | undefined;
   /** The RPC port, if it is open already. */
   readonly rpcListener?: RpcListener | undefined;

@@ -31,15 +31,6 @@ test('shows the metrics in the format of Prometheus, and publishes events for Op
   );
 });
 
-test('tells whether the agent is a member of its cluster', async () => {
-  const { agent, ask } = await serve();
-  expect(await ask('/healthz')).toEqual({ status: 200, text: 'ok\n' });
-
-  await agent.leave();
-
-  expect(await ask('/healthz')).toEqual({ status: 503, text: 'web-1 is leaving the cluster\n' });
-});
-
 test('websites do not reach an agent without a token', async () => {
   const { address } = await serve();
 
@@ -59,7 +50,7 @@ test.runIf(hasIpv6)('holds both addresses of the names below localhost', async (
   await once(other, 'listening');
   const taken = other.address() as AddressInfo;
 
-  const request = get(`http://[::1]:${port}/healthz`, { headers: { host: 'new.localhost' } });
+  const request = get(`http://[::1]:${port}/metrics`, { headers: { host: 'new.localhost' } });
   const [response] = await once(request, 'response');
   response.resume();
 
@@ -138,7 +129,7 @@ test('idle connections of strangers keep no client out, and end no stream of ano
       'connect',
     );
 
-  expect((await ask('/healthz', { authorization: 'Bearer reader' })).status).toBe(200);
+  expect((await ask('/metrics', { authorization: 'Bearer reader' })).status).toBe(200);
   stream.events.length = 0;
   await vi.waitFor(() => expect(stream.events).not.toEqual([]), { timeout: 30_000 });
 });

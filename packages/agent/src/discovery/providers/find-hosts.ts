@@ -1,7 +1,6 @@
-import { networkInterfaces } from 'node:os';
 import { canonicalIp, parseJoinAddress } from '@tserf/core/internal';
 import type { Agent } from '../../node/agent.js';
-import type { FoundHost } from '../host-joiner.js';
+import { type FoundHost, isItself } from '../host-joiner.js';
 import { findAddresses } from './find-addresses.js';
 
 /** How many of the found hosts are contacted. They know the others. */
@@ -23,18 +22,6 @@ export async function findHosts(
     return { host: canonicalIp(host) ?? host, port };
   });
   return found.filter((host) => !isItself(host, agent));
-}
-
-function isItself(
-  { host, port }: FoundHost,
-  { local, bindAddress }: Pick<Agent, 'local' | 'bindAddress'>,
-): boolean {
-  if (host === local.address && port === local.port) return true;
-  if (port !== bindAddress.port) return false;
-  if (!['0.0.0.0', '::'].includes(bindAddress.host)) return host === bindAddress.host;
-  return Object.values(networkInterfaces())
-    .flat()
-    .some((own) => own !== undefined && canonicalIp(own.address) === host);
 }
 
 /** Picks some hosts to contact. At random, so that not all members contact the same ones. */

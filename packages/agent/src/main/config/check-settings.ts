@@ -11,7 +11,7 @@ import { badStart, badValue, type ConfigError, type Problems } from '../../confi
 import { mergeLayers } from '../../config/layers.js';
 import { discoveryProblems } from '../../discovery/mdns/check-settings.js';
 import { handlerProblems, pluginRoles, repeatedPlugin } from '../../handlers/check-settings.js';
-import { httpProblems } from '../../http/check-settings.js';
+import { healthProblems, httpProblems } from '../../http/check-settings.js';
 import { secretKeysIn } from '../../node/provider-address.js';
 import { tagProblems } from '../../node/tags/check-settings.js';
 import { syslogProblems } from '../../system/syslog/check-settings.js';
@@ -45,6 +45,7 @@ export async function* settingsProblems(
   yield* valueProblems(settings);
   yield* syslogProblems(settings);
   yield* httpProblems(settings);
+  yield* healthProblems(settings);
   yield* operatorProblems(settings, isElsewhere);
   yield* accessProblems(settings);
   yield* keyProblems(settings);

@@ -22,7 +22,11 @@ export function openApiDocument(routes: Readonly<Record<string, Route>>): object
     security: [{ token: [] }, {}],
     paths: {
       ...Object.fromEntries(paths),
-      '/healthz': textPage('health', 'Status 200 while the agent is a member, 503 when it leaves.'),
+      '/healthz': textPage('health', 'Status 200 while the agent runs, 503 when it leaves.'),
+      '/readyz': textPage(
+        'readiness',
+        'Status 200 once the agent has found its cluster, else 503.',
+      ),
       '/metrics': textPage('metrics', 'The metrics in the format of Prometheus.'),
     },
     components: {
