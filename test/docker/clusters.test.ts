@@ -131,6 +131,36 @@ describe('up', () => {
   });
 });
 
+test('heal brings back a node whose address another container has taken', async () => {
+  await succeed('cluster', 'up', name, serfImage, fast);
+  const addressOf = (container: string) =>
+    docker('inspect', '-f', '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}', container);
+  const before = addressOf(two);
+  const guest = `${name}-guest`;
+  docker(
+    'create',
+    `--name=${guest}`,
+    `--network=tserf-${name}`,
+    '--entrypoint=sleep',
+    serfImage,
+    '600',
+  );
+  try {
+    docker('kill', two);
+    docker('start', guest);
+
+    await succeed('cluster', 'heal', name);
+
+    expect(addressOf(two)).not.toBe(before);
+    const alive = new RegExp(`^${two} +${addressOf(two)}:7946 +alive`, 'm');
+    for (const node of [one, two, three]) {
+      expect(docker('exec', node, 'serf', 'members')).toMatch(alive);
+    }
+  } finally {
+    docker('rm', '-f', guest);
+  }
+});
+
 describe('chaos', () => {
   test('a killed node is missed by all others, comes back, and setup.db has its new interface', async () => {
     await succeed('cluster', 'up', name, `-dir=${folder}`);

@@ -6,19 +6,19 @@ import type { Cluster, ClusterNode } from '../inventory/find.js';
 import { type ClusterSettings, mostNodes, nodeName } from '../inventory/settings.js';
 import { readSecrets, tokenVariable } from './secrets.js';
 
-const pollMs = 300;
+export const pollMs = 300;
 
 /** An agent that hangs must not hang its observer. */
 const answerWithinMs = 15_000;
 
 /** How many containers are asked at the same time. */
-const askedAtOnce = 4;
+export const askedAtOnce = 4;
 
 /** Several times the list of the largest cluster. */
 const mostOutputBytes = 16 * 1_024 * 1_024;
 
-/** The status of each member in the list of one agent, by name. */
-export type MemberView = ReadonlyMap<string, string>;
+/** The member list of one agent, by name. An address is `host:port`. */
+export type MemberView = ReadonlyMap<string, { readonly status: string; readonly address: string }>;
 
 /** What is known of an agent. */
 interface AgentState {
@@ -55,6 +55,16 @@ export async function askAgent(
   }
 }
 
+/** Runs a command such as `join` on an agent, and ignores its result. Rejects with the engine's error. */
+export async function tellAgent(
+  docker: Docker,
+  { containerId }: Pick<ClusterNode, 'containerId'>,
+  command: readonly string[],
+): Promise<void> {
+  const details = await docker.getContainer(containerId).inspect();
+  await runAgentCommand(docker, details, command, AbortSignal.timeout(answerWithinMs));
+}
+
 /** Runs a command of the agent's own program in its container. Returns the output, or `undefined` if the command fails. */
 async function runAgentCommand(
   docker: Docker,
@@ -84,38 +94,6 @@ async function accessTo(
 }
 
 /**
- * Waits until each of `nodes` sees all of them alive. Rejects with `OperationError` if a container ends, or after `timeoutMs` with
- * what each agent has seen.
- */
-export async function waitForMembers(
-  docker: Docker,
-  nodes: readonly ClusterNode[],
-  { timeoutMs, signal }: { readonly timeoutMs: number; readonly signal?: AbortSignal | undefined },
-): Promise<void> {
-  const deadline = performance.now() + timeoutMs;
-  let waiting = nodes.map((node) => ({ node, alive: 0 }));
-  for (;;) {
-    const seen = await inParallel(waiting, askedAtOnce, async ({ node }) => {
-      const { members } = await askAgent(docker, node, signal);
-      if (members === undefined) await refuseEnded(docker, node);
-      return { node, alive: nodes.filter(({ name }) => members?.get(name) === 'alive').length };
-    });
-    waiting = seen.filter(({ alive }) => alive < nodes.length);
-    if (waiting.length === 0) return;
-    if (performance.now() > deadline) {
-      const views = waiting.map(({ node, alive }) => `${node.name} sees ${alive}`).join(', ');
-      const seconds = Math.round(timeoutMs / 1_000);
-      throw new OperationError(
-        'TIMEOUT',
-        `after ${seconds} s, not all agents see ${nodes.length} members alive: ${views}`,
-      );
-    }
-    await pause(pollMs, signal);
-    refuseAborted(signal);
-  }
-}
-
-/**
  * How many nodes a cluster should have. Its agents remember members whose containers somebody has removed, unless they left.
  * Rejects with the engine's error.
  */
@@ -128,7 +106,9 @@ export async function expectedNodes(
   const agents = await inParallel(running, askedAtOnce, (node) => askAgent(docker, node, signal));
   const isMissed = (index: number) => {
     const member = nodeName(name, settings, index);
-    return agents.some(({ members }) => ['alive', 'failed'].includes(members?.get(member) ?? ''));
+    return agents.some(({ members }) =>
+      ['alive', 'failed'].includes(members?.get(member)?.status ?? ''),
+    );
   };
   const last = nodes.at(-1)?.index ?? 1;
   for (let index = mostNodes; index > last; index--) if (isMissed(index)) return index;
@@ -151,7 +131,7 @@ export async function waitForLeave(
       askAgent(docker, node, signal),
     );
     const present = members.filter((name) =>
-      agents.some((agent) => ![undefined, 'left'].includes(agent.members?.get(name))),
+      agents.some((agent) => ![undefined, 'left'].includes(agent.members?.get(name)?.status)),
     );
     const [first] = observers;
     if (present.length === 0 || first === undefined) return;
@@ -160,11 +140,7 @@ export async function waitForLeave(
       const text = `after ${seconds} s, not all agents know that these have left: ${present.join(', ')}`;
       throw new OperationError('TIMEOUT', text);
     }
-    const details = await docker.getContainer(first.containerId).inspect();
-    const abortSignal = AbortSignal.timeout(answerWithinMs);
-    for (const name of present) {
-      await runAgentCommand(docker, details, ['force-leave', name], abortSignal);
-    }
+    for (const name of present) await tellAgent(docker, first, ['force-leave', name]);
     await pause(pollMs, signal);
     refuseAborted(signal);
   }
@@ -176,19 +152,8 @@ export function programOf(command: readonly string[]): readonly string[] {
   return program.slice(program.lastIndexOf('--') + 1);
 }
 
-/** Throws the last output of a container that has ended: it is lost when the container is removed. */
-async function refuseEnded(docker: Docker, { name, containerId }: ClusterNode): Promise<void> {
-  const container = docker.getContainer(containerId);
-  const { State } = await container.inspect();
-  if (State.Running) return;
-  const log = await container.logs({ stdout: true, stderr: true, tail: 20 });
-  const lines = textOf(log).trimEnd();
-  const text = `the agent of ${name} exited with code ${State.ExitCode}`;
-  throw new OperationError('FAILED', lines === '' ? text : `${text}:\n${lines}`);
-}
-
 /** The output of a program without a terminal: the engine puts eight bytes before each piece, the last four with its length. */
-function textOf(output: Buffer): string {
+export function textOf(output: Buffer): string {
   const pieces: Buffer[] = [];
   for (let at = 8; at <= output.length; ) {
     const end = at + output.readUInt32BE(at - 4);
@@ -201,8 +166,10 @@ function textOf(output: Buffer): string {
 /** `undefined` for anything but a list of members: any program can be in the image. */
 export function viewOf(output: string): MemberView | undefined {
   try {
-    const { members } = JSON.parse(output) as { members: { name: string; status: string }[] };
-    return new Map(members.map(({ name, status }) => [name, status]));
+    const { members } = JSON.parse(output) as {
+      members: Record<'name' | 'status' | 'addr', string>[];
+    };
+    return new Map(members.map(({ name, status, addr }) => [name, { status, address: addr }]));
   } catch {
     return undefined;
   }

@@ -3,6 +3,7 @@ import { inParallel } from '../engine/in-parallel.js';
 import { type Cluster, type ClusterNode, requireCluster } from '../inventory/find.js';
 import { mapContainers, vethOf } from '../network/container-map.js';
 import { readTraffic, type Traffic } from '../network/host-interfaces.js';
+import { seesAlive } from './converge.js';
 import { askAgent, type MemberView } from './members.js';
 
 export interface NodeStatus extends ClusterNode {
@@ -40,8 +41,8 @@ export async function clusterStatus(
   });
   const map = await mapContainers(docker, { cluster: name });
   const describe = async (node: ClusterNode): Promise<NodeStatus> => {
-    const others = [...views].filter(([observer]) => observer !== node.name);
-    const alive = others.filter(([, view]) => view.get(node.name) === 'alive');
+    const others = [...views.keys()].filter((observer) => observer !== node.name);
+    const alive = others.filter((observer) => seesAlive(views, observer, node.name));
     const veth = vethOf(node, map);
     return {
       ...node,

@@ -12,9 +12,9 @@ import {
 import { type Cluster, findCluster, labels } from '../inventory/find.js';
 import { type ClusterSettings, nodeName, sharedName } from '../inventory/settings.js';
 import { containerOptions, needsInit } from './container.js';
+import { waitForMembers } from './converge.js';
 import { clusterDown, type Made, remove } from './down.js';
 import { type StartOptions, startNodes, usuallyAtOnce } from './lifecycle.js';
-import { waitForMembers } from './members.js';
 import { type Plan, planCluster } from './plan.js';
 import { type ClusterSecrets, hasSecrets, provideSecrets } from './secrets.js';
 
