@@ -1,18 +1,25 @@
-# An agent of tserf. `buildImage` of @tserf/docker-tools sends this file together with an installed tserf.
+# The tserf agent. `buildOwnImage` of @tserf/docker-tools sends this file together with an installed tserf.
 ARG BASE
 FROM ${BASE}
 
-# The first process of the container: passes signals on, and reaps what the scripts of event handlers leave behind.
+# tini is PID 1: it forwards signals, and reaps the background processes that handlers leave behind.
 RUN command -v tini >/dev/null || apk add --no-cache tini
-RUN ln -s /opt/tserf/node_modules/tserf/bin/tserf.js /usr/local/bin/tserf
+# Group 0 can write to the data directory because OpenShift runs containers as an arbitrary user of that group.
+RUN ln -s /opt/tserf/node_modules/tserf/bin/tserf.js /usr/local/bin/tserf \
+ && mkdir -p /var/lib/tserf && chown 1000:0 /var/lib/tserf && chmod 770 /var/lib/tserf
+COPY healthcheck.cjs /opt/tserf/
 COPY node_modules /opt/tserf/node_modules
 
-# Commands start faster with a compile cache, and only /tmp is writable.
-ENV NODE_ENV=production NODE_COMPILE_CACHE=/tmp/node-compile-cache
+# The compile cache makes commands start faster.
+ENV NODE_ENV=production NODE_COMPILE_CACHE=/tmp/node-compile-cache STATE_DIRECTORY=/var/lib/tserf TSERF_HEALTH_ADDR=:7381
+# All that the agent writes to, so that a read-only root needs no mounts.
+VOLUME ["/var/lib/tserf", "/tmp"]
 USER 1000:1000
-EXPOSE 7946/tcp 7946/udp
+EXPOSE 7946/tcp 7946/udp 7381/tcp
 # An agent leaves its cluster on SIGINT. After SIGTERM, the others consider it failed.
 STOPSIGNAL SIGINT
-HEALTHCHECK --interval=15s --timeout=10s --retries=3 CMD ["tserf", "info"]
-ENTRYPOINT ["tini", "--", "tserf"]
+# Swarm lists a task in DNS, and continues an update, only after the first check has passed.
+HEALTHCHECK --interval=3s --timeout=5s --retries=5 --start-period=60s CMD ["node", "/opt/tserf/healthcheck.cjs"]
+# With -s, tini also reaps when it isn't PID 1, as with `docker run --init`.
+ENTRYPOINT ["tini", "-s", "--", "tserf"]
 CMD ["agent"]

@@ -9,7 +9,8 @@ import { labels } from '../inventory/find.js';
 import { hasImage, runDocker, type TransferOptions } from './docker-program.js';
 import { copyInstalledPackages } from './installed-packages.js';
 
-const dockerfile = fileURLToPath(new URL('../../image/Dockerfile', import.meta.url));
+/** The Dockerfile, and the files that it copies. */
+const imageDir = fileURLToPath(new URL('../../image', import.meta.url));
 
 export interface OwnImageOptions extends TransferOptions {
   /** The directory of an installed package `tserf`. The image gets this version. */
@@ -37,7 +38,7 @@ export async function buildOwnImage(docker: Docker, options: OwnImageOptions): P
   const [name = await ownImageName(tserf), ...more] = names;
   const context = await mkdtemp(join(tmpdir(), 'tserf-image-'));
   try {
-    await cp(dockerfile, join(context, 'Dockerfile'));
+    await cp(imageDir, context, { recursive: true });
     await copyInstalledPackages([tserf, ...plugins], context);
     const tags = [name, ...more].map((tag) => `--tag=${tag}`);
     const settings = [`--build-arg=BASE=${base}`, `--label=${labels.image}=true`];
