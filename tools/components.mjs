@@ -32,6 +32,13 @@ export const nfpmPath = firstExisting(cached('nfpm/nfpm'), onPath('nfpm'));
 export const nfpmRemedy =
   'GOBIN="$PWD/.cache/nfpm" go install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0';
 
+export const composePath = firstExisting(
+  cached('compose/bin/docker-compose'),
+  '/usr/libexec/docker/cli-plugins/docker-compose',
+);
+/** kubectl, the kubelet, the control plane, etcd and CoreDNS. */
+export const kubernetesDir = cached('kubernetes/bin');
+
 export function serfIsMissing(/** @type {(typeof serfBinaries)[number]} */ { path, remedy }) {
   return succeeds(path, 'version') ? undefined : remedy;
 }
@@ -76,6 +83,26 @@ export function dockerIsMissing() {
   });
   if (missing !== undefined) return missing;
   return succeeds('docker', 'version') ? undefined : 'no Docker Engine answers: .ci/docker-engine';
+}
+
+/** The orchestrators run on Docker Engines of their own, in namespaces. A running engine proves that this machine can have one. */
+export function swarmIsMissing() {
+  return (
+    missingPrograms({ dockerd: 'docker.io', ip: 'iproute2' }) ??
+    dockerIsMissing() ??
+    mountsAreMissing()
+  );
+}
+
+export function composeIsMissing() {
+  return composePath === undefined
+    ? 'micromamba create -p "$PWD/.cache/compose" -c conda-forge docker-compose'
+    : swarmIsMissing();
+}
+
+export function kubernetesIsMissing() {
+  const isInstalled = [join(kubernetesDir, 'kubelet'), '/usr/lib/cni/bridge'].every(existsSync);
+  return isInstalled ? swarmIsMissing() : '.ci/install nightly';
 }
 
 /** The screenshots need the fonts with which they were recorded. */

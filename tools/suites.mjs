@@ -2,8 +2,10 @@
 import {
   awsIsMissing,
   browserIsMissing,
+  composeIsMissing,
   debianIsMissing,
   dockerIsMissing,
+  kubernetesIsMissing,
   labIsMissing,
   mountsAreMissing,
   newestNodeIsMissing,
@@ -12,6 +14,7 @@ import {
   serfIsMissing,
   serversAreMissing,
   shellsAreMissing,
+  swarmIsMissing,
 } from './components.mjs';
 
 /**
@@ -22,6 +25,7 @@ import {
  * @property {readonly string[]} [include] Globs relative to `test/`, for a suite that repeats the files of others with
  *   another version of a component. Default: all test files of its directory.
  * @property {Readonly<Record<string, string | undefined>>} [env]
+ * @property {boolean} [isNightlyOnly] `npm test -- all` leaves it out, except in the nightly run.
  * @property {() => string | undefined} [missing] What must be installed before it can run on this machine.
  */
 
@@ -56,6 +60,7 @@ export const suites = [
     env: { SERF_UNDER_TEST: stableSerf.path },
     missing: () => serfIsMissing(stableSerf),
   },
+  { name: 'compose', lane: 'parallel', missing: composeIsMissing },
   { name: 'pages', lane: 'parallel', missing: labIsMissing },
   { name: 'packages', lane: 'parallel' },
   { name: 'aws', lane: 'parallel', missing: () => awsIsMissing() ?? labIsMissing() },
@@ -75,4 +80,6 @@ export const suites = [
   { name: 'debian', lane: 'serial', missing: debianIsMissing },
   { name: 'examples', lane: 'serial', missing: serversAreMissing },
   { name: 'browser', lane: 'serial', missing: browserIsMissing },
+  { name: 'swarm', lane: 'serial', isNightlyOnly: true, missing: swarmIsMissing },
+  { name: 'kubernetes', lane: 'serial', isNightlyOnly: true, missing: kubernetesIsMissing },
 ];

@@ -8,7 +8,7 @@ import { constants, setPriority, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { prepare, root } from './setup.mjs';
-import { suites } from './suites.mjs';
+import { isNightly, suites } from './suites.mjs';
 
 /** Each package is a Vitest project with the package's name. */
 const unit = { name: 'unit', project: '*tserf*' };
@@ -48,7 +48,7 @@ finish(total.failures.length > 0 || total.passed === 0 || isIncomplete ? 1 : 0);
 
 function choose(args) {
   const all = [unit, ...suites];
-  if (args.includes('all')) return all;
+  if (args.includes('all')) return all.filter(({ isNightlyOnly }) => isNightly || !isNightlyOnly);
   const names = args.length > 0 ? args : ['unit', 'quick', 'answers'];
   const unknown = names.find((name) => !all.some((suite) => suite.name === name));
   if (unknown === undefined) return all.filter(({ name }) => names.includes(name));

@@ -33,6 +33,9 @@ jobs:
         with: { persist-credentials: false }
       - uses: actions/setup-go@v6
         with: { go-version: "1.26", cache: false }
+      # Compose and Kubernetes come from conda-forge.
+      - uses: mamba-org/setup-micromamba@v2
+        with: { init-shell: none, micromamba-binary-path: /tmp/micromamba-bin/micromamba }
       - uses: actions/cache@v4
         with:
           path: |
@@ -49,5 +52,6 @@ jobs:
           docker run --rm --init --privileged
           --volume "$PWD:/tserf" --workdir /tserf --volume /var/lib/docker
           --volume "$(go env GOROOT):/opt/go:ro" --env ARGUMENTS
+          --volume /tmp/micromamba-bin/micromamba:/usr/local/bin/micromamba:ro
           node:20-bookworm
           bash -c 'git config --global --add safe.directory /tserf && PATH="$PATH:/opt/go/bin" .ci/run $ARGUMENTS'

@@ -1,5 +1,6 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import {
+  chmodSync,
   copyFileSync,
   existsSync,
   mkdirSync,
@@ -25,11 +26,10 @@ export const shellImage = 'tserf-test/shell';
 /** HashiCorp's Serf. */
 export const serfImage = 'tserf-test/serf';
 
-export function makeNodeImage(): void {
-  importImage(nodeImage, {
-    '/usr/local/bin/node': process.execPath,
-    '/sbin/tini': '/usr/bin/tini',
-  });
+/** `docker` is the command that reaches the engine. */
+export function makeNodeImage(name = nodeImage, docker: readonly string[] = ['docker']): void {
+  const programs = { '/usr/local/bin/node': process.execPath, '/sbin/tini': '/usr/bin/tini' };
+  importImage(name, programs, [], docker);
 }
 
 export function makeShellImage(): void {
@@ -56,9 +56,12 @@ function importImage(
   name: string,
   programs: Readonly<Record<string, string>>,
   changes: readonly string[] = [],
+  [docker = '', ...dockerArgs]: readonly string[] = ['docker'],
 ): void {
   const root = mkdtempSync(join(tmpdir(), 'tserf-root-'));
   try {
+    // This becomes the root directory, which users other than root must be able to enter.
+    chmodSync(root, 0o755);
     mkdirSync(join(root, 'bin'));
     for (const applet of lines('busybox', ['--list'])) {
       if (applet !== 'busybox') symlinkSync('busybox', join(root, 'bin', applet));
@@ -70,15 +73,16 @@ function importImage(
       copy(realpathSync(program), join(root, place));
       for (const library of libraries(program)) copy(realpathSync(library), join(root, library));
     }
-    mkdirSync(join(root, 'tmp'), { mode: 0o1777 });
+    mkdirSync(join(root, 'tmp'));
+    chmodSync(join(root, 'tmp'), 0o1777);
     // busybox has no /usr/bin/env of its own, where scripts look for it.
     mkdirSync(join(root, 'usr/bin'), { recursive: true });
     symlinkSync('/bin/busybox', join(root, 'usr/bin/env'));
-    const archive = join(root, '..', `${name.replace('/', '-')}.tar`);
+    const archive = `${root}.tar`;
     execFileSync('tar', ['-C', root, '-cf', archive, '.']);
     const instructions = ['ENV PATH=/usr/local/bin:/usr/bin:/bin:/sbin', ...changes];
     const flags = instructions.flatMap((change) => ['--change', change]);
-    execFileSync('docker', ['import', ...flags, archive, name], { stdio: 'pipe' });
+    execFileSync(docker, [...dockerArgs, 'import', ...flags, archive, name], { stdio: 'pipe' });
     rmSync(archive);
   } finally {
     rmSync(root, { recursive: true, force: true });

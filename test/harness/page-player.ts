@@ -200,7 +200,7 @@ class Player {
 }
 
 /** A shell that runs one command after another. */
-class Terminal {
+export class Terminal {
   readonly #shell: Running;
   #typed = 0;
 
@@ -216,11 +216,11 @@ class Terminal {
   }
 
   /** Runs `text` and returns its output. */
-  async type(text: string, mayFail = false): Promise<string> {
+  async type(text: string, mayFail = false, withinMs = 120_000): Promise<string> {
     const end = `-- end of typing ${++this.#typed} --`;
     const from = this.#shell.stdout.length;
     this.#shell.child.stdin?.write(`${text}\necho '${end}'\n`);
-    await this.#shell.printed(new RegExp(`^${end}$`, 'm'), 120_000);
+    await this.#shell.printed(new RegExp(`^${end}$`, 'm'), withinMs);
     const printed = this.#shell.stdout.slice(from).replace(`${end}\n`, '');
     if (!mayFail) expect(printed, text).not.toMatch(/^exit code \d+: /m);
     return printed;

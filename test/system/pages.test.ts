@@ -70,12 +70,15 @@ test('the README of the CLI lists every command', () => {
   for (const { name } of builtIn) expect(named).toContain(`\`${name}\``);
 });
 
+/** These are for Compose, Swarm and Kubernetes, whose suites apply them. */
+const orchestratorFile = /\b(compose|stack|kustomization)\.yaml$|\bmanifests\b/;
+
 test('every YAML block is a valid agent configuration', async () => {
   const examples = readdirSync(join(root, 'examples'), { recursive: true, encoding: 'utf8' });
   const files = [
     ...of('yaml').map((block) => written(block, 'yaml')),
     ...examples
-      .filter((name) => name.endsWith('.yaml'))
+      .filter((name) => name.endsWith('.yaml') && !orchestratorFile.test(name))
       .map((name) => join(root, 'examples', name)),
   ];
   expect(files.length).toBeGreaterThan(6);
