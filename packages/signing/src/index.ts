@@ -31,7 +31,6 @@ export type { OperatorsHost } from './verifier/operators.js';
 export {
   type Expected,
   expiry,
-  isTooEarly,
   Operators,
   type SigningPolicy,
 } from './verifier/operators.js';

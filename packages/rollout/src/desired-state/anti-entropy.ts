@@ -1,101 +1,185 @@
-import type { RolloutHost } from '../host/host.js';
-import type { DigestMessage } from '../protocol/messages.js';
+// See docs/protocol/rollouts.md, "Anti-entropy".
+
+import { isDeepStrictEqual } from 'node:util';
+import { liveNames, type Member, orTimeout, type RolloutHost, shuffled } from '../host/host.js';
+import { pageSizes } from '../protocol/messages.js';
 import type { SpecStore } from './spec-store.js';
 
-/** Delay before a member announces its digest. Another member may announce the same one meanwhile. */
-const waitMs = { least: 1_000, perMember: 10 };
+/** Average interval between two rounds. */
+const roundMs = 10_000;
 
-/** Interval at which the digest is announced even without changes, because a member may have missed it. */
-const repeatMs = 600_000;
+/** The interval while no peer is known, during the first `searchMs` after a start or a join. */
+const searchRoundMs = 1_000;
+const searchMs = 30_000;
 
-/** A member that claims to know more specs is not asked any further. */
-const specsLimit = 1_000_000;
+/** How many members a round asks while it searches, and how many peers it tries until one answers. */
+const searchWidth = 20;
+const peerTries = 3;
 
-const comparedLimit = 1_000;
+/** A member without the plugin, or a silent one such as a Serf agent, is left alone for this long. */
+const strangerPauseMs = 600_000;
 
-/** All members receive a digest at the same time, so their requests are spread out. */
-const spreadPerMemberMs = 2;
+/** A spec that was outdated or rejected is not fetched from the same member for this long. The operators file may change meanwhile. */
+const refetchMs = 30_000;
+
+/** Bounds what a member that makes up IDs can cost. */
+const idsLimit = 100_000;
+
+/** How long a caller waits for a comparison. It continues in the background. */
+const patienceMs = 5_000;
 
 /**
- * Makes the desired state converge. A member announces a digest of its specs. Members with a different digest fetch its specs, and
- * announce their own digest if they know more.
+ * Makes the desired state converge. Each round compares digests with one member that is known to run the plugin (a peer) and with one
+ * other member, so the cost per node does not depend on the size of the cluster.
  */
 export class AntiEntropy {
   readonly #host: RolloutHost;
   readonly #store: SpecStore;
-  /** The most recent digest from another member. */
-  #heard: DigestMessage | undefined;
-  #isComparing = false;
-  #isTelling = false;
-  /** Pairs of digests that were already compared. Different versions of tserf may never agree, and must not announce that forever. */
-  readonly #compared = new Set<string>();
+  readonly #peers = new Set<string>();
+  /** When each member that is not a peer was asked last. */
+  readonly #askedMs = new Map<string, number>();
+  /** When the specs of a member were fetched last, and both digests afterward. */
+  readonly #pulled = new Map<string, { readonly digests: string; readonly atMs: number }>();
+  readonly #pulling = new Map<string, Promise<void>>();
+  /** The last member that reported a different digest. The next round starts with it. */
+  #lead: string | undefined;
+  #searchUntilMs: number;
 
   constructor(host: RolloutHost, store: SpecStore) {
     this.#host = host;
     this.#store = store;
+    this.#searchUntilMs = host.nowMs() + searchMs;
   }
 
-  /** Announces the digest periodically. Never resolves. */
+  /** Never resolves. */
   async run(): Promise<void> {
-    for (;;) {
-      await this.#host.pause(repeatMs * (0.5 + this.#host.random()));
-      this.#compared.clear();
-      await this.tellSoon();
-    }
-  }
-
-  tell(): void {
-    const { digest, resources } = this.#store;
-    if (resources.length > 0)
-      this.#host.tellAll({ type: 'digest', from: this.#host.self.name, digest });
-  }
-
-  /** Announces the digest after a random delay, unless another member announces the same one first. */
-  async tellSoon(): Promise<void> {
-    if (this.#isTelling) return;
-    this.#isTelling = true;
-    const before = this.#heard;
-    const longestMs = 2 * (waitMs.least + waitMs.perMember * this.#host.members().length);
-    await this.#host.pause(waitMs.least + longestMs * this.#host.random());
-    this.#isTelling = false;
-    if (this.#heard === before || this.#heard?.digest !== this.#store.digest) this.tell();
-  }
-
-  /** Digests are processed serially; superseded ones are skipped. */
-  async hear(message: DigestMessage): Promise<void> {
-    this.#heard = message;
-    if (this.#isComparing) return;
-    this.#isComparing = true;
-    try {
-      for (let last: DigestMessage | undefined; last !== this.#heard; ) {
-        last = this.#heard;
-        await this.#compare(last);
-      }
-    } finally {
-      this.#isComparing = false;
-    }
-  }
-
-  /** Learns all specs that a member knows. */
-  async fetchSpecs(from: string): Promise<void> {
-    for (let offset = 0; offset < specsLimit; ) {
-      const answer = await this.#host.ask(from, { type: 'specs', offset });
-      const { specs = [] } = answer ?? {};
-      if (specs.length === 0) break;
-      await this.#store.learn(specs);
-      offset += specs.length;
-    }
-  }
-
-  async #compare({ from, digest }: DigestMessage): Promise<void> {
     const host = this.#host;
-    if (digest === this.#store.digest || from === host.self.name) return;
-    await host.pause(host.random() * host.members().length * spreadPerMemberMs);
-    await this.fetchSpecs(from);
-    const pair = `${digest} ${this.#store.digest}`;
-    if (digest === this.#store.digest || this.#compared.has(pair)) return;
-    if (this.#compared.size >= comparedLimit) this.#compared.clear();
-    this.#compared.add(pair);
-    void this.tellSoon();
+    for (;;) {
+      const isSearching = this.#livePeers().length === 0 && host.nowMs() < this.#searchUntilMs;
+      await host.pause((isSearching ? searchRoundMs : roundMs) * (0.5 + host.random()));
+      this.#forgetDeparted();
+      const strangers = this.#strangers().slice(0, isSearching ? searchWidth : 1);
+      await Promise.all([this.sync(), this.compareWith(strangers)]);
+    }
   }
+
+  /** Compares with one peer now. */
+  async sync(): Promise<void> {
+    const lead = this.#lead === undefined ? [] : [this.#lead];
+    this.#lead = undefined;
+    const peers = [...lead, ...shuffled(this.#host, this.#livePeers())];
+    for (const name of peers.slice(0, peerTries)) if (await this.#compare(name)) return;
+  }
+
+  /** Compares with these members now. */
+  async compareWith(names: readonly string[]): Promise<void> {
+    const others = names.filter((name) => name !== this.#host.self.name);
+    await Promise.all(others.map((name) => this.#compare(name)));
+  }
+
+  /** Fetches what is missing here from members that have reported their digests. One member is asked for each distinct digest. */
+  async syncWith(digests: ReadonlyMap<string, string>): Promise<void> {
+    for (const name of digests.keys()) this.#meet(name);
+    const byDigest = new Map([...digests].map(([name, digest]) => [digest, name]));
+    await Promise.all([...byDigest].map(([digest, name]) => this.#pull(name, digest)));
+  }
+
+  /** Another member has started a comparison. Returns the own digest. */
+  answer(from: string, digest: string): string {
+    this.#meet(from);
+    if (digest !== this.#store.digest && this.#peers.has(from)) this.#lead = from;
+    return this.#store.digest;
+  }
+
+  /** Whether a member is known to run the plugin. */
+  isPeer(name: string): boolean {
+    return this.#peers.has(name);
+  }
+
+  membersJoined(names: readonly string[]): void {
+    for (const name of names) this.#askedMs.delete(name);
+    this.#searchUntilMs = this.#host.nowMs() + searchMs;
+  }
+
+  #meet(name: string): void {
+    if (name !== this.#host.self.name && this.#host.member(name)) this.#peers.add(name);
+  }
+
+  #livePeers(): string[] {
+    return [...this.#peers].filter((name) => this.#host.member(name)?.status === 'alive');
+  }
+
+  /** The members to try next. Those with the same tags as this node probably run the plugin, too. */
+  #strangers(): string[] {
+    const host = this.#host;
+    const pauseMs = this.#livePeers().length === 0 ? roundMs : strangerPauseMs;
+    const isDue = (name: string) =>
+      host.nowMs() - (this.#askedMs.get(name) ?? Number.NEGATIVE_INFINITY) > pauseMs;
+    const names = liveNames(host).filter(
+      (name) => name !== host.self.name && !this.#peers.has(name) && isDue(name),
+    );
+    const rank = (name: string) =>
+      2 * Number(this.#askedMs.has(name)) + Number(!isAlike(host.self, host.member(name)));
+    const ranked = shuffled(host, names).map((name) => ({ name, rank: rank(name) }));
+    return ranked.sort((one, other) => one.rank - other.rank).map(({ name }) => name);
+  }
+
+  #forgetDeparted(): void {
+    for (const known of [this.#peers, this.#askedMs, this.#pulled])
+      for (const name of known.keys()) if (!this.#host.member(name)) known.delete(name);
+  }
+
+  /** Resolves to whether the member has answered. */
+  async #compare(name: string): Promise<boolean> {
+    const { reply, failure } = await this.#host.ask(name, 'digest', { digest: this.#store.digest });
+    if (reply === undefined) {
+      if (failure !== 'silent') this.#peers.delete(name);
+      this.#askedMs.set(name, this.#host.nowMs());
+      return false;
+    }
+    this.#meet(name);
+    await this.#pull(name, reply.digest);
+    return true;
+  }
+
+  async #pull(name: string, digest: string): Promise<void> {
+    if (digest === this.#store.digest) return;
+    const digests = () => `${digest} ${this.#store.digest}`;
+    const last = this.#pulled.get(name);
+    if (last?.digests === digests() && this.#host.nowMs() - last.atMs < refetchMs) return;
+    const pull = async () => {
+      try {
+        if (await this.#fetchMissing(name))
+          this.#pulled.set(name, { digests: digests(), atMs: this.#host.nowMs() });
+      } finally {
+        this.#pulling.delete(name);
+      }
+    };
+    const pulling = this.#pulling.get(name) ?? pull();
+    this.#pulling.set(name, pulling);
+    await orTimeout(this.#host, patienceMs, pulling);
+  }
+
+  /** Resolves to whether the member has answered every question. */
+  async #fetchMissing(name: string): Promise<boolean> {
+    for (let offset = 0; offset < idsLimit; offset += pageSizes.specIds) {
+      const { reply: ids } = await this.#host.ask(name, 'specIds', { offset });
+      if (ids === undefined) return false;
+      const known = new Set(this.#store.all.map(({ id }) => id));
+      const missing = ids.filter((id) => !known.has(id));
+      for (let start = 0; start < missing.length; start += pageSizes.specs) {
+        const page = missing.slice(start, start + pageSizes.specs);
+        const { reply: envelopes } = await this.#host.ask(name, 'specs', { ids: page });
+        if (envelopes === undefined) return false;
+        await this.#store.learn(envelopes);
+      }
+      if (ids.length < pageSizes.specIds) break;
+    }
+    return true;
+  }
+}
+
+function isAlike(self: Member, other: Member | undefined): boolean {
+  const stable = ({ drain: _drain, down: _down, ...tags }: Member['tags']) => tags;
+  return other !== undefined && isDeepStrictEqual(stable(self.tags), stable(other.tags));
 }

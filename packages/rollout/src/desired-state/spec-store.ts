@@ -1,42 +1,52 @@
-import { createHash } from 'node:crypto';
 import { type MemberSelector, memberSelector, readJson, z } from '@tserf/agent/plugin';
 import { type Member, type RolloutHost, tryToWrite } from '../host/host.js';
-import { fitting } from '../protocol/message-size.js';
-import { admit, compare, readSpec, remember, type Spec } from '../protocol/spec.js';
+import { authorize, rejected } from '../protocol/authorize.js';
+import { sha256Of } from '../protocol/file-ref.js';
+import type { Acknowledgment } from '../protocol/messages.js';
+import {
+  compare,
+  type Envelope,
+  envelopeSchema,
+  readSpec,
+  remember,
+  type Spec,
+} from '../protocol/spec.js';
+import { Originals } from './originals.js';
 import type { Verifier } from './verifier.js';
 
-/** Far more than a cluster needs. Further resources are ignored. */
-export const resourcesLimit = 10_000;
+/** Far more than a cluster needs. Further resources are rejected. */
+const resourcesLimit = 10_000;
+
+/** How many rejected specs are remembered, so that each is written to the audit log only once. */
+const auditedLimit = 1_000;
 
 const fileName = 'specs';
 
-const savedSchema = z.object({
-  highest: z.record(z.string(), z.number()),
-  specs: z.array(z.string()),
-});
-
-/** The desired state: the specs that have succeeded, by resource. Anti-entropy replicates it to all members. */
+/** The desired state: the committed specs, by resource. Anti-entropy replicates it to all members. */
 export class SpecStore {
+  readonly originals: Originals;
+  /** Called after a new spec was stored. */
+  onChange: () => void = () => {};
   readonly #host: RolloutHost;
   readonly #verifier: Verifier;
+  /** Oldest first. */
   readonly #specs = new Map<string, readonly Spec[]>();
   readonly #selectors = new WeakMap<Spec, MemberSelector>();
-  /** The highest plausible spec number of each resource. See `admit`. */
-  readonly #highest = new Map<string, number>();
+  readonly #audited = new Set<string>();
   #digest: string | undefined;
 
   static async open(host: RolloutHost, verifier: Verifier): Promise<SpecStore> {
     const store = new SpecStore(host, verifier);
     // Without a readable file, the specs come from the other members.
-    const saved = readJson(savedSchema, host.saved.get(fileName) ?? '');
-    for (const [resource, highest] of Object.entries(saved?.highest ?? {}))
-      store.#highest.set(resource, highest);
-    // Specs whose key was revoked stay, so that older ones cannot take their place. No step is done for them.
-    await store.#add(saved?.specs ?? [], async () => true);
+    const saved = readJson(z.array(envelopeSchema), host.saved.get(fileName) ?? '[]') ?? [];
+    // A spec whose key was revoked stays, so that an older one cannot take its place. It is not applied.
+    for (const spec of saved.flatMap((envelope) => readSpec(envelope) ?? []))
+      await store.#add(spec);
     return store;
   }
 
   private constructor(host: RolloutHost, verifier: Verifier) {
+    this.originals = new Originals(host);
     this.#verifier = verifier;
     this.#host = host;
   }
@@ -49,11 +59,12 @@ export class SpecStore {
     return [...this.#specs.values()].flat();
   }
 
-  /** Equal for members that know the same specs. */
+  /** Equal on members that store the same specs. */
   get digest(): string {
-    if (this.#digest !== undefined) return this.#digest;
-    const ids = this.all.map(({ id }) => id).sort();
-    this.#digest = createHash('sha256').update(ids.join(' ')).digest('hex');
+    if (this.#digest === undefined) {
+      const ids = this.all.map(({ id }) => id);
+      this.#digest = sha256Of(ids.sort().join(' '));
+    }
     return this.#digest;
   }
 
@@ -62,73 +73,65 @@ export class SpecStore {
   }
 
   newest(resource: string): Spec | undefined {
-    return this.of(resource).toSorted(compare).at(-1);
+    return this.of(resource).at(-1);
   }
 
-  /** The number of a new spec: higher than that of all known ones and of these. Impossible ones don't count. */
-  nextNumber(resource: string, others: readonly Spec[]): number {
-    let highest = this.#highestOf(resource);
-    for (const { number } of others) highest = admit(highest, number, this.#host.clockMs()).highest;
-    return highest + 1;
-  }
-
-  /** The newest spec for this member. */
+  /** The newest spec that selects this member. */
   desiredFor(member: Member, resource: string): Spec | undefined {
-    return this.of(resource)
-      .filter((spec) => this.isFor(spec, member))
-      .sort(compare)
-      .at(-1);
+    return this.newestFor([member], resource);
   }
 
-  isFor(spec: Spec, member: Member): boolean {
+  /** The newest spec that selects any of these members. */
+  newestFor(members: readonly Member[], resource: string): Spec | undefined {
+    return this.of(resource).findLast((spec) => members.some((each) => this.selects(spec, each)));
+  }
+
+  /** For a spec of this store. */
+  selects(spec: Spec, member: Member): boolean {
     return this.#selectors.get(spec)?.(member) ?? false;
   }
 
-  /** The specs from the `offset`-th, as many as one answer can have. */
-  page(offset: number): string[] {
-    return fitting(this.all.slice(offset).map(({ text }) => text));
+  /** Stores untrusted specs that have a valid signature and commit. Resolves after the write, with a reply for each envelope. */
+  async learn(envelopes: readonly Envelope[]): Promise<Acknowledgment[]> {
+    const before = this.digest;
+    const replies: Acknowledgment[] = [];
+    for (const envelope of envelopes) replies.push(await this.#learn(readSpec(envelope)));
+    if (this.digest === before) return replies;
+    await tryToWrite(this.#host, fileName, JSON.stringify(this.all.map((spec) => spec.envelope)));
+    this.onChange();
+    return replies;
   }
 
-  /** Stores untrusted specs from other members. Resolves, after the write, to whether any was new. */
-  async learn(texts: readonly string[]): Promise<boolean> {
-    if (!(await this.#add(texts, (spec) => this.#verifier.acceptsSuccess(spec)))) return false;
-    const highest = Object.fromEntries(this.#highest);
-    const specs = this.all.map(({ text }) => text);
-    await tryToWrite(this.#host, fileName, JSON.stringify({ highest, specs }));
-    return true;
-  }
-
-  #highestOf(resource: string): number {
-    return this.#highest.get(resource) ?? 0;
-  }
-
-  async #add(
-    texts: readonly string[],
-    acceptsSuccess: (spec: Spec) => Promise<boolean>,
-  ): Promise<boolean> {
-    let isNew = false;
-    for (const text of texts) {
-      const spec = readSpec(text);
-      if (spec === undefined || !remember(this.of(spec.resource), spec).includes(spec)) continue;
-      if (!(await acceptsSuccess(spec))) continue;
-      const selector = await memberSelector(spec.to).catch(() => undefined);
-      if (selector === undefined) continue;
-      const { resource, number } = spec;
-      if (!this.#highest.has(resource) && this.#highest.size >= resourcesLimit) continue;
-      const { isAdmitted, highest } = admit(
-        this.#highestOf(resource),
-        number,
-        this.#host.clockMs(),
-      );
-      this.#highest.set(resource, highest);
-      const known = this.of(resource);
-      const specs = isAdmitted ? remember(known, spec) : known;
-      if (specs === known) continue;
-      this.#selectors.set(spec, selector);
-      this.#specs.set(resource, specs);
-      isNew = true;
+  async #learn(spec: Spec | undefined): Promise<Acknowledgment> {
+    if (spec === undefined) return rejected('malformed', 'the spec cannot be read');
+    const known = this.of(spec.resource);
+    if (remember(known, spec) === known) return { status: 'ok' };
+    const verdict = await this.#verifier.rejection(spec);
+    const rejection = authorize({ type: 'commit', proof: spec.envelope.commit }, { spec, verdict });
+    if (rejection !== undefined) {
+      await this.#audit(spec, rejection.message);
+      return rejection;
     }
-    if (isNew) this.#digest = undefined;
-    return isNew;
+    const reply = await this.#add(spec);
+    if (reply.status === 'ok') await this.originals.add(spec);
+    return reply;
+  }
+
+  async #add(spec: Spec): Promise<Acknowledgment> {
+    const selector = await memberSelector(spec.to).catch(() => undefined);
+    if (selector === undefined) return rejected('malformed', 'the spec has an invalid pattern');
+    if (!this.#specs.has(spec.resource) && this.#specs.size >= resourcesLimit)
+      return rejected('refused', `this node already stores ${resourcesLimit} resources`);
+    this.#selectors.set(spec, selector);
+    this.#specs.set(spec.resource, remember(this.of(spec.resource), spec).toSorted(compare));
+    this.#digest = undefined;
+    return { status: 'ok' };
+  }
+
+  async #audit(spec: Spec, reason: string): Promise<void> {
+    if (this.#audited.has(spec.id)) return;
+    if (this.#audited.size >= auditedLimit) this.#audited.clear();
+    this.#audited.add(spec.id);
+    await this.#verifier.record(spec, 'refused', reason);
   }
 }

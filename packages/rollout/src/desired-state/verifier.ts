@@ -1,161 +1,82 @@
-import { memberMismatch, readJson, z } from '@tserf/agent/plugin';
+import { readJson } from '@tserf/agent/plugin';
 import type { AuditEntry, Expected, Verdict } from '@tserf/signing';
-import { type RolloutHost, tryToWrite } from '../host/host.js';
-import type { WorkMessage } from '../protocol/messages.js';
+import type { RolloutHost } from '../host/host.js';
+import { type Control, type ControlVerb, controlSchema } from '../protocol/control.js';
+import { clipReason } from '../protocol/limits.js';
+import type { Rejection } from '../protocol/messages.js';
 import {
-  basisOf,
   hasSameTargets,
   isSame,
-  jsonOf,
   readSpec,
+  type Signed,
   type Spec,
-  splitReceipt,
+  signedText,
   type Version,
-  withoutBasis,
 } from '../protocol/spec.js';
 
-/** Maximum number of specs that are remembered for a resource. The newest are kept. */
-const seenLimit = 100;
-
-/** An answer has room for this many specs. */
-const originalsLimit = 10;
-
-const seenSchema = z.object({
-  number: z.number(),
-  text: z.string(),
-  /** The rollout in which this node has accepted the spec. */
-  rollout: z.string().optional(),
-  end: z.enum(['succeeded', 'failed']).optional(),
-});
-
-type Seen = z.output<typeof seenSchema>;
+/** Without signatures, nothing else limits the time of a spec, and one at the end of time could never be replaced. */
+const unsignedLeadLimitMs = 365 * 86_400_000;
 
 /**
- * Checks the signature of each spec before this node stores it or does a step for it. Coordinators and other members are not trusted.
- * Without `host.operators`, everything passes.
+ * Checks operators' signatures. Coordinators and other members are not trusted. Without `host.operators`, or with `signatures: log`,
+ * everything passes. See docs/protocol/rollouts.md, "Specs".
  */
 export class Verifier {
   readonly #host: RolloutHost;
-  /** By resource. */
-  readonly #seen = new Map<string, readonly Seen[]>();
 
   constructor(host: RolloutHost) {
     this.#host = host;
   }
 
-  /** Checks a spec of any age. With `signatures: log`, there is no refusal. */
-  async verify(spec: Spec): Promise<Verdict> {
-    const verdict = await this.#verify(spec);
-    return verdict.refusal !== undefined && !this.#isRequired ? {} : verdict;
+  /** Why a spec of any age must not be stored or applied; undefined if it may. Records nothing. */
+  async rejection(spec: Spec): Promise<Rejection | undefined> {
+    if (spec.atMs > this.#host.clockMs() + unsignedLeadLimitMs)
+      return rejectionOf({ refusal: 'the spec is over a year in the future', isTooEarly: true });
+    const isRequired = this.#host.operators?.policy.signatures === 'require';
+    return isRequired ? rejectionOf(await this.#verify(spec)) : undefined;
   }
 
-  /** The same as `verify`, and writes a refusal into the audit log. */
-  async check(spec: Spec): Promise<Verdict> {
-    const verdict = await this.verify(spec);
-    if (verdict.refusal !== undefined) await this.record(spec, 'refused', verdict.refusal);
-    return verdict;
+  /** The verified name of the operator, or else the name that the spec claims. */
+  async signerOf(spec: Spec): Promise<string> {
+    return (await this.#verify(spec)).signer ?? spec.by;
   }
 
-  /** Whether this node stores a spec that has succeeded, as another member says. A failure has no proof, so a success overrides it. */
-  async acceptsSuccess(spec: Spec): Promise<boolean> {
-    if ((await this.#successRefusal(spec)) !== undefined) return false;
-    await this.#note(spec, { end: 'succeeded' });
-    return true;
+  /** Uses up the signature of a spec that begins here now: it must be fresh, unused and for this node. Writes to the audit log. */
+  async accept(spec: Spec): Promise<Rejection | undefined> {
+    const text = signedText(spec.envelope.spec);
+    return rejectionOf(await this.#host.operators?.accept(text, this.#expected(spec)));
   }
 
-  /** Why this node refuses a message with this spec; undefined if it accepts it. `desired` is the newest spec that has succeeded. */
-  async refusal(message: WorkMessage, spec: Spec, desired?: Spec): Promise<string | undefined> {
-    const { operators } = this.#host;
-    const { rollout, isReconcile, step } = message;
-    if (spec.resource !== message.resource) return 'the command is for something else';
-    if (isReconcile && step === 'undo') return 'a reconciliation cannot roll back';
-    if (operators === undefined) return undefined;
-    if (isReconcile) return this.#reconcileRefusal(message, spec, desired);
-    const seen = this.#find(spec);
-    if (seen?.rollout !== rollout || seen.end === 'succeeded') {
-      const { refusal } = await operators.accept(spec.text, this.#expected(spec));
-      if (refusal === undefined) await this.#note(spec, { rollout });
-      return refusal;
-    }
-    // Rolling back belongs to the spec, even if its key has been revoked since it began.
-    if (seen.text === spec.text && (step === undefined || step === 'undo')) return undefined;
-    if (seen.end === 'failed') return 'the command has failed before';
-    // Otherwise a coordinator that finishes neither of two rollouts could switch between them forever.
-    if (this.#seenOf(spec.resource).some(({ number, end }) => number > spec.number && !end))
-      return 'a newer rollout has started here';
-    return (await this.check(spec)).refusal;
+  /** Like `accept`, for `promote`, `cancel` and `unlock`. In the result, `by` is the verified signer if there is one. */
+  async acceptControl(verb: ControlVerb, signed: Signed): Promise<Control | Rejection> {
+    const control = readJson(controlSchema, signed.command);
+    if (control?.verb !== verb || signed.command.includes('\n'))
+      return { status: 'rejected', code: 'malformed', message: 'the command cannot be read' };
+    const verdict = await this.#host.operators?.accept(signedText(signed), this.#subject(control));
+    return rejectionOf(verdict) ?? { ...control, by: verdict?.signer ?? control.by };
   }
 
-  async #successRefusal(spec: Spec): Promise<string | undefined> {
-    const { refusal } = await this.check(spec);
-    if (refusal !== undefined) return refusal;
-    if (spec.receiptSha256 === undefined || splitReceipt(spec).receipt !== undefined)
-      return undefined;
-    const reason = 'the command has not succeeded';
-    await this.record(spec, 'refused', reason);
-    return reason;
+  /** Writes to the audit log that this node is about to reconcile to a committed spec. */
+  async recordReconciliation(spec: Spec): Promise<void> {
+    const { refusal } = await this.#verify(spec);
+    await this.record(spec, refusal ? 'tolerated' : 'accepted', refusal ?? 'reconcile');
   }
 
-  /** The spec of a reconciliation has expired long ago. It counts only as long as it is the desired one. */
-  async #reconcileRefusal({ rollout, step }: WorkMessage, spec: Spec, desired?: Spec) {
-    const refusal = await this.#successRefusal(spec);
-    if (refusal !== undefined) return refusal;
-    const mismatch = (await memberMismatch(spec.to))(this.#host.self);
-    if (mismatch !== undefined) return `the command is not for this node: ${mismatch}`;
-    if (desired === undefined) return 'the command is too old';
-    if (jsonOf(desired) !== jsonOf(spec)) return `a newer spec requires ${desired.version} here`;
-    if (step === undefined || this.#find(spec)?.rollout !== undefined) return undefined;
-    await this.#note(spec, { rollout, end: 'succeeded' });
-    const { refusal: lack } = await this.#verify(spec);
-    await this.record(spec, lack === undefined ? 'accepted' : 'tolerated', lack ?? 'reconcile');
-    return undefined;
-  }
-
-  /** A rollout has failed. This node does no further step for it, except rolling back. */
-  async close(resource: string, rollout?: string): Promise<void> {
-    const seen = this.#seenOf(resource).find((each) => each.rollout === rollout && !each.end);
-    const spec = readSpec(seen?.text);
-    if (spec !== undefined && rollout !== undefined) await this.#note(spec, { end: 'failed' });
-  }
-
-  /** Writes into the audit log. */
+  /** Writes to the audit log. */
   async record(spec: Spec, result: AuditEntry['result'], reason?: string): Promise<void> {
     const { signer, key } = await this.#verify(spec);
-    const { text } = spec;
-    await this.#host.operators?.record({
-      ...this.#subject(spec),
-      text,
-      signer,
-      key,
-      result,
-      reason,
-    });
+    const text = signedText(spec.envelope.spec);
+    const entry = { ...this.#subject(spec), text, signer, key, result, reason };
+    await this.#host.operators?.record(entry);
   }
 
-  /** The specs for a version of which this node knows, and whose signers had its content. */
-  originals(resource: string, version: string): string[] {
-    return this.#seenOf(resource)
-      .flatMap(({ text }) => readSpec(text) ?? [])
-      .flatMap((spec) => (spec.isKept ? basisOf(spec) : spec))
-      .filter((spec) => spec.version === version && !spec.isKept)
-      .map(withoutBasis)
-      .slice(-originalsLimit);
-  }
-
-  /** The first of these untrusted specs in which an operator who had the content has signed this version. */
+  /** The first of these untrusted specs in which a current operator who had the content has signed this version. */
   originalOf(
     resource: string,
     version: Version,
-    specs: readonly Spec[],
-  ): Promise<Spec | undefined> {
-    return this.#firstSigned(
-      resource,
-      specs.filter((each) => !each.isKept && isSame(each, version)),
-    );
-  }
-
-  get #isRequired(): boolean {
-    return this.#host.operators?.policy.signatures === 'require';
+    candidates: readonly (Signed | undefined)[],
+  ): Promise<Signed | undefined> {
+    return this.#firstSigned(resource, candidates, (spec) => !spec.isKept && isSame(spec, version));
   }
 
   #subject({ resource }: Pick<Spec, 'resource'>) {
@@ -163,54 +84,42 @@ export class Verifier {
   }
 
   #expected(spec: Spec): Expected {
-    return { ...this.#subject(spec), check: () => this.#problem(spec) };
+    return { ...this.#subject(spec), check: () => this.#missingEvidence(spec) };
   }
 
   async #verify(spec: Spec): Promise<Verdict> {
-    return (await this.#host.operators?.verify(spec.text, this.#expected(spec))) ?? {};
+    const text = signedText(spec.envelope.spec);
+    return (await this.#host.operators?.verify(text, this.#expected(spec))) ?? {};
   }
 
-  async #problem(spec: Spec): Promise<string | undefined> {
-    const { resource, version } = spec;
-    // So a spec can never outrank one that is signed later.
-    if (spec.number !== spec.atMs) return 'the number of the spec differs from its timestamp';
-    // What the signer had to take from the coordinator must have been signed before.
-    const basis = basisOf(spec);
-    if (spec.isKept && !(await this.originalOf(resource, spec, basis)))
-      return `no present operator has signed the content of ${version}: send it again`;
-    const undone = basis.filter((each) => hasSameTargets(each, spec));
-    if (spec.isRollback && !(await this.#firstSigned(resource, undone)))
+  /** What the signer had to take from an agent must have been signed before. */
+  async #missingEvidence(spec: Spec): Promise<string | undefined> {
+    const { resource, version, envelope } = spec;
+    if (spec.isKept && !(await this.originalOf(resource, spec, [envelope.original])))
+      return `no current operator has signed the content of ${version}: send it again`;
+    const isForSameNodes = (undone: Spec) => hasSameTargets(undone, spec);
+    if (spec.isRollback && !(await this.#firstSigned(resource, [envelope.undoes], isForSameNodes)))
       return `no current operator has signed this version for these nodes: roll out ${version} explicitly`;
     return undefined;
   }
 
-  async #firstSigned(resource: string, specs: readonly Spec[]): Promise<Spec | undefined> {
-    for (const spec of specs) {
-      const verdict = await this.#host.operators?.verify(spec.text, this.#subject({ resource }));
-      if (verdict?.refusal === undefined) return spec;
+  async #firstSigned(
+    resource: string,
+    candidates: readonly (Signed | undefined)[],
+    isWanted: (spec: Spec) => boolean,
+  ): Promise<Signed | undefined> {
+    for (const signed of candidates) {
+      const spec = signed && readSpec({ spec: signed });
+      if (signed === undefined || spec?.resource !== resource || !isWanted(spec)) continue;
+      const verdict = await this.#host.operators?.verify(signedText(signed), this.#subject(spec));
+      if (verdict?.refusal === undefined) return signed;
     }
     return undefined;
   }
+}
 
-  #seenOf(resource: string): readonly Seen[] {
-    const saved = () =>
-      readJson(z.array(seenSchema), this.#host.saved.get(`seen ${resource}`) ?? '[]');
-    return this.#seen.get(resource) ?? saved() ?? [];
-  }
-
-  /** Not by the ID: a signer could use one twice, to keep the second spec out of the audit log. */
-  #find(spec: Spec): Seen | undefined {
-    const json = jsonOf(spec);
-    return this.#seenOf(spec.resource).find((each) => jsonOf(each) === json);
-  }
-
-  async #note(spec: Spec, update: Pick<Seen, 'rollout' | 'end'>): Promise<void> {
-    if (this.#host.operators === undefined) return;
-    const { resource, number, text } = spec;
-    const others = this.#seenOf(resource).filter((each) => jsonOf(each) !== jsonOf(spec));
-    const all = [...others, { ...this.#find(spec), number, text, ...update }];
-    const seen = all.sort((one, other) => one.number - other.number).slice(-seenLimit);
-    this.#seen.set(resource, seen);
-    await tryToWrite(this.#host, `seen ${resource}`, JSON.stringify(seen));
-  }
+function rejectionOf({ refusal, isTooEarly }: Verdict = {}): Rejection | undefined {
+  if (refusal === undefined) return undefined;
+  const code = isTooEarly ? 'clock-skew' : 'unauthorized';
+  return { status: 'rejected', code, message: clipReason(refusal) };
 }

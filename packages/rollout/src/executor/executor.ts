@@ -1,325 +1,328 @@
 import { reasonOf } from '@tserf/agent/plugin';
 import type { Verifier } from '../desired-state/verifier.js';
-import type { RolloutHost } from '../host/host.js';
-import { type Lease, leaseAfter, leaseNow } from '../protocol/lease.js';
-import type {
-  LeaseMessage,
-  Report,
-  ResourceState,
-  StepName,
-  StepReport,
-  WorkMessage,
-} from '../protocol/messages.js';
-import { compare, isSame, jsonOf, readSpec, type Spec } from '../protocol/spec.js';
-import { type ResourceHealth, StepError } from '../resource/resource.js';
+import { orTimeout, type RolloutHost } from '../host/host.js';
+import type { ManagedResource } from '../host/managed-resource.js';
+import { clipOutput, clipReason } from '../protocol/limits.js';
+import type { MessageReply, StepName, StepOutcome } from '../protocol/messages.js';
+import { isSame, type Spec } from '../protocol/spec.js';
+import { StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
+import { Admission } from './admission.js';
+import { afterFailure, type Failure } from './backoff.js';
+import { Condition } from './condition.js';
 import { type Attempt, type ChangeContext, ResourceChanger } from './resource-changer.js';
 
-/** Exponential backoff for a version that has failed. */
-const retryMs = { first: 60_000, longest: 3_600_000 };
+/** How long the reply to `poll` waits for a running step. */
+const pollWaitMs = 500;
 
-interface Failure {
-  /** The spec that failed. */
-  readonly id: string;
-  readonly times: number;
-  readonly retryMs: number;
-  readonly reason: string;
+export interface ExecutorParts {
+  readonly host: RolloutHost;
+  readonly verifier: Verifier;
+  /** The newest committed spec for this node. */
+  desired(resource: string): Spec | undefined;
+  /** Derives this plugin's services and the tag `drain` from the state of all executors. */
+  publish(): Promise<void>;
 }
 
-type CurrentStep = { -readonly [Key in keyof StepReport]: StepReport[Key] };
+interface TaskOptions {
+  readonly spec?: Spec | undefined;
+  readonly attempt?: Attempt | undefined;
+  /** It changes nothing that is in use, so it can be aborted. */
+  readonly isPreparing?: boolean;
+  readonly sources?: readonly string[];
+}
 
-/** Executes rollouts of one resource on this node: it grants one lease, runs one step at a time, and finishes what it has started. */
+interface Task extends TaskOptions {
+  phase: string | undefined;
+  readonly aborter: AbortController;
+  /** Resolves to whether it has succeeded. */
+  readonly finished: Promise<boolean>;
+}
+
+/** Performs the steps of rollouts and reconciliations for one resource on this node, one at a time. It finishes what it has started. */
 export class Executor {
-  readonly changer: ResourceChanger;
-  readonly #name: string;
+  readonly name: string;
+  readonly condition: Condition;
+  /** Why the reconciliation has not started yet. */
+  waitingFor: string | undefined;
+  readonly #parts: ExecutorParts;
   readonly #host: RolloutHost;
-  readonly #desired: () => Spec | undefined;
-  readonly #audit: Pick<Verifier, 'record'> | undefined;
-  #lease: Lease;
-  /** The rollout whose lease an operator has freed. */
-  #refused: string | undefined;
-  #step: CurrentStep | undefined;
-  /** The spec of the last step. */
-  #spec: Spec | undefined;
-  /** The token of the lease under which the resource has changed last. */
-  #applied: string | undefined;
-  /** The last spec whose success is in the audit log. */
-  #recorded: string | undefined;
-  #failure: Failure | undefined;
-  #last: Promise<void> = Promise.resolve();
+  readonly #changer: ResourceChanger;
+  #admission: Admission | undefined;
+  #task: Task | undefined;
+  /** Those of the desired spec and of the last rollout. */
+  #failures: readonly Failure[] = [];
+  /** The last task, including its cleanup. */
+  #last: Promise<unknown> = Promise.resolve();
 
-  /** `desired` returns the newest spec for this node that has succeeded. */
-  constructor(
-    name: string,
-    host: RolloutHost,
-    desired: () => Spec | undefined,
-    audit?: Pick<Verifier, 'record'>,
-  ) {
-    this.#audit = audit;
-    this.#name = name;
-    this.#host = host;
-    this.#desired = desired;
-    this.changer = new ResourceChanger(name, host);
-    this.#lease = { fencingToken: host.newId() };
-    if (this.changer.unfinished !== undefined)
-      this.#begin('restart of the agent', (change) => this.changer.resume(change));
+  constructor(name: string, parts: ExecutorParts) {
+    this.name = name;
+    this.#parts = parts;
+    this.#host = parts.host;
+    this.#changer = new ResourceChanger(name, parts.host);
+    this.#admission = Admission.restore(parts.host, name);
+    this.condition = new Condition(name, parts.host, this.#changer);
   }
 
-  /** The specs that this node has carried out, prepares or tries. */
+  /** Continues a change that a restart of the agent has interrupted. */
+  resume(): void {
+    const unfinished = this.#changer.unfinished;
+    if (unfinished === undefined) return;
+    const { attempt } = unfinished;
+    const spec = [...this.specs, this.desired].find((each) => each?.id === attempt?.specId);
+    void this.#run({ spec, attempt }, async (change) => {
+      await this.#changer.resume(change);
+      if (spec !== undefined && attempt?.step !== 'undo')
+        await this.#parts.verifier.record(spec, 'succeeded');
+    });
+    this.condition.activity = 'switching';
+  }
+
+  get actual(): Spec | undefined {
+    return this.#changer.actual;
+  }
+
+  get desired(): Spec | undefined {
+    return this.#parts.desired(this.name);
+  }
+
+  get admission(): Admission | undefined {
+    return this.#admission;
+  }
+
+  /** The specs whose content this node needs, apart from the desired state. */
   get specs(): readonly Spec[] {
-    return this.#spec === undefined ? this.changer.specs : [...this.changer.specs, this.#spec];
+    return [...this.#changer.specs, ...(this.#admission ? [this.#admission.spec] : [])];
   }
 
-  /** Whether only the name of the resource is known, which any member can make up. */
-  get isBlank(): boolean {
-    return this.specs.length === 0 && !this.#desired() && !this.changer.unfinished;
+  get isRunning(): boolean {
+    return this.#task !== undefined;
   }
 
-  /** Whether a rollout has the lease, or a step runs. */
-  get isBusy(): boolean {
-    return this.#currentLease().owner !== undefined || this.#step?.result === 'running';
+  /** What the running task is doing. */
+  get phase(): string | undefined {
+    return this.#task && (this.#task.phase ?? 'changing');
   }
 
-  /** Whether the desired version has just failed here. */
-  get inBackoff(): boolean {
-    const failure = this.#failure;
-    return failure?.id === this.#desired()?.id && (failure?.retryMs ?? 0) > this.#host.nowMs();
+  /** Whether this node has the version. One whose files were deleted does not count. */
+  has(spec: Spec | undefined): boolean {
+    return isSame(this.actual, spec) && !this.condition.isEmpty;
   }
 
-  /** How to check the service of what is here; undefined if nothing is, or if it is not checked. */
-  get health(): ResourceHealth | undefined {
-    const resource = this.#host.resource(this.#name);
-    const { actual } = this.changer;
-    return typeof resource === 'string' || actual?.content === undefined
-      ? undefined
-      : resource.health;
-  }
-
-  /** Why the desired version could not be carried out here. */
-  get failure(): string | undefined {
-    const desired = this.#desired();
-    const { id, reason } = this.#failure ?? {};
-    return id === desired?.id && !isSame(this.changer.actual, desired) ? reason : undefined;
+  /** Why the desired version has failed here, as long as this node lacks it. */
+  get failure(): Failure | undefined {
+    const { desired } = this;
+    return this.has(desired) ? undefined : this.#failureOf(desired?.id);
   }
 
   /** Resets the backoff, because the configuration has changed. */
-  forgetFailure(): void {
-    this.#failure = undefined;
+  forgetFailures(): void {
+    this.#failures = [];
   }
 
-  /**
-   * Takes or renews the lease and starts the step of a message, or frees the lease. Returns whether the sender has, or had, the lease. With a
-   * `refusal` of the spec, the step fails at once.
-   */
-  take(message: LeaseMessage, refusal?: string): boolean {
-    if (message.rollout === this.#refused) return false;
-    const nowMs = this.#host.nowMs();
-    const newToken = this.#host.newId();
-    const { holdsLease, lease } = leaseAfter(this.#lease, message, { nowMs, newToken });
-    this.#lease = holdsLease && message.type === 'end' ? { fencingToken: newToken } : lease;
-    if (holdsLease && message.type === 'work') this.#work(message, refusal);
-    return holdsLease;
+  /** Remembers a rollout whose spec this node has accepted. It replaces the previous one. */
+  async admit(spec: Spec): Promise<void> {
+    this.#abortPreparation();
+    this.#admission = new Admission(this.#host, spec);
+    await this.#admission.save();
   }
 
-  /** Frees the lease. Returns the rollout that had it, which does not get it again. */
-  unlock(): string | undefined {
-    this.#refused = this.#lease.owner?.rollout;
-    this.#lease = { fencingToken: this.#host.newId() };
-    return this.#refused;
+  /** Ends the admitted rollout on this node. A change that has begun is completed. */
+  async finishRollout(): Promise<void> {
+    if (this.#task?.attempt?.step !== undefined) this.#abortPreparation();
+    await this.#admission?.finish();
   }
 
-  /** The resource is no longer managed. What is here stays as it is. */
-  forget(spec: Spec): Promise<void> {
-    const work = this.#last.then(async () => {
-      await this.changer.forget();
-      await this.#audit?.record(spec, 'succeeded', 'forget');
-      await this.#prune();
+  /** Starts an authorized step of the admitted rollout, unless it has run before. */
+  startStep(spec: Spec, step: StepName, sources: readonly string[]): 'started' | 'busy' {
+    if (this.#admission?.outcomeOf(step) || this.#taskOf(spec.id, step)) return 'started';
+    const isPreparing = step === 'prepare';
+    if (this.isRunning || (!isPreparing && this.condition.availability === 'changing'))
+      return 'busy';
+    const attempt = this.#attempt(spec, step);
+    void this.#run({ spec, attempt, isPreparing, sources }, (change) =>
+      this.#perform(step, spec, change),
+    );
+    return 'started';
+  }
+
+  async poll(rollout: string, step: StepName): Promise<MessageReply<'poll'>> {
+    const running = this.#taskOf(rollout, step);
+    if (running !== undefined) await orTimeout(this.#host, pollWaitMs, running.finished);
+    const task = this.#taskOf(rollout, step);
+    if (task !== undefined) return { status: 'running', phase: task.phase };
+    const outcome = this.#admission?.spec.id === rollout && this.#admission.outcomeOf(step);
+    return outcome || { status: 'not-started' };
+  }
+
+  /** Performs a step toward a committed spec. Resolves to whether it has succeeded. Only call it while nothing runs. */
+  reconcile(spec: Spec, step: 'prepare' | 'apply'): Promise<boolean> {
+    const options = { spec, attempt: this.#attempt(spec), isPreparing: step === 'prepare' };
+    return this.#run(options, (change) => this.#perform(step, spec, change));
+  }
+
+  /** Applies the current spec again, because it would have another result now. Only call it while nothing runs. */
+  refresh(actual: Spec): Promise<boolean> {
+    return this.#run({}, (change) => this.#changer.apply(actual, change));
+  }
+
+  /** The resource is no longer managed. What is here stays as it is. Only call it while nothing runs. */
+  forget(spec: Spec): Promise<boolean> {
+    return this.#run({}, async () => {
+      this.#admission = undefined;
+      await this.#changer.forget();
+      await this.#parts.verifier.record(spec, 'succeeded', 'forget');
     });
-    // A step that begins meanwhile waits, because a resource does one thing at a time.
-    this.#last = work.catch(() => undefined);
-    return work;
   }
 
-  /** Applies the current spec again if it is stale. */
-  async refresh(): Promise<void> {
-    const { actual } = this.changer;
-    const resource = this.#host.resource(this.#name);
-    if (actual?.content === undefined || typeof resource === 'string' || this.isBusy) return;
-    if ((await resource.isStale?.(actual)) && !this.isBusy)
-      this.#begin(`refresh ${this.#host.newId()}`, (change) => this.changer.apply(actual, change));
+  /** Resolves when nothing runs. */
+  async idle(): Promise<void> {
+    await this.#last;
   }
 
-  /** Resolves when no step runs. */
-  idle(): Promise<void> {
-    return this.#last;
-  }
-
-  /** Also reports whether this node accepts a spec, by default the desired one. */
-  async report(spec = this.#desired()): Promise<Report> {
-    const problem = await this.#problem();
-    const resource = this.#host.resource(this.#name);
-    const refuses =
-      typeof resource === 'string'
-        ? resource
-        : spec && (await resource.refuses(spec).catch(reasonOf));
-    return {
-      ...this.#currentLease(),
-      actual: this.changer.actual?.text,
-      desired: this.#desired()?.text,
-      step: this.#step && { ...this.#step },
-      isUnavailable: this.changer.isUnavailable,
-      inBackoff: this.inBackoff,
-      refuses,
-      problem,
-    };
-  }
-
-  /** For the operator. */
-  async state(): Promise<ResourceState> {
-    const { owner, step, problem, refuses } = await this.report();
-    const { actual } = this.changer;
-    const desired = this.#desired();
-    return {
-      resource: this.#name,
-      version: actual?.version,
-      desired: desired?.version,
-      isCurrent: desired === undefined || isSame(actual, desired),
-      phase: step?.result === 'running' ? step.phase : undefined,
-      coordinator: owner?.coordinator,
-      problem: problem ?? refuses ?? this.#host.failure(this.#name),
-    };
-  }
-
-  /** Why the actual state differs from the desired one, or why the service is down. */
-  async #problem(): Promise<string | undefined> {
-    const { actual } = this.changer;
-    if (!isSame(actual, this.#desired())) return this.failure;
-    const resource = this.#host.resource(this.#name);
-    if (typeof resource === 'string' || actual === undefined) return undefined;
-    return (await resource.difference?.(actual).catch(reasonOf)) ?? this.#host.failure(this.#name);
-  }
-
-  #currentLease(): Lease {
-    this.#lease = leaseNow(this.#lease, {
-      nowMs: this.#host.nowMs(),
-      newToken: this.#host.newId(),
-    });
-    return this.#lease;
-  }
-
-  #work({ rollout, step, spec: text, sources }: WorkMessage, refusal?: string): void {
-    const spec = readSpec(text);
-    const key = `${rollout} ${step}`;
-    if (step === undefined || spec === undefined) return;
-    if (this.#step?.key === key || this.#step?.result === 'running') return;
-    const reason = refusal ?? this.#obstacle(spec);
-    if (reason !== undefined) this.#step = { key, phase: '', result: 'failed', reason };
-    else if (this.#isNeedless(step, spec)) this.#step = { key, phase: '', result: 'done' };
-    else this.#begin(key, (change) => this.#carryOut(step, spec, change), spec, sources);
-  }
-
-  /** Coordinators know these rules too, but are not trusted. */
-  #obstacle(spec: Spec): string | undefined {
-    const desired = this.#desired();
-    if (desired !== undefined && compare(spec, desired) < 0)
-      return `a newer spec requires ${desired.version} here`;
-    const { id, retryMs = 0, reason } = this.#failure ?? {};
-    return id === spec.id && retryMs > this.#host.nowMs() ? reason : undefined;
-  }
-
-  /** No member can take back what has succeeded, or have it done again, which would overwrite a repair by hand. */
-  #isNeedless(step: StepName, spec: Spec): boolean {
-    const actual = this.changer.actual;
-    const desired = this.#desired();
-    const isDesired = desired !== undefined && isSame(actual, desired);
-    if (step === 'prepare' || step === 'apply') return isDesired && compare(spec, desired) === 0;
-    // A reconciliation checks what it has just brought.
-    const isNew = step === 'check' && this.#applied === this.#lease.fencingToken;
-    // Another spec for the same version has changed nothing here. Rolling back from it would bring an older one.
-    const isFromSpec = actual !== undefined && jsonOf(actual) === jsonOf(spec);
-    return !isFromSpec || (isDesired && !isNew);
-  }
-
-  async #carryOut(step: StepName, spec: Spec, change: ChangeContext): Promise<void> {
-    const { fencingToken } = this.#lease;
-    const refusal = await change.resource.refuses(spec);
-    if (refusal !== undefined) throw new StepError(refusal);
-    if (step === 'check') return this.changer.check(change);
-    if (step === 'undo') {
-      await this.changer.undo(spec, change);
-      return this.#audit?.record(spec, 'failed', 'undone, because it has failed on other nodes');
+  async #perform(step: StepName, spec: Spec, change: ChangeContext): Promise<void> {
+    const { verifier } = this.#parts;
+    // A rollout that only repaired the version that was already here has nothing to take back.
+    const isFromSpec = this.actual?.id === spec.id;
+    switch (step) {
+      case 'prepare':
+        await refuseUnacceptable(change.resource, spec);
+        return change.resource.prepare(spec, change);
+      case 'apply':
+        await refuseUnacceptable(change.resource, spec);
+        if (!this.has(spec) || !(await this.condition.isIntact()))
+          await this.#changer.apply(spec, change);
+        return verifier.record(spec, 'succeeded');
+      case 'check':
+        return isFromSpec ? this.#changer.check(change) : undefined;
+      case 'undo':
+        if (!isFromSpec) return;
+        await this.#changer.undo(change);
+        return verifier.record(spec, 'failed', 'undone, because the rollout did not succeed');
     }
-    if (step === 'prepare') return change.resource.prepare(spec, change);
-    // A restart of the agent may have completed the step, and forgotten that it was told to do it.
-    const isDone = isSame(this.changer.actual, spec) && (await this.#problem()) === undefined;
-    if (!isDone) {
-      await this.changer.apply(spec, change);
-      this.#applied = fencingToken;
-    } else if (this.#recorded === jsonOf(spec)) return;
-    this.#recorded = jsonOf(spec);
-    await this.#audit?.record(spec, 'succeeded');
   }
 
-  /** Starts work when the step before has ended. */
-  #begin(
-    key: string,
+  #run(options: TaskOptions, work: (change: ChangeContext) => Promise<void>): Promise<boolean> {
+    const wasDown = this.condition.availability === 'down';
+    const finished = this.#last.then(() => this.#execute(task, wasDown, work));
+    const task: Task = { ...options, phase: undefined, aborter: new AbortController(), finished };
+    this.#task = task;
+    if (!task.isPreparing) this.condition.activity = 'changing';
+    // The next task waits for the cleanup, because a resource does one thing at a time.
+    this.#last = finished.then((isDone) => isDone && this.#prune());
+    return finished;
+  }
+
+  /** Never rejects. */
+  async #execute(
+    task: Task,
+    wasDown: boolean,
     work: (change: ChangeContext) => Promise<void>,
-    spec?: Spec,
-    sources: readonly string[] = [],
-  ): void {
-    const step: CurrentStep = { key, phase: '', result: 'running' };
-    this.#step = step;
-    this.#spec = spec;
-    const tried =
-      spec ?? this.changer.specs.find(({ id }) => id === this.changer.unfinished?.attempt?.id);
-    const attempt = spec ? this.#attempt(key, spec) : this.changer.unfinished?.attempt;
-    const { log, signal } = this.#host;
-    const enter = (phase: string) => {
-      step.phase = phase;
+  ): Promise<boolean> {
+    const host = this.#host;
+    const before = this.actual;
+    const stop = () => task.aborter.abort();
+    host.signal.addEventListener('abort', stop);
+    let error: StepError | undefined;
+    try {
+      host.signal.throwIfAborted();
+      await this.#parts.publish();
+      await work(this.#contextOf(task, wasDown));
+    } catch (cause) {
+      error = stepError(cause);
+    }
+    host.signal.removeEventListener('abort', stop);
+    // The next start of the plugin resumes the change, and the node stays drained until then.
+    if (host.signal.aborted) return false;
+
+    if (!isSame(before, this.actual))
+      host.log.info(`${this.name}: changed to ${this.actual?.version ?? 'no version'}`);
+    await this.condition.update();
+    this.condition.activity = 'idle';
+    await this.#parts.publish();
+    if (!task.aborter.signal.aborted) await this.#settle(task, error);
+    this.#task = undefined;
+    return error === undefined && !task.aborter.signal.aborted;
+  }
+
+  #contextOf(task: Task, wasDown: boolean): ChangeContext {
+    const resource = this.#host.resource(this.name);
+    if (typeof resource === 'string') throw new StepError(resource);
+    return {
+      resource,
+      wasDown,
+      attempt: task.attempt,
+      signal: task.aborter.signal,
+      sources: task.sources ?? [],
+      isReconciling: task.attempt?.step === undefined,
+      enter(phase) {
+        task.phase = clipReason(phase);
+      },
+      setSwitching: async (isSwitching) => {
+        if (!isSwitching) await this.condition.update();
+        this.condition.activity = isSwitching ? 'switching' : 'changing';
+        await this.#parts.publish();
+      },
     };
-    const run = async () => {
-      try {
-        const resource = this.#host.resource(this.#name);
-        if (typeof resource === 'string') throw new StepError(resource);
-        const before = this.changer.actual;
-        await work({ resource, signal, enter, sources, attempt });
-        step.result = 'done';
-        const { actual } = this.changer;
-        if (!isSame(before, actual))
-          log.info(`${this.#name}: changed to ${actual?.version ?? 'no version'}`);
-        await this.#prune();
-      } catch (error) {
-        if (signal.aborted) return;
-        const { message: reason, output } = stepError(error);
-        // After a restart, too, the coordinator must hear that its step has failed. Otherwise it asks for the step again.
-        Object.assign(step, { key: attempt?.key ?? key, result: 'failed', reason, output });
-        log.error(`${this.#name}: ${reason}`);
-        if (attempt !== undefined) this.#fail(attempt, reason);
-        if (tried !== undefined) await this.#audit?.record(tried, 'failed', reason);
-      }
-    };
-    this.#last = this.#last.then(run);
+  }
+
+  /** Records the outcome of a task for the coordinator, the backoff and the logs. */
+  async #settle({ spec, attempt }: Task, error: StepError | undefined): Promise<void> {
+    const { log } = this.#host;
+    if (error !== undefined) {
+      const output = error.output === '' ? [] : error.output.split('\n');
+      log.error(`${this.name}: ${error.message}`);
+      for (const line of output) log.error(`${this.name}: | ${line}`);
+      if (attempt !== undefined) this.#backOff(attempt, error);
+      if (spec !== undefined) await this.#parts.verifier.record(spec, 'failed', error.message);
+    }
+    if (attempt?.step !== undefined && attempt.specId === this.#admission?.spec.id)
+      await this.#admission.record(attempt.step, outcomeOf(error));
+  }
+
+  #backOff({ specId, step, failures }: Attempt, error: StepError): void {
+    const misses = this.#failureOf(specId)?.misses ?? 0;
+    const before = { specId, failures, misses, isFromReconciliation: step === undefined };
+    const failure = afterFailure(before, error, this.#host.nowMs());
+    const ofDesired = this.#failureOf(this.desired?.id);
+    this.#failures = ofDesired && ofDesired.specId !== specId ? [ofDesired, failure] : [failure];
+  }
+
+  #failureOf(specId: string | undefined): Failure | undefined {
+    return this.#failures.find((failure) => failure.specId === specId);
+  }
+
+  #attempt({ id }: Spec, step?: StepName): Attempt {
+    return { specId: id, step, failures: this.#failureOf(id)?.failures ?? 0 };
+  }
+
+  #taskOf(rollout: string, step: StepName): Task | undefined {
+    const attempt = this.#task?.attempt;
+    return attempt?.specId === rollout && attempt.step === step ? this.#task : undefined;
+  }
+
+  #abortPreparation(): void {
+    if (this.#task?.isPreparing) this.#task.aborter.abort();
   }
 
   async #prune(): Promise<void> {
-    const resource = this.#host.resource(this.#name);
-    const desired = this.#desired();
+    const resource = this.#host.resource(this.name);
+    const { desired } = this;
     if (typeof resource === 'string') return;
     try {
-      await resource.prune(
-        desired === undefined ? this.changer.specs : [...this.changer.specs, desired],
-      );
+      await resource.prune([...this.#changer.specs, ...(desired ? [desired] : [])]);
     } catch (error) {
-      this.#host.log.warn(`${this.#name}: cannot delete old versions: ${reasonOf(error)}`);
+      this.#host.log.warn(`${this.name}: cannot delete old versions: ${reasonOf(error)}`);
     }
   }
+}
 
-  #attempt(key: string, { id }: Spec): Attempt {
-    return { key, id, failures: this.#failure?.id === id ? this.#failure.times : 0 };
-  }
+async function refuseUnacceptable(resource: ManagedResource, spec: Spec): Promise<void> {
+  const refusal = await resource.refuses(spec);
+  if (refusal !== undefined) throw new StepError(refusal);
+}
 
-  #fail({ id, failures }: Attempt, reason: string): void {
-    const pauseMs = Math.min(retryMs.longest, retryMs.first * 2 ** failures);
-    this.#failure = { id, times: failures + 1, reason, retryMs: this.#host.nowMs() + pauseMs };
-  }
+function outcomeOf(error: StepError | undefined): StepOutcome {
+  if (error === undefined) return { status: 'done' };
+  return { status: 'failed', reason: clipReason(error.message), output: clipOutput(error.output) };
 }

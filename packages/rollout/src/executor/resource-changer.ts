@@ -1,18 +1,19 @@
 import { readJson, z } from '@tserf/agent/plugin';
 import { type RolloutHost, tryToWrite } from '../host/host.js';
 import type { EngineStep, ManagedResource } from '../host/managed-resource.js';
-import { isSame, readSpec, type Spec } from '../protocol/spec.js';
+import { stepNames } from '../protocol/messages.js';
+import { envelopeSchema, isSame, readSpec, type Spec } from '../protocol/spec.js';
 import { StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
 
 /** Between two health checks. A service that was healthy has failed after two failed checks in a row. */
 const checkMs = 1_000;
 
-/** The step of a rollout that a change belongs to. */
+/** What a change is for. */
 const attemptSchema = z.object({
-  key: z.string(),
-  /** The ID of its spec. */
-  id: z.string(),
+  specId: z.string(),
+  /** The step of the spec's rollout. Missing in a reconciliation. */
+  step: z.enum(stepNames).optional(),
   /** How often this spec has failed here before. */
   failures: z.int(),
 });
@@ -42,17 +43,20 @@ const firstTry = (spec: Spec | undefined, isRollingBack = false): PendingChange 
   isRollingBack,
 });
 
-/** Specs are saved as their signed text. */
 const recordSchema = z.object({
-  actual: z.string().optional(),
-  before: z.string().optional(),
-  pending: pendingChangeSchema.extend({ spec: z.string().optional() }).optional(),
+  actual: envelopeSchema.optional(),
+  before: envelopeSchema.optional(),
+  pending: pendingChangeSchema.extend({ spec: envelopeSchema.optional() }).optional(),
 });
 
 /** The resource that changes, and what its functions get. */
 export interface ChangeContext extends EngineStep {
   readonly resource: ManagedResource;
   readonly attempt?: Attempt | undefined;
+  /** The service was down before the change, so a rollback does not wait for it to become healthy. */
+  readonly wasDown: boolean;
+  /** Takes the service out for a switch, or brings it back. Resolves when the cluster has been told. */
+  setSwitching(isSwitching: boolean): Promise<void>;
 }
 
 const savedPrefix = 'resource ';
@@ -73,8 +77,8 @@ export class ResourceChanger {
   #actual: Spec | undefined;
   #before: Spec | undefined;
   #pending: PendingChange | undefined;
-  /** Whether the service is unavailable. */
-  isUnavailable = false;
+  /** The last change has ended without a healthy version. */
+  isUnhealthy = false;
 
   constructor(name: string, host: RolloutHost) {
     this.#name = name;
@@ -114,9 +118,9 @@ export class ResourceChanger {
     await this.#change(firstTry(spec), change);
   }
 
-  /** Rolls back from this spec. Does nothing if the node has another version by now. */
-  async undo(spec: Spec, change: ChangeContext): Promise<void> {
-    if (isSame(this.#actual, spec)) await this.#change(firstTry(this.#before, true), change);
+  /** Returns to the previous version. */
+  async undo(change: ChangeContext): Promise<void> {
+    await this.#change(firstTry(this.#before, true), change);
   }
 
   /** Checks the service once more. */
@@ -168,9 +172,7 @@ export class ResourceChanger {
     const step = { ...change, isRollingBack };
     const enter = (next: PendingChange['phase'], count: number) =>
       this.#try({ ...begun, phase: next, times: count, attempt: change.attempt });
-    this.isUnavailable = true;
-    if (resource.drainMs !== undefined) await this.#host.drain(this.#name, true);
-    // Drain after a crash, too: the agent joins before its plugins set their tags, so the node may be getting requests again.
+    await change.setSwitching(true);
     if (resource.drainMs !== undefined && phase !== 'check') {
       change.enter('draining');
       await this.#host.pause(resource.drainMs);
@@ -190,21 +192,22 @@ export class ResourceChanger {
     }
     await enter('check', 0);
     const { timeoutMs = 0, healthyForMs = 0 } = resource.health ?? {};
-    const complaint = `not healthy after ${timeoutMs / 1_000} s`;
-    await this.#awaitHealth(change, { patienceMs: timeoutMs, complaint });
-    this.isUnavailable = false;
-    await this.#host.drain(this.#name, false);
+    const patienceMs = begun.failure !== undefined && change.wasDown ? 0 : timeoutMs;
+    await this.#awaitHealth(change, { patienceMs, isStarting: true });
+    this.isUnhealthy = false;
+    await change.setSwitching(false);
     await this.#awaitHealth(change, { forMs: healthyForMs });
   }
 
   /** Resolves when the service has been healthy for `forMs`. Rejects when it has not been for `patienceMs`. */
   async #awaitHealth(
     { resource: { health }, enter }: ChangeContext,
-    { forMs = 0, patienceMs = checkMs, complaint = 'healthy, but not for long' },
+    { forMs = 0, patienceMs = checkMs, isStarting = false },
   ): Promise<void> {
     const { signal } = this.#host;
     let wasHealthy = false;
-    let sinceMs = this.#host.nowMs();
+    const beganMs = this.#host.nowMs();
+    let sinceMs = beganMs;
     while (health !== undefined) {
       const problem = await health.check(signal).then(() => undefined, stepError);
       signal.throwIfAborted();
@@ -215,6 +218,9 @@ export class ResourceChanger {
       if (isHealthy && passedMs >= forMs) return;
       if (!isHealthy && passedMs >= patienceMs) {
         const output = problem.output || (await health.output(signal));
+        const complaint = isStarting
+          ? `not healthy after ${patienceMs / 1_000} s`
+          : `became unhealthy after ${Math.round((sinceMs - beganMs) / 1_000)} s`;
         throw new StepError(`${complaint}: ${problem.message}`, output);
       }
       const seconds = `${Math.floor(passedMs / 1_000)} of ${forMs / 1_000} s`;
@@ -234,8 +240,8 @@ export class ResourceChanger {
     const enter = (phase: string) => change.enter(`rolling back: ${phase}`);
     let outcome =
       spec === undefined
-        ? 'it was the first version; if it replaced something, that is back'
-        : `${spec.version} runs again`;
+        ? 'this was the first version; the previous state was restored'
+        : `rolled back to ${spec.version}`;
     try {
       await this.#switchTo(
         { ...back, isRollingBack: true, failure: { message, output } },
@@ -243,15 +249,20 @@ export class ResourceChanger {
       );
     } catch (error) {
       if (signal.aborted) return failure;
-      outcome = `the version before fails, too: ${stepError(error).message}`;
+      this.isUnhealthy = true;
+      outcome = change.wasDown
+        ? `${outcome}, which was already down`
+        : `the previous version fails, too: ${stepError(error).message}`;
     }
-    this.isUnavailable = false;
     await this.#confirm(spec);
     return new StepError(`${message} (${outcome})`, output);
   }
 
   async #confirm(spec: Spec | undefined): Promise<void> {
-    if (!isSame(this.#actual, spec)) [this.#before, this.#actual] = [this.#actual, spec];
+    if (!isSame(this.#actual, spec)) {
+      this.#before = this.#actual;
+      this.#actual = spec;
+    }
     this.#pending = undefined;
     await this.#save();
   }
@@ -269,7 +280,7 @@ export class ResourceChanger {
   }
 
   get #record(): string {
-    const pending = this.#pending && { ...this.#pending, spec: this.#pending.spec?.text };
-    return JSON.stringify({ actual: this.#actual?.text, before: this.#before?.text, pending });
+    const pending = this.#pending && { ...this.#pending, spec: this.#pending.spec?.envelope };
+    return JSON.stringify({ actual: this.#actual?.envelope, before: this.#before?.envelope, pending });
   }
 }

@@ -1,36 +1,78 @@
-import type { HandlerLog } from '@tserf/agent/plugin';
-import { reasonOf } from '@tserf/agent/plugin';
+import {
+  type HandlerLog,
+  type InputOf,
+  type LocalLeases,
+  type leaseProtocol,
+  type OutputOf,
+  reasonOf,
+  type ServiceDeclaration,
+} from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import type { Operators } from '@tserf/signing';
-import type { Answer, DigestMessage, HistoryEntry, Message } from '../protocol/messages.js';
+import type { HistoryEntry } from '../protocol/history.js';
+import type { MessageInput, MessageName, MessageReply } from '../protocol/messages.js';
+import type { Version } from '../protocol/spec.js';
+import type { ResourceHealth } from '../resource/resource.js';
 import type { ManagedResource } from './managed-resource.js';
 
 export type Member = Pick<SerfMember, 'name' | 'tags' | 'status'>;
 
+/** `silent`: no reply in time. `no-plugin`: the member does not run the plugin. `incompatible`: it speaks another protocol version. */
+export type NoReply = 'silent' | 'no-plugin' | 'incompatible';
+
+export type Answer<Reply> =
+  | { readonly reply: Reply; readonly failure?: undefined }
+  | { readonly reply?: undefined; readonly failure: NoReply };
+
+export type LeaseQueries = (typeof leaseProtocol)['queries'];
+
+/** A service of this plugin's resources on this node. */
+export interface LocalService extends ServiceDeclaration {
+  /** The checks to run between rollouts. The service is up if all of them pass. */
+  readonly checks: readonly ResourceHealth[];
+}
+
 /** All I/O of the engine, so that whole clusters of it can run in virtual time. */
 export interface RolloutHost {
+  readonly kind: { readonly plugin: string; readonly command: string };
   readonly log: HandlerLog;
   readonly self: Member;
-  /** Undefined if specs need no signature. */
+  /** Undefined if commands need no signature. */
   readonly operators: Operators | undefined;
-  /** What the signed specs for a resource must name as their action. */
+  /** What the signed commands for a resource must name as their action. */
   action(resource: string): string;
   /** All members of any status, this node included. */
   members(): readonly Member[];
+  /** A member of any status, in constant time. */
+  member(name: string): Member | undefined;
   /** The resources that the configuration of this node names. There may be others. */
   resources(): readonly string[];
   /** A resource of this node, or the reason why it has none of this name. */
   resource(name: string): ManagedResource | string;
-  /** Undefined when the member does not answer in time. This node can ask itself. */
-  ask(member: string, message: Message): Promise<Answer | undefined>;
-  /** Gossips a digest to all members. */
-  tellAll(message: DigestMessage): void;
-  /** An update or a rollback that this node coordinated has finished. */
-  ended(entry: HistoryEntry): void;
+  /** Asks the engine of a member, which may be this node. The host bounds how many are asked at once. Rejects only when the plugin stops. */
+  ask<Name extends MessageName>(
+    member: string,
+    name: Name,
+    input: MessageInput<Name>,
+  ): Promise<Answer<MessageReply<Name>>>;
+  /** Like `ask`, for the lease table of the member's agent. */
+  askAgent<Name extends keyof LeaseQueries>(
+    member: string,
+    name: Name,
+    input: Omit<InputOf<LeaseQueries[Name]>, 'protocol'>,
+  ): Promise<Answer<OutputOf<LeaseQueries[Name]>>>;
+  /** The lease table of this node's agent. */
+  readonly leases: LocalLeases;
+  /** Replaces this plugin's services. Resolves when the tag `drain` has been sent. */
+  declare(services: readonly LocalService[]): Promise<void>;
+  /** Some live members that have the file of a version, or just this node if it has it. Undefined if the version has no file. */
+  locate(version: Version): Promise<readonly string[] | undefined>;
+  /** Fetches the file of a version, if it has one and this node lacks it. */
+  prefetch(version: Version): Promise<void>;
+  /** Tells the operators how a rollout or a reconciliation has ended. */
+  announce(entry: HistoryEntry): void;
   /** Why resources of this node are not what they should be. */
   report(problems: readonly string[]): void;
-  /** Why the service of a resource is down; undefined when it is not. */
-  failure(resource: string): string | undefined;
   /** The clock of this node, in milliseconds since the epoch. It may be wrong. */
   clockMs(): number;
   /** A monotonic clock, in milliseconds. */
@@ -46,11 +88,9 @@ export interface RolloutHost {
   readonly saved: ReadonlyMap<string, string>;
   /** Resolves when the text would survive a power cut. Without a text, deletes it. */
   write(name: string, text: string | undefined): Promise<void>;
-  /** Takes this node out of the load balancers, or back, as far as this resource is concerned. */
-  drain(resource: string, isDraining: boolean): Promise<void>;
 }
 
-/** Writes, and only logs a failure. A node with a full disk must still answer, coordinate, and roll back to the version before. */
+/** Writes, and only logs a failure. A node with a full disk must still answer, coordinate, and roll back to the previous version. */
 export function tryToWrite(
   host: RolloutHost,
   name: string,
@@ -59,4 +99,47 @@ export function tryToWrite(
   return host
     .write(name, text)
     .catch((error) => host.log.error(`cannot save the state of rollouts: ${reasonOf(error)}`));
+}
+
+/** Logs the failure of work that nobody awaits, unless the plugin has stopped. */
+export function inBackground(host: RolloutHost, work: Promise<unknown>): void {
+  work.catch((error) => {
+    if (!host.signal.aborted) host.log.error(reasonOf(error));
+  });
+}
+
+/** Resolves to the result of `work`, or to undefined if that takes longer than `ms`. */
+export function orTimeout<Result>(
+  host: RolloutHost,
+  ms: number,
+  work: Promise<Result>,
+): Promise<Result | undefined> {
+  return Promise.race([work, host.pause(ms).then(() => undefined)]);
+}
+
+export function liveNames(host: RolloutHost): string[] {
+  return host.members().flatMap(({ name, status }) => (status === 'alive' ? name : []));
+}
+
+/** Asks all live members. Resolves to the replies that came in time, by member. */
+export async function askAll<Name extends MessageName>(
+  host: RolloutHost,
+  name: Name,
+  input: MessageInput<Name>,
+): Promise<ReadonlyMap<string, MessageReply<Name>>> {
+  const replies = new Map<string, MessageReply<Name>>();
+  await Promise.all(
+    liveNames(host).map(async (member) => {
+      const { reply } = await host.ask(member, name, input);
+      if (reply !== undefined) replies.set(member, reply);
+    }),
+  );
+  return replies;
+}
+
+export function shuffled<Value>(host: RolloutHost, values: readonly Value[]): Value[] {
+  return values
+    .map((value) => ({ value, rank: host.random() }))
+    .sort((one, other) => one.rank - other.rank)
+    .map(({ value }) => value);
 }

@@ -11,6 +11,7 @@ export interface ManagedResource {
   prepare(spec: Spec, step: EngineStep): Promise<void>;
   activate(spec: Spec | undefined, step: EngineStep): Promise<void>;
   start(spec: Spec | undefined, step: EngineStep): Promise<void>;
+  readonly service: string | undefined;
   readonly health: ResourceHealth | undefined;
   readonly drainMs: number | undefined;
   prune(specs: readonly Spec[]): Promise<void>;

@@ -41,6 +41,9 @@ export function manageResource(
     },
     activate: async (spec, step) => resource.activate(spec && accepted(spec), stepFor(spec, step)),
     start: async (spec, step) => resource.start?.(spec && accepted(spec), stepFor(spec, step)),
+    get service() {
+      return resource.service;
+    },
     get health() {
       return resource.health;
     },

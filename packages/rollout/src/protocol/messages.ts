@@ -1,169 +1,222 @@
-import { z } from '@tserf/agent/plugin';
-import { signedTextLimit } from '@tserf/signing';
-import { versionSchema } from './spec.js';
-
-const idSchema = z.string().min(1).max(64);
-const resourceSchema = z.string().min(1).max(4_096);
-/** The name of a member or a person. */
-const nameSchema = z.string().max(256);
-const textSchema = z.string().max(10_000);
-
-/** The `text` of a spec. */
-const specTextSchema = z.string().max(signedTextLimit);
-
-const leaseSchema = z.object({
-  resource: resourceSchema,
-  rollout: idSchema,
-  /** The member that runs the rollout. */
-  coordinator: nameSchema,
-  /** The version that it brings. */
-  version: versionSchema.shape.version.optional(),
-  /** Whether the rollout is a reconciliation, whose spec has already succeeded. */
-  isReconcile: z.boolean(),
-  /** Rises with each message of a rollout. */
-  seq: z.int().nonnegative(),
-  /** The one in the node's last answer. */
-  fencingToken: z.string().max(64),
-});
-
-const stepNameSchema = z.enum(['prepare', 'apply', 'check', 'undo']);
-
-export type StepName = z.output<typeof stepNameSchema>;
-
-/** A finished rollout, for `tserf history`. */
-export const historyEntrySchema = z.object({
-  /** The rollout. */
-  id: idSchema,
-  resource: resourceSchema,
-  action: z.enum(['update', 'rollback', 'reconcile']),
-  version: z.string().max(64),
-  by: nameSchema,
-  coordinator: nameSchema,
-  beganMs: z.number(),
-  endedMs: z.number(),
-  result: z.enum(['succeeded', 'failed', 'interrupted']),
-  reason: textSchema.optional(),
-  /** The nodes that have the version now; after a failure, those where it failed. */
-  nodes: z.array(nameSchema).max(10_000),
-});
-
-export type HistoryEntry = Readonly<z.output<typeof historyEntrySchema>>;
-
-/** Announces which specs the sender knows. */
-export const digestSchema = z.object({
-  type: z.literal('digest'),
-  from: nameSchema,
-  digest: z.string().max(64),
-});
-
 /**
- * What one member asks another. Every message is idempotent, so it can be repeated until it is answered. Different versions of tserf
- * understand each other as long as new fields are optional, here and in the answers.
+ * What the engines of two members ask each other. See docs/protocol/rollouts.md, "Messages". Every message is idempotent, so it can be
+ * repeated until it is answered.
+ *
+ *     coordinator                        target
+ *       inspect ───────────────────────▶ has it the resource, and for which service?
+ *       survey, acquire, renew ────────▶ the agent's lease on that service
+ *       admit ─────────────────────────▶ verifies the operator's signature
+ *       step prepare, poll … ──────────▶
+ *       step apply, poll … ────────────▶
+ *       commit or abort ───────────────▶ stores the outcome
+ *       release ───────────────────────▶
  */
-export const messageSchema = z.discriminatedUnion('type', [
-  /** Takes or renews the lease, and starts the step unless it has begun. */
-  leaseSchema.extend({
-    type: z.literal('work'),
-    spec: specTextSchema.optional(),
-    step: stepNameSchema.optional(),
-    /** The members that have the content, or are getting it too. */
-    sources: z.array(nameSchema).max(10_000).optional(),
-  }),
-  /** Frees the lease. */
-  leaseSchema.extend({
-    type: z.literal('end'),
-    /** Only a spec that has succeeded. The node stores it. */
-    spec: specTextSchema.optional(),
-    entry: historyEntrySchema.optional(),
-  }),
-  /** Frees the lease of any rollout, which does not get it again. */
-  z.object({ type: z.literal('unlock'), resource: resourceSchema }),
-  /** Asks for a reconciliation, because the sender lacks this spec's version. */
-  z.object({ type: z.literal('behind'), resource: resourceSchema, spec: specTextSchema }),
-  digestSchema,
-  /** Asks for all specs that have succeeded, from the `offset`-th. */
-  z.object({ type: z.literal('specs'), offset: z.int().nonnegative() }),
-  /** Asks for the content of a version that the operator has not sent, and for the specs in which it was signed. */
-  z.object({
-    type: z.literal('find'),
-    resource: resourceSchema,
-    version: versionSchema.shape.version,
-  }),
-  /** Asks for the spec of a rollout that this member has coordinated. */
-  z.object({ type: z.literal('tried'), resource: resourceSchema, rollout: idSchema }),
-  z.object({ type: z.literal('status'), resource: resourceSchema.optional() }),
+
+import { serviceNamePattern, z } from '@tserf/agent/plugin';
+import { historyEntrySchema, historyLogSchema } from './history.js';
+import {
+  idSchema,
+  nameSchema,
+  outputSchema,
+  reasonSchema,
+  resourceSchema,
+  versionNameSchema,
+} from './limits.js';
+import { progressSchema } from './progress.js';
+import { envelopeSchema, proofSchema, signedSchema, versionSchema } from './spec.js';
+import { resourceStateSchema } from './status.js';
+
+/** Raised only by a change that older members would misread. New optional fields don't need that. */
+export const protocolVersion = 1;
+
+/** Maximum number of sources in a step. Nodes beyond it fetch from those in the list. */
+export const sourcesLimit = 200;
+
+/** How many items the paged messages carry at most. */
+export const pageSizes = { specIds: 10_000, specs: 20, states: 200, entries: 200, originals: 10 };
+
+export const stepNames = ['prepare', 'apply', 'check', 'undo'] as const;
+
+export type StepName = (typeof stepNames)[number];
+
+export const rejectionSchema = z.object({
+  status: z.literal('rejected'),
+  code: z.enum([
+    /** The spec or command cannot be read. */
+    'malformed',
+    /** The node has no such resource. */
+    'not-a-target',
+    /** The node has not admitted this rollout, or the member does not coordinate it. */
+    'unknown-rollout',
+    /** The message is not signed with the rollout key. */
+    'bad-proof',
+    /** No operator with the role has signed it, or the signature has expired or was used before. */
+    'unauthorized',
+    /** By the node's clock, it has not been signed yet. */
+    'clock-skew',
+    'lease-expired',
+    /** The rollout has ended. */
+    'finished',
+    /** A newer spec has been committed. */
+    'superseded',
+    /** The resource does not accept this content. */
+    'refused',
+    'not-paused',
+  ]),
+  message: reasonSchema,
+});
+
+export type Rejection = Readonly<z.output<typeof rejectionSchema>>;
+
+export const stepOutcomeSchema = z.discriminatedUnion('status', [
+  z.object({ status: z.literal('done') }),
+  z.object({ status: z.literal('failed'), reason: reasonSchema, output: outputSchema.optional() }),
 ]);
 
-export type Message = Readonly<z.output<typeof messageSchema>>;
+export type StepOutcome = Readonly<z.output<typeof stepOutcomeSchema>>;
 
-export type DigestMessage = Extract<Message, { type: 'digest' }>;
+/** Equal on members that store the same things. */
+const digestSchema = z.string().max(64);
 
-export type WorkMessage = Extract<Message, { type: 'work' }>;
+const offsetSchema = z.int().nonnegative();
 
-export type LeaseMessage = Extract<Message, { type: 'work' | 'end' }>;
+/** Binds a message to one lease of one node. */
+const grantShape = { fencingToken: idSchema, proof: proofSchema };
 
-const stepSchema = z.object({
-  /** The rollout and the step, such as `2f1c apply`. */
-  key: textSchema,
-  /** What it does now, such as `fetching 40 %`. */
-  phase: textSchema,
-  result: z.enum(['running', 'done', 'failed']),
-  reason: textSchema.optional(),
-  /** The last lines that a command or the service printed. */
-  output: textSchema.optional(),
-});
+const rolloutShape = { resource: resourceSchema, rollout: idSchema };
 
-export type StepReport = Readonly<z.output<typeof stepSchema>>;
+const stepShape = { ...rolloutShape, step: z.enum(stepNames) };
 
-/** What a node says about a resource. */
-const reportSchema = z.object({
-  /** The rollout that has the lease. */
-  owner: leaseSchema
-    .pick({ rollout: true, isReconcile: true, coordinator: true, version: true })
-    .optional(),
-  fencingToken: z.string().max(64),
-  /** The spec that this node has carried out. */
-  actual: specTextSchema.optional(),
-  /** The newest spec for this node that has succeeded. */
-  desired: specTextSchema.optional(),
-  step: stepSchema.optional(),
-  /** The service is unavailable, for whatever rollout. */
-  isUnavailable: z.boolean(),
-  /** The desired version has failed here recently, and will be retried later. */
-  inBackoff: z.boolean(),
-  /** Why the node does not accept the resource. */
-  refuses: textSchema.optional(),
-  /** Why the actual state differs from the desired one, or why the service is down. */
-  problem: textSchema.optional(),
-});
+const only = <Status extends string>(status: Status) => z.object({ status: z.literal(status) });
 
-export type Report = Readonly<z.output<typeof reportSchema>>;
+export const acknowledgmentSchema = z.discriminatedUnion('status', [only('ok'), rejectionSchema]);
 
-const resourceStateSchema = z.object({
-  resource: resourceSchema,
-  /** The version that was carried out last. */
-  version: z.string().max(64).optional(),
-  desired: z.string().max(64).optional(),
-  /** Whether the node has the desired state. */
-  isCurrent: z.boolean(),
-  /** What it does now. */
-  phase: textSchema.optional(),
-  /** The coordinator of the rollout that holds the lease. */
-  coordinator: nameSchema.optional(),
-  problem: textSchema.optional(),
-});
+export type Acknowledgment = Readonly<z.output<typeof acknowledgmentSchema>>;
 
-/** A resource on one node, for the operator. */
-export type ResourceState = Readonly<z.output<typeof resourceStateSchema>>;
+/** Declares a query between members, with the protocol version in its input. */
+export function message<Shape extends z.ZodRawShape, Output extends z.ZodType>(
+  input: Shape,
+  output: Output,
+) {
+  const protocol = z.literal(protocolVersion, `must be ${protocolVersion} on this member`);
+  return { permission: 'member', input: z.object({ protocol, ...input }), output } as const;
+}
 
-/** The answer to each message. Only the fields that the message asks for are there. */
-export const answerSchema = z.object({
-  reports: z.record(resourceSchema, reportSchema).optional(),
-  specs: z.array(specTextSchema).max(10_000).optional(),
-  resources: z.array(resourceStateSchema).max(100_000).optional(),
-  /** With `resources`: stands for the specs that the member knows, as in `digest`. */
-  digest: z.string().max(64).optional(),
-  content: versionSchema.shape.content,
-});
+const controlMessage = message({ command: signedSchema }, acknowledgmentSchema);
 
-export type Answer = Readonly<z.output<typeof answerSchema>>;
+export const engineMessages = {
+  /** Asks whether the member is a target for a resource. It changes nothing. */
+  inspect: message(
+    { resource: resourceSchema },
+    z.discriminatedUnion('status', [
+      z.object({
+        status: z.literal('target'),
+        service: z.string().regex(serviceNamePattern).optional(),
+        digest: digestSchema,
+        /** The resource's most recent rollout in the member's history. */
+        last: historyEntrySchema.optional(),
+      }),
+      z.object({ status: z.literal('not-a-target'), reason: reasonSchema }),
+    ]),
+  ),
+  /** Has a leased target verify and remember the spec. */
+  admit: message(
+    { envelope: envelopeSchema, ...grantShape },
+    z.discriminatedUnion('status', [
+      z.object({
+        status: z.literal('admitted'),
+        /** `intact`: it has the version. `damaged`: it has the version, but with drift or a failing check. */
+        holds: z.enum(['intact', 'damaged', 'other']),
+      }),
+      rejectionSchema,
+    ]),
+  ),
+  /** Starts a step. Each step of a rollout runs at most once on a node. */
+  step: message(
+    {
+      ...stepShape,
+      ...grantShape,
+      /** Members that have the content or are fetching it. It is only a hint. */
+      sources: z.array(nameSchema).max(sourcesLimit),
+    },
+    z.discriminatedUnion('status', [only('started'), only('busy'), rejectionSchema]),
+  ),
+  /** Asks for the state of a step. The reply is delayed for up to half a second while the step runs. */
+  poll: message(
+    stepShape,
+    z.discriminatedUnion('status', [
+      only('not-started'),
+      z.object({ status: z.literal('running'), phase: reasonSchema.optional() }),
+      ...stepOutcomeSchema.options,
+    ]),
+  ),
+  /** Stores a spec whose envelope has its commit. */
+  commit: message(
+    { envelope: envelopeSchema, entry: historyEntrySchema.optional() },
+    acknowledgmentSchema,
+  ),
+  /** Ends a rollout that has not succeeded. */
+  abort: message(
+    { ...rolloutShape, proof: proofSchema, entry: historyEntrySchema },
+    acknowledgmentSchema,
+  ),
+
+  /** Asks a coordinator for a page of a rollout's progress. Null if it does not know the rollout. */
+  progress: message({ rollout: idSchema, offset: offsetSchema }, progressSchema.nullable()),
+  /** Tells a coordinator to continue a paused rollout. */
+  promote: controlMessage,
+  /** Tells a coordinator to undo a rollout. */
+  cancel: controlMessage,
+  /** Tells any member to revoke the leases of a rollout. */
+  unlock: controlMessage,
+
+  /** Exchanges digests of the desired state. */
+  digest: message({ digest: digestSchema }, z.object({ digest: digestSchema })),
+  /** Asks for a page of the IDs of all committed specs. */
+  specIds: message({ offset: offsetSchema }, z.array(idSchema).max(pageSizes.specIds)),
+  specs: message(
+    { ids: z.array(idSchema).max(pageSizes.specs) },
+    z.array(envelopeSchema).max(pageSizes.specs),
+  ),
+  /** Asks for the content of a version that the member has kept, and for the specs in which it was signed. */
+  find: message(
+    { resource: resourceSchema, version: versionNameSchema },
+    z.object({
+      content: versionSchema.shape.content,
+      originals: z.array(signedSchema).max(pageSizes.originals),
+    }),
+  ),
+
+  /** Asks for the state of one resource, or of the first `limit` resources whose names sort after `after`. */
+  status: message(
+    {
+      resource: resourceSchema.optional(),
+      after: resourceSchema.optional(),
+      limit: z.int().min(1).max(pageSizes.states),
+    },
+    z.object({
+      states: z.array(resourceStateSchema).max(pageSizes.states),
+      hasMore: z.boolean(),
+      digest: digestSchema,
+    }),
+  ),
+  /** Asks for a digest of each history log that has entries since `sinceMs`. */
+  historyDigests: message({ sinceMs: z.number() }, z.partialRecord(historyLogSchema, digestSchema)),
+  historyIds: message({ sinceMs: z.number(), log: historyLogSchema }, z.array(idSchema).max(1_000)),
+  historyEntries: message(
+    { ids: z.array(idSchema).max(pageSizes.entries) },
+    z.array(historyEntrySchema).max(pageSizes.entries),
+  ),
+} as const;
+
+type Messages = typeof engineMessages;
+
+export type MessageName = keyof Messages;
+
+/** A message without its protocol version, which the host adds. */
+export type MessageInput<Name extends MessageName> = Omit<
+  z.output<Messages[Name]['input']>,
+  'protocol'
+>;
+
+export type MessageReply<Name extends MessageName> = z.output<Messages[Name]['output']>;

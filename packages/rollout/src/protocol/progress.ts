@@ -1,62 +1,97 @@
 import { z } from '@tserf/agent/plugin';
-import { historyEntrySchema } from './messages.js';
-import { specSchema } from './spec.js';
+import { historyEntrySchema } from './history.js';
+import { nameSchema, nodeSampleSchema, outputSchema, reasonSchema } from './limits.js';
+import { envelopeSchema, specSchema } from './spec.js';
 
-/** Where a node stands in a rollout. */
+/** Where a target stands in a rollout. See docs/protocol/rollouts.md, "States of a target". */
 export const nodeStates = [
-  /** It has not been told to fetch and check the version. */
-  'new',
+  /** It has admitted the spec, and has not been told to fetch it yet. */
+  'queued',
   'preparing',
+  /** It is prepared, and waits for its turn. */
   'waiting',
-  'working',
-  'done',
+  'applying',
   /** An updated canary is checked once more before the others follow. */
   'checking',
+  'done',
   /** It already had the version. */
   'unchanged',
   /** It is back on its previous version. */
   'failed',
+  /** It was unhealthy before and the new version has not fixed that, which says nothing about the version. */
+  'still-down',
   'undoing',
   'undone',
-  'undo failed',
-  /** It does not take part: it did not answer, or does not accept the resource. */
-  'absent',
+  'undo-failed',
+  /** It died or left before its turn. It reconciles when it returns. */
+  'skipped',
+  /** It is a live member, but does not answer. It reconciles when it can. */
+  'unreachable',
+  /** It does not accept the spec, and will not reconcile. */
+  'rejected',
 ] as const;
 
 export type NodeState = (typeof nodeStates)[number];
 
-const { action, result } = historyEntrySchema.shape;
+/** How many nodes a page of progress has. */
+export const progressPageSize = 250;
+
+/** Nodes mostly fail for the same reason, so only this many have their output in a list. */
+export const outputsLimit = 3;
+
+export const nodeProgressSchema = z.object({
+  name: nameSchema,
+  state: z.enum(nodeStates),
+  /** What the node is doing, such as `fetching 40 %`. */
+  phase: reasonSchema.optional(),
+  reason: reasonSchema.optional(),
+  output: outputSchema.optional(),
+});
+
+export type NodeProgress = Readonly<z.output<typeof nodeProgressSchema>>;
+
+export const outcomeSchema = z.object({
+  result: historyEntrySchema.shape.result,
+  code: z
+    .enum([
+      'node-failed',
+      'no-healthy-node',
+      'last-serving-node',
+      'content-unavailable',
+      'rejected',
+      'canceled',
+      'pause-expired',
+      'unlocked',
+      'lease-lost',
+      'no-quorum',
+      'superseded',
+      'coordinator-restarted',
+      'internal-error',
+      /** With `succeeded`: the spec is committed, but most targets have not confirmed that. */
+      'unconfirmed',
+    ])
+    .optional(),
+  reason: reasonSchema.optional(),
+});
+
+/** How a rollout ended. A plain success has neither a code nor a reason. */
+export type Outcome = Readonly<z.output<typeof outcomeSchema>>;
 
 /** A rollout as its coordinator sees it. Times are milliseconds since the epoch. */
-export const progressSchema = z.object({
-  id: z.string(),
-  resource: z.string(),
-  action,
-  version: z.string(),
-  by: z.string(),
-  coordinator: z.string(),
-  beganMs: z.number(),
-  endedMs: z.number().optional(),
-  /** Missing until the coordinator holds the leases. */
-  spec: specSchema.extend({ text: z.string() }).optional(),
-  /** In the order in which they are updated. */
-  nodes: z.array(
-    z.object({
-      name: z.string(),
-      state: z.enum(nodeStates),
-      /** What the node is doing, such as `fetching 40 %`. */
-      phase: z.string(),
-      reason: z.string().optional(),
-      /** The last lines that a failed command or service printed. */
-      output: z.string().optional(),
-    }),
-  ),
-  /** Targets that are down. They reconcile when they return. */
-  away: z.array(z.string()),
-  /** A live target has refused the spec, so it will not reconcile later. */
-  isRefused: z.boolean().optional(),
-  /** Missing while the rollout runs. */
-  end: z.object({ result, reason: z.string().optional() }).optional(),
-});
+export const progressSchema = historyEntrySchema
+  .pick({ id: true, resource: true, version: true, by: true, coordinator: true, beganMs: true })
+  .extend({
+    action: z.enum(['update', 'rollback']),
+    spec: specSchema.extend({ id: z.string(), envelope: envelopeSchema }),
+    nodeCount: z.int().nonnegative(),
+    /** One page of the targets, by name and with the coordinator last. `readProgress` returns all of them. */
+    nodes: z.array(nodeProgressSchema).max(progressPageSize),
+    /** Members that are down or silent, and might be targets: without `to`, only a member itself can tell. */
+    unknown: nodeSampleSchema,
+    /** While it waits for `promote` or `cancel`: when it will be canceled. */
+    pausedUntilMs: z.number().optional(),
+    /** Missing while the rollout runs. */
+    end: outcomeSchema.extend({ atMs: z.number() }).optional(),
+  });
 
 export type Progress = Readonly<z.output<typeof progressSchema>>;

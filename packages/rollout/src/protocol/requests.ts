@@ -1,21 +1,28 @@
-import { z } from '@tserf/agent/plugin';
+import { leaseHolderSchema, z } from '@tserf/agent/plugin';
 import { sha256Schema } from './file-ref.js';
-import { historyEntrySchema } from './messages.js';
+import { historyEntrySchema } from './history.js';
+import { idSchema, nodeSampleSchema, reasonSchema } from './limits.js';
 import { progressSchema } from './progress.js';
-import { specSchema, specsLimit, versionSchema } from './spec.js';
+import {
+  envelopeSchema,
+  type Plan,
+  signedSchema,
+  specSchema,
+  specsLimit,
+  versionSchema,
+} from './spec.js';
+import { rolloutRefSchema, statusSchema } from './status.js';
 import { kindNamesSchema } from './view.js';
 
-const { resource, to, by, plan, version, content, before } = specSchema.shape;
+const { resource, to, by, version, before } = specSchema.shape;
+const content = versionSchema.shape.content.unwrap();
 
-/** A request to roll out a version. */
-const updateSchema = z.object({
+/** The content of a new version, as far as the command knows it. */
+const stageSchema = z.object({
   resource,
   version,
-  to,
-  by,
-  plan,
   /** The content of the spec, without its `file`. */
-  content,
+  content: content.optional(),
   /** Becomes `content.file`: either the bytes of this request, or an earlier upload. */
   file: z
     .discriminatedUnion('type', [
@@ -25,124 +32,168 @@ const updateSchema = z.object({
     .optional(),
   /** The SHA-256 that the operator expects of the content. */
   sha256: sha256Schema.optional(),
-  /** The operator does not have the content, so the spec must be based on an earlier signed one. */
-  isKept: z.boolean().optional(),
   /** For the plugin's `admit` and `resolveContent`. They are neither signed nor stored. */
   params: z.record(z.string(), z.unknown()).optional(),
 });
 
-export type UpdateRequest = Readonly<z.output<typeof updateSchema>>;
+export type StageRequest = Readonly<z.output<typeof stageSchema>>;
 
-const rollbackSchema = z.object({ resource, by, plan });
-
-const forgetSchema = z.object({ resource, by });
-
-/** The changes that need a signature, unless the plugin runs with `unsigned: true`. */
 const changeSchema = z.discriminatedUnion('type', [
-  updateSchema.extend({ type: z.literal('update') }),
-  rollbackSchema.extend({ type: z.literal('rollback') }),
-  forgetSchema.extend({ type: z.literal('forget') }),
+  z.object({
+    type: z.literal('update'),
+    resource,
+    version,
+    content,
+    to,
+    /** The operator does not have the content, so the spec must be based on an earlier signed one. */
+    isKept: z.boolean().optional(),
+  }),
+  z.object({
+    type: z.literal('rollback'),
+    resource,
+    /** The version that the operator expects. With it, the rollback also runs right after a failed rollout. */
+    version: version.optional(),
+  }),
 ]);
 
+/** What an operator wants to roll out. */
 export type Change = Readonly<z.output<typeof changeSchema>>;
 
-/** The parts of a spec that its signer cannot know. The signer takes nothing else from the agent. */
-const specDraftSchema = versionSchema.extend({
+/** The parts of a spec that its signer cannot know. */
+const draftSchema = versionSchema.extend({
   to,
   before,
-  /** The lowest number, and therefore the earliest time, that the spec can have. */
-  number: z.number(),
-  /** Earlier signed specs that confirm the content and the targets. */
-  basis: z.array(z.string()),
+  /** The earliest `atMs` with which the spec outranks all known ones. */
+  earliestMs: z.number(),
+  /** The earlier specs that go into its envelope. */
+  evidence: envelopeSchema.pick({ original: true, undoes: true, previous: true }),
 });
 
-export type SpecDraft = Readonly<z.output<typeof specDraftSchema>>;
+export type Draft = Readonly<z.output<typeof draftSchema>>;
+
+const waitingSchema = z.object({ status: z.literal('waiting'), behind: leaseHolderSchema });
+
+const turnSchema = z.discriminatedUnion('status', [
+  z.object({ status: z.literal('ready'), draft: draftSchema }),
+  /** Another rollout has the service, or has waited longer. Ask again to keep the place in the queue. */
+  waitingSchema,
+  /** The same change is already being rolled out. */
+  rolloutRefSchema.extend({ status: z.literal('running') }),
+]);
+
+export type Turn = Readonly<z.output<typeof turnSchema>>;
+
+const startReplySchema = z.discriminatedUnion('status', [
+  rolloutRefSchema.extend({ status: z.literal('started') }),
+  /** Another rollout was faster. Nothing has changed; ask for the next turn. */
+  waitingSchema,
+  /** Another rollout has succeeded since the draft. Nothing has changed; ask for a new draft. */
+  z.object({ status: z.literal('outdated') }),
+]);
+
+export type StartReply = Readonly<z.output<typeof startReplySchema>>;
 
 const signingRuleSchema = z.object({ action: z.string(), signatures: z.enum(['require', 'log']) });
 
-/** How the specs of a resource are signed. */
+/** How the commands for a resource are signed. */
 export type SigningRule = Readonly<z.output<typeof signingRuleSchema>>;
 
-/** The actual and desired state of each resource on each node, sorted by name. */
-export const statusSchema = z.array(
-  z.object({
-    resource: z.string(),
-    nodes: z.array(
-      z.object({
-        name: z.string(),
-        version: z.string().optional(),
-        desired: z.string().optional(),
-        isCurrent: z.boolean(),
-        /** What the node is doing, such as `draining`. */
-        phase: z.string().optional(),
-        /** The coordinator of the rollout that holds the node's lease. */
-        coordinator: z.string().optional(),
-        problem: z.string().optional(),
-      }),
-    ),
-  }),
-);
-
-export type Status = z.output<typeof statusSchema>;
-
 /** The plan of a rollback. It continues whatever fails, because the version that it replaces is worse. */
-export function rollbackPlan(batch = '25%') {
-  return { canary: 0, batch, maxFailures: 1_000_000 };
+export function rollbackPlan(batch = '25%', allowDowntime = false): Plan {
+  return { canary: 0, batch, maxFailures: 1_000_000, allowDowntime };
 }
 
-const signedSpec = z.string();
+/** What a client asks the engine of its agent. See docs/protocol/rollouts.md, "Starting a rollout", and the functions in `client/`. */
+export const engineRequests = {
+  /** Null if commands need no signature. */
+  signing: {
+    permission: 'plugin',
+    input: z.object({ resource }),
+    output: signingRuleSchema.nullable(),
+  },
+  /** Drafts the spec for a change when no other rollout is in the way. With a `ticket`, the client queues until then. Starts nothing. */
+  turn: {
+    permission: 'plugin',
+    input: z.object({ change: changeSchema, by, ticket: idSchema.optional() }),
+    output: turnSchema,
+  },
+  /** Acquires the leases for a spec, and coordinates its rollout in the background. */
+  start: {
+    permission: 'plugin',
+    input: z.object({
+      envelope: envelopeSchema,
+      /** The private half of the spec's `rolloutKey`. */
+      privateKey: z.string().regex(/^[\w-]{43}$/),
+      ticket: idSchema.optional(),
+    }),
+    output: startReplySchema,
+  },
+  /** A page of a rollout's progress, from any coordinator. Null if that has forgotten the rollout. Not for readers: it has output. */
+  progress: {
+    permission: 'plugin',
+    input: rolloutRefSchema.extend({ offset: z.int().nonnegative() }),
+    output: progressSchema.nullable(),
+  },
+  /** Delivers `promote`, `cancel` or `unlock`. Returns the members that have applied it, and fails if there are none. */
+  control: {
+    permission: 'plugin',
+    input: z.object({ command: signedSchema, coordinator: rolloutRefSchema.shape.coordinator }),
+    output: z.object({ nodes: nodeSampleSchema, refusal: reasonSchema.optional() }),
+  },
+  /** The sets of targets for which a resource is managed. */
+  managed: {
+    permission: 'plugin',
+    input: z.object({ resource }),
+    output: z.array(draftSchema.pick({ version: true, to: true, earliestMs: true })),
+  },
+  /** Stores committed specs without content, which stop managing a resource. */
+  forget: {
+    permission: 'plugin',
+    input: z.object({ envelopes: z.array(envelopeSchema).max(specsLimit) }),
+    output: z.null(),
+  },
+  /** A page of resources. If there is a `next`, pass it as `after` for the following page. It has no output of failed steps. */
+  status: {
+    permission: 'read',
+    input: z.object({ resource: resource.optional(), after: resource.optional() }),
+    output: z.object({ resources: statusSchema, next: resource.optional() }),
+  },
+  /** Like `status`, with the output of failed reconciliations. */
+  statusWithOutput: {
+    permission: 'plugin',
+    input: z.object({ resource: resource.optional(), after: resource.optional() }),
+    output: z.object({ resources: statusSchema, next: resource.optional() }),
+  },
+} as const;
 
-/** What a client asks the rollout plugin of its agent. */
 export const rolloutRequests = {
+  ...engineRequests,
   /** Appends the bytes of the request to an upload. Offset 0 starts one. */
   upload: {
     permission: 'plugin',
     input: z.object({ id: z.uuid(), offset: z.int().nonnegative() }),
     output: z.null(),
   },
-  /** Null if specs need no signature. */
-  signing: {
-    permission: 'plugin',
-    input: z.object({ resource }),
-    output: signingRuleSchema.nullable(),
-  },
-  /** Drafts the specs for a change, so that the client can sign them. Starts nothing. */
-  draft: { permission: 'plugin', input: changeSchema, output: z.array(specDraftSchema) },
-  /** Starts the rollout of a signed spec. */
-  start: { permission: 'plugin', input: z.object({ spec: signedSpec }), output: progressSchema },
-  /** Stores signed specs without content, which stop managing a resource. */
-  retire: {
-    permission: 'plugin',
-    input: z.object({ specs: z.array(signedSpec).max(specsLimit) }),
-    output: z.null(),
-  },
-  /** This and the next three are unsigned. They fail under `signatures: require`. */
-  update: { permission: 'plugin', input: updateSchema, output: progressSchema },
-  rollback: { permission: 'plugin', input: rollbackSchema, output: progressSchema },
-  forget: { permission: 'plugin', input: forgetSchema, output: z.null() },
-  /** Repeats a rollout that has failed. */
-  restart: {
-    permission: 'plugin',
-    input: z.object({ resource, by, rollout: z.string(), coordinator: z.string() }),
-    output: progressSchema,
-  },
-  /** The last rollout of a resource that this agent coordinated. Not for readers: it has the output of failed steps. */
-  progress: {
-    permission: 'plugin',
-    input: z.object({ resource }),
-    output: progressSchema.nullable(),
-  },
-  /** Stops the running rollout and releases its leases. Returns the status from just before. */
-  unlock: { permission: 'plugin', input: z.object({ resource }), output: statusSchema },
-  status: {
-    permission: 'read',
-    input: z.object({ resource: resource.optional() }),
-    output: statusSchema,
-  },
-  /** The rollouts that ended since `sinceMs` (milliseconds since the epoch) on any member, oldest first. */
+  /** Stores the file of a new version on this agent, and returns its complete content. */
+  stage: { permission: 'plugin', input: stageSchema, output: content },
+  /** The newest entries that ended since `sinceMs` (milliseconds since the epoch) on any member, oldest first. */
   history: {
     permission: 'read',
     input: z.object({ sinceMs: z.number() }),
-    output: z.object({ kind: kindNamesSchema, entries: z.array(historyEntrySchema) }),
+    output: z.object({
+      kind: kindNamesSchema,
+      entries: z.array(historyEntrySchema),
+      /** How many older entries did not fit. */
+      omitted: z.int().nonnegative(),
+    }),
   },
 } as const;
+
+type Requests = typeof engineRequests;
+
+/** The requests that the engine answers, as functions. A client gets them from `requestsOf`. */
+export type EngineRequests = {
+  readonly [Name in keyof Requests]: (
+    input: z.output<Requests[Name]['input']>,
+  ) => Promise<z.output<Requests[Name]['output']>>;
+};

@@ -1,13 +1,22 @@
+// See docs/protocol/rollouts.md, "Specs".
+
 import { isDeepStrictEqual } from 'node:util';
 import { readJson, z } from '@tserf/agent/plugin';
-import { payloadHash, signedTextLimit } from '@tserf/signing';
-import { jsonBytes } from './message-size.js';
+import { signedTextLimit } from '@tserf/signing';
+import { sha256Of } from './file-ref.js';
+import {
+  envelopeLimitBytes,
+  jsonBytes,
+  nameSchema,
+  resourceSchema,
+  versionNameSchema,
+} from './limits.js';
 
 /** Maximum number of specs, for different targets, that are stored for a resource. The newest are kept. */
 export const specsLimit = 100;
 
 export const versionSchema = z.object({
-  version: z.string().min(1).max(64),
+  version: versionNameSchema,
   /** What the version consists of. Only the kind of resource knows its form. Missing when the resource is no longer managed. */
   content: z.record(z.string(), z.unknown()).optional(),
 });
@@ -22,94 +31,104 @@ export function versionSha256(version: Version | undefined): string | undefined 
   return withFileSchema.safeParse(version).data?.content.file.sha256;
 }
 
-const planSchema = z.object({
-  /** How many nodes go first. The others start when all of these have succeeded. */
+export const planSchema = z.object({
+  /** How many nodes must be healthy on the new version before the others start. */
   canary: z.int().nonnegative('must be 0 or more'),
-  /** At most this many nodes are unavailable at the same time: a number, or a percentage of the targets. */
+  /** At most this many nodes are out of service at the same time: a number, or a percentage of the targets. */
   batch: z
     .string()
     .regex(/^[1-9]\d{0,5}%?$/, 'must be a number of nodes or a percentage: 3 or 25%'),
-  /** The rollout goes on with this many failed nodes. */
+  /** The rollout continues with this many failed nodes. */
   maxFailures: z.int().nonnegative('must be 0 or more'),
+  /** Whether a step may take the last serving node of a service. */
+  allowDowntime: z.boolean().optional(),
+  /** If set, the rollout pauses after its canaries, and is canceled unless it is promoted within this time. */
+  pauseMs: z.int().positive().optional(),
 });
 
+export type Plan = Readonly<z.output<typeof planSchema>>;
+
 export const specSchema = versionSchema.extend({
-  id: z.string().min(1).max(64),
-  /** One more than the highest number that its coordinator knew for this resource. In a signed spec, the same as `atMs`. */
-  number: z.int().positive(),
-  /** The clock of the signer or of the coordinator, in milliseconds since the epoch. */
-  atMs: z.number(),
-  resource: z.string().min(1).max(4_096),
+  /** When it was signed, in milliseconds since the epoch. The spec with the latest time wins. */
+  atMs: z.int().positive(),
+  resource: resourceSchema,
   /** Selects the targets: see `memberSelector`. */
   to: z
     .record(z.string(), z.string())
     .refine((to) => Object.keys(to).length <= 20, 'has too many patterns'),
-  /** Who issued it, such as `ada@laptop`. */
-  by: z.string().max(256),
+  /** Who claims to have issued it, such as `ada@laptop`. */
+  by: nameSchema,
   plan: planSchema,
   /** Where a rollback leads. A rollback has none, so that a second one changes nothing. */
   before: versionSchema.optional(),
   isRollback: z.boolean().optional(),
   /** The signer did not have the content, and took its hash from the cluster. */
   isKept: z.boolean().optional(),
-  /** The hash of the receipt: a random secret that only the coordinator gets from the signer, and publishes after a success. */
-  receiptSha256: z.string().optional(),
+  /** The public half of the rollout's one-time Ed25519 key, in base64url. */
+  rolloutKey: z.string().regex(/^[\w-]{43}$/),
 });
 
+export type SpecFields = Readonly<z.output<typeof specSchema>>;
+
+export const signedSchema = z.object({
+  /** The exact JSON text that was signed. Members pass it on unchanged, so unknown fields survive. */
+  command: z.string().max(signedTextLimit),
+  /** The operator's SSH signature in base64. Missing if the plugin accepts unsigned commands. */
+  signature: z
+    .string()
+    .max(signedTextLimit)
+    .regex(/^[A-Za-z\d+/=]*$/)
+    .optional(),
+});
+
+/** A command with its operator's signature. */
+export type Signed = Readonly<z.output<typeof signedSchema>>;
+
+/** A signature by the rollout key, in base64url. */
+export const proofSchema = z.string().max(86);
+
+export const envelopeSchema = z.object({
+  spec: signedSchema,
+  /** For a spec with `isKept`: a spec of the same version whose signer had the content. */
+  original: signedSchema.optional(),
+  /** For a rollback: the spec that it undoes, which confirms its targets. */
+  undoes: signedSchema.optional(),
+  /** The `original` that a rollback from this spec will need. */
+  previous: signedSchema.optional(),
+  /** Proves that the rollout has succeeded. */
+  commit: proofSchema.optional(),
+});
+
+/** A spec as it is stored and sent. Each field proves itself, so any member can pass it on. */
+export type Envelope = Readonly<z.output<typeof envelopeSchema>>;
+
 /** The desired state of one resource: "the members with these tags should have this version". */
-export type Spec = Readonly<z.output<typeof specSchema>> & {
-  /**
-   * The spec as a line of JSON. A line with its signature may follow, and then the earlier signed specs that it is based on. After a
-   * success, the last line is the receipt. Members store and pass on these characters, so unknown fields survive.
-   */
-  readonly text: string;
+export type Spec = SpecFields & {
+  /** A hash of the signed text, in 40 hexadecimal digits. It also identifies the spec's rollout. */
+  readonly id: string;
+  readonly envelope: Envelope;
 };
 
-/** Everything of a spec that its coordinator decides. */
-export type SpecFields = z.input<typeof specSchema>;
-
-export function writeSpec(fields: SpecFields): Spec {
-  return { ...specSchema.parse(fields), text: JSON.stringify(fields) };
+/** Undefined if the envelope, which may come from another member, contains no valid spec. Signatures are not checked. */
+export function readSpec(envelope: Envelope | undefined): Spec | undefined {
+  if (envelope === undefined || jsonBytes(envelope) > envelopeLimitBytes) return undefined;
+  const { command } = envelope.spec;
+  const fields = command.includes('\n') ? undefined : readJson(specSchema, command);
+  return fields && { ...fields, id: specIdOf(envelope.spec), envelope };
 }
 
-/** Undefined if the text, which may come from another member, is no spec, or if there is none. */
-export function readSpec(text: string | undefined): Spec | undefined {
-  if (text === undefined || jsonBytes(text) > signedTextLimit) return undefined;
-  const fields = readJson(specSchema, jsonOf({ text }));
-  return fields && { ...fields, text };
+export function specIdOf({ command }: Signed): string {
+  return sha256Of(command).slice(0, 40);
 }
 
-/** The line that was signed. Any member can change the lines behind the signature. */
-export function jsonOf({ text }: Pick<Spec, 'text'>): string {
-  return text.split('\n', 1).join();
+/** The form in which `@tserf/signing` verifies and records a command. */
+export function signedText({ command, signature = '' }: Signed): string {
+  return `${command}\n${signature}`;
 }
 
-/** The earlier specs that come with this one: two at most. Their signatures are not checked. */
-export function basisOf({ text }: Spec): readonly Spec[] {
-  const lines = text.split('\n', 6);
-  return [2, 4].flatMap((start) => readSpec(lines.slice(start, start + 2).join('\n')) ?? []);
-}
-
-export function withoutBasis({ text }: Spec): string {
-  const [json, signature = ''] = text.split('\n', 2);
-  return `${json}\n${signature}`;
-}
-
-/** Separates the receipt from a spec. It is undefined if the last line is not the one that the spec names. */
-export function splitReceipt(spec: Spec): { readonly spec: Spec; readonly receipt?: string } {
-  const end = spec.text.lastIndexOf('\n');
-  const receipt = spec.text.slice(end + 1);
-  if (payloadHash(Buffer.from(receipt)) !== spec.receiptSha256) return { spec };
-  return { spec: { ...spec, text: spec.text.slice(0, end) }, receipt };
-}
-
-/** Positive if `one` is newer. The clock decides only between specs of the same number, which did not know of each other. */
+/** Positive if `one` is newer. */
 export function compare(one: Spec, other: Spec): number {
-  return (
-    one.number - other.number ||
-    one.atMs - other.atMs ||
-    (one.id < other.id ? -1 : Number(one.id > other.id))
-  );
+  return one.atMs - other.atMs || (one.id < other.id ? -1 : Number(one.id > other.id));
 }
 
 /** Whether two specs lead to the same version with the same content. */
@@ -117,13 +136,13 @@ export function isSame(one: Version | undefined, other: Version | undefined): bo
   return one?.version === other?.version && isDeepStrictEqual(one?.content, other?.content);
 }
 
-/** Where a rollback from `next` will lead, given the desired specs of its targets. Repeating a version does not change that. */
-export function versionBefore(next: Version, desired: readonly Spec[]): Version | undefined {
-  const newest = [...desired].sort(compare).at(-1);
-  return newest && (isSame(newest, next) ? newest.before : versionSchema.parse(newest));
+/** Where a rollback from `next` will lead, given the newest spec of its targets. Repeating a version does not change that. */
+export function versionBefore(next: Version, newest: Spec | undefined): Version | undefined {
+  if (newest?.content === undefined) return undefined;
+  return isSame(newest, next) ? newest.before : versionSchema.parse(newest);
 }
 
-/** Adds a spec that has succeeded. Of those for the same targets, the newest is kept. */
+/** Adds a committed spec. Of those for the same targets, the newest is kept. Returns `specs` itself if nothing changes. */
 export function remember(specs: readonly Spec[], spec: Spec): readonly Spec[] {
   const known = specs.find((each) => hasSameTargets(each, spec));
   if (known !== undefined && compare(known, spec) >= 0) return specs;
@@ -132,28 +151,12 @@ export function remember(specs: readonly Spec[], spec: Spec): readonly Spec[] {
   return newest.includes(spec) ? newest : specs;
 }
 
-export function hasSameTargets(one: Spec, other: Spec): boolean {
-  return canonical(one.to) === canonical(other.to);
+export function hasSameTargets(one: Pick<Spec, 'to'>, other: Pick<Spec, 'to'>): boolean {
+  return isDeepStrictEqual({ ...one.to }, { ...other.to });
 }
 
-function canonical(tags: Spec['to']): string {
-  return JSON.stringify(Object.entries(tags).sort(([one], [other]) => (one < other ? -1 : 1)));
-}
-
-/** What one message adds to the highest number at most. */
-const numberLimit = 1_000_000;
-
-/**
- * Whether a number is possible. An absurd one is ignored, but a member that was away for a long time catches up in the end. Signed specs
- * have their time as their number, so all up to `clockMs` are possible.
- */
-export function admit(
-  highest: number,
-  number: number,
-  clockMs = 0,
-): { readonly isAdmitted: boolean; readonly highest: number } {
-  const limit = Math.max(highest, Math.floor(clockMs)) + numberLimit;
-  return number <= limit
-    ? { isAdmitted: true, highest: Math.max(highest, number) }
-    : { isAdmitted: false, highest: limit };
+/** The number of nodes that a plan's `batch` means among this many targets: at least one. */
+export function batchSize({ batch }: Pick<Plan, 'batch'>, targetCount: number): number {
+  const number = Number.parseInt(batch, 10);
+  return Math.max(1, batch.endsWith('%') ? Math.ceil((number / 100) * targetCount) : number);
 }

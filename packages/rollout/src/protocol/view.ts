@@ -1,5 +1,5 @@
 import { z } from '@tserf/agent/plugin';
-import { historyEntrySchema } from './messages.js';
+import { historyEntrySchema } from './history.js';
 import { nodeStates } from './progress.js';
 
 // The descriptions become part of the dashboard's OpenAPI document.
@@ -9,7 +9,10 @@ const text = z.string().max(20_000);
 const patterns = z
   .record(name, name)
   .describe('Selects nodes as `-to` does: a pattern for each tag, or for `name`. Empty: all.');
-const { action, result } = historyEntrySchema.shape;
+const { result } = historyEntrySchema.shape;
+
+/** Maximum number of nodes that the view of a rollout lists. */
+export const viewedNodesLimit = 200;
 
 /** How a kind presents itself: `tserf COMMAND` manages its resources, and each of them is a NOUN. */
 export const kindNamesSchema = z.object({ command: z.string().max(64), noun: z.string().max(64) });
@@ -20,12 +23,12 @@ export const localViewSchema = z.object({
   desired: name.optional(),
   state: z.enum(['current', 'changing', 'behind']),
   problem: text.optional(),
+  output: text.optional().describe('What was printed when the desired version failed here.'),
 });
 
 /** The desired state of a resource: the newest spec that has succeeded. */
 export const specViewSchema = z.object({
   id: name,
-  number: z.int(),
   version: name,
   previous: name.optional().describe('Where a rollback leads. Missing if none is possible.'),
   to: patterns,
@@ -36,28 +39,29 @@ export const specViewSchema = z.object({
 /** A rollout in progress, or the most recent one. */
 export const rolloutViewSchema = z.object({
   id: name,
-  action,
+  action: z.enum(['update', 'rollback']),
   version: name,
   by: name,
   at: time,
   coordinator: name,
-  to: patterns.optional(),
+  to: patterns,
   plan: z
     .object({ canary: z.int(), batch: z.int(), maxFailures: z.int() })
-    .optional()
-    .describe('Numbers of nodes. Like `to`, it is missing until the leases are acquired.'),
+    .describe('Numbers of nodes.'),
+  counts: z.partialRecord(z.enum(nodeStates), z.int()).describe('How many targets are in each state.'),
   nodes: z
     .array(
       z.object({
         name,
         state: z.enum(nodeStates),
-        phase: text.describe('What it does now, such as `fetching 40 %`.'),
+        phase: text.optional().describe('What it does now, such as `fetching 40 %`.'),
         reason: text.optional(),
         output: text.optional().describe('What the app printed on the first nodes that failed.'),
       }),
     )
-    .describe('In the order in which they change: the canaries, then `batch` at a time.'),
-  away: z.array(name).describe('Targets that had failed. They get the version when they return.'),
+    .max(viewedNodesLimit)
+    .describe('Up to 200 targets, by name. Those that are changing or have a problem are preferred.'),
+  pausedUntil: time.optional().describe('While it waits to be promoted: when it will be canceled.'),
   end: z
     .object({ at: time, result, reason: text.optional() })
     .optional()

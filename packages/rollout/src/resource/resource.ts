@@ -26,13 +26,18 @@ export interface Resource<C extends Content = Content> {
   activate(spec: AcceptedSpec<C> | undefined, step: StepContext): MaybePromise<void>;
   /** Starts or reloads the service after `activate`. After a crash in it, it is repeated at most once. */
   start?(spec: AcceptedSpec<C> | undefined, step: StepContext): MaybePromise<void>;
-  /** Checked after `start`, and continuously between rollouts. See `healthOf`. Default: no check. */
+  /**
+   * The service that a change interrupts, such as `shop`. Rollouts for the same service queue up, across plugins, and never take its last
+   * serving node. Default: none, so the resource is neither drained nor watched between rollouts.
+   */
+  readonly service?: string | undefined;
+  /** Checked after `start`, and with a `service` also between rollouts. See `healthOf`. Default: no check. */
   readonly health?: ResourceHealth | undefined;
-  /** Sets the tag `drain=true` and waits this long for open requests before `activate`. Default: no draining. */
+  /** Adds the `service` to the tag `drain`, and waits this long for open requests before `activate`. Default: no draining. */
   readonly drainMs?: number | undefined;
   /** Deletes old versions. `specs` must stay: the current, the previous and the desired one. One without content means `forget`. */
   prune?(specs: readonly Spec[]): MaybePromise<void>;
-  /** Whether no version is installed yet. With `drainMs`, the node then stays drained. */
+  /** Whether there is nothing to serve yet. The `service` is drained for as long as that holds. */
   isEmpty?(): MaybePromise<boolean>;
   /** The content of a version that is kept here, so that the operator need not send it again. See `Rollouts.find`. */
   find?(version: string): MaybePromise<Content | undefined>;
@@ -46,25 +51,27 @@ type MaybePromise<T> = T | Promise<T>;
 
 /** What a step gets. */
 export interface StepContext {
-  /** Aborted when the plugin stops. */
+  /** Aborted when the plugin stops, and in `prepare` also when the version is no longer needed. */
   readonly signal: AbortSignal;
-  /** The members that have the content or are fetching it. The first one has it. */
+  /** Members that have the content or are fetching it. It is only a hint, and may be empty. */
   readonly sources: readonly string[];
   /** The last change has failed, and `activate` and `start` get the previous spec. */
   readonly isRollingBack?: boolean;
+  /** The node is converging by itself. No operator has asked for this step, so it must not destroy changes made by hand. */
+  readonly isReconciling?: boolean;
   /** Tells the operator what is happening, such as `unpacking`. */
   enter(phase: string): void;
   /**
    * Resolves to the path of the spec's `content.file`, fetched from other members and verified. Copy it; do not modify it.
    *
-   * @throws {Error} If the spec has no file, or no member has sent any of it for a minute.
+   * @throws {Error} If the spec has no file, or no member can send it.
    */
   fetchFile(): Promise<string>;
 }
 
 /** Why a step failed, with the last lines that a command or the service printed. */
 export class StepError extends Error {
-  override readonly name = 'StepError';
+  override readonly name: string = 'StepError';
   readonly output: string;
 
   constructor(reason: string, output = '') {
@@ -73,14 +80,19 @@ export class StepError extends Error {
   }
 }
 
+/** No member can send the content right now. That says nothing about the version, so reconciliation retries soon and without backoff. */
+export class ContentUnavailableError extends StepError {
+  override readonly name = 'ContentUnavailableError';
+}
+
 /** How the service of a resource is checked. `healthOf` builds one from the usual options. */
 export interface ResourceHealth {
   /** How long the service may take to pass its first check. */
   readonly timeoutMs: number;
   /** How long it must then stay healthy. */
   readonly healthyForMs: number;
-  /** How the service is watched between rollouts; `every` is in milliseconds. Resources that share this object share one service. */
-  readonly watch: Pick<Check, 'every' | 'failures' | 'recoveries'>;
+  /** How the service is watched between rollouts; `every` is in milliseconds. Resources that share this object are checked once. */
+  readonly watch?: Pick<Check, 'every' | 'failures' | 'recoveries'> | undefined;
   /** Checks once. Rejects with the reason if the service is unhealthy. */
   check(signal: AbortSignal): Promise<void>;
   /** The recent output of the service, shown if it does not become healthy. */

@@ -15,7 +15,7 @@ const shownCharacters = 4_000;
 
 /** The settings of a service that uses a resource, such as an app or a file. */
 export const serviceShape = {
-  /** Takes the node out of the load balancers first, with the tag `drain=true`, and waits this long for open requests. */
+  /** Takes the service out of the load balancers first, with the tag `drain`, and waits this long for open requests. */
   drain: duration().optional(),
   /** Whether the service is healthy. It is also checked while nothing changes. */
   health: checkSchema

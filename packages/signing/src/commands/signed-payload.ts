@@ -5,7 +5,7 @@ import { joinSignedText, splitSignedText } from './signed-command.js';
 /** No text begins with these bytes. */
 const magic = Buffer.from('\xfftserf1', 'latin1');
 
-/** The field `sha256` of the command for an event or a query, and `receiptSha256` of that for a rollout. */
+/** The field `sha256` of the command for an event or a query. */
 export function payloadHash(payload: Uint8Array | undefined): string {
   return createHash('sha256')
     .update(payload ?? '')

@@ -20,6 +20,8 @@ export interface Trust {
 export interface Verdict {
   /** Why the command must not be carried out; undefined if it may. */
   readonly refusal?: string | undefined;
+  /** The refusal means that, by this node's clock, the command has not been signed yet. */
+  readonly isTooEarly?: boolean;
   /** What the command says, and the name of the person. Both are present only if an operator has really signed it. */
   readonly command?: SignedCommand | undefined;
   readonly signer?: string | undefined;

@@ -59,6 +59,11 @@ export class Operators {
     const verdict = verifyCommand(text, trust);
     const { command, refusal } = verdict;
     if (command === undefined || refusal !== undefined) return verdict;
+    const aheadMs = command.atMs - Date.now();
+    if (aheadMs > commandLifetimeMs) {
+      const refusal = `the command is ${timeText(aheadMs)} in the future${clocks}`;
+      return { ...verdict, refusal, isTooEarly: true };
+    }
     return { ...verdict, refusal: await this.#mismatch(command, expected).catch(errorText) };
   }
 
@@ -89,9 +94,6 @@ export class Operators {
       return `the command is for the trust domain '${command.cluster}', and this is '${cluster}'`;
     if (command.action !== expected.action || command.resource !== expected.resource)
       return 'the command is for something else';
-    const aheadMs = command.atMs - Date.now();
-    if (aheadMs > commandLifetimeMs)
-      return `the command is ${timeText(aheadMs)} in the future${clocks}`;
     return expected.check?.(command);
   }
 
@@ -117,11 +119,6 @@ export class Operators {
 export function expiry({ atMs, expiresMs }: SignedCommand): string | undefined {
   const lateMs = Date.now() - Math.min(expiresMs, atMs + commandLifetimeMs);
   return lateMs > 0 ? `the command expired ${timeText(lateMs)} ago${clocks}` : undefined;
-}
-
-/** Whether a node has refused a command because, by its clock, it has not been signed yet. */
-export function isTooEarly(refusal: string): boolean {
-  return refusal.endsWith(` in the future${clocks}`);
 }
 
 const clocks = ' (is the clock of this node or of the signer wrong?)';

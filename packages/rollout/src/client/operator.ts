@@ -1,0 +1,192 @@
+// The client's side of docs/protocol/rollouts.md. The command line, the dashboard and the simulation all use it.
+
+import { randomBytes } from 'node:crypto';
+import { formatGoDuration, type LeaseHolder, pause } from '@tserf/agent/plugin';
+import { commandLifetimeMs, splitSignedText } from '@tserf/signing';
+import type { ControlVerb } from '../protocol/control.js';
+import { envelopeLimitBytes, jsonBytes } from '../protocol/limits.js';
+import type { Change, Draft, EngineRequests } from '../protocol/requests.js';
+import { RolloutKey } from '../protocol/rollout-key.js';
+import {
+  type Envelope,
+  type Plan,
+  type Signed,
+  type SpecFields,
+  specIdOf,
+} from '../protocol/spec.js';
+import type { RolloutRef } from '../protocol/status.js';
+
+/** Interval at which a waiting command asks for its turn. Its place expires after 15 seconds. */
+const turnMs = 1_000;
+
+/** How often a spec is signed again because another rollout has succeeded in the meantime. */
+const redraftsLimit = 5;
+
+/** The time and the randomness that an operator needs. The simulation replaces them. */
+export interface OperatorEnvironment {
+  /** Milliseconds since the epoch. */
+  clockMs(): number;
+  pause(ms: number): Promise<void>;
+  randomBytes(count: number): Buffer;
+}
+
+export interface OperatorOptions {
+  /** The agent that coordinates. See `requestsOf`. */
+  readonly requests: EngineRequests;
+  /** Who issues the commands, such as `ada@laptop`. */
+  readonly by: string;
+  /** Adds the action and the other common fields, and resolves to the signed text. Without it, commands are unsigned. */
+  readonly sign?: ((fields: CommandFields) => Promise<string>) | undefined;
+  readonly environment?: OperatorEnvironment;
+}
+
+export type CommandFields = Pick<SpecFields, 'resource' | 'to' | 'atMs'> &
+  Readonly<Record<string, unknown>>;
+
+export interface SubmitOptions {
+  /** Whether to queue behind other rollouts of the same service. Otherwise, `submit` rejects with a `BusyError`. */
+  readonly waits: boolean;
+  /** Stops waiting. */
+  readonly signal?: AbortSignal | undefined;
+  /** Called about once a second while another rollout is ahead. */
+  onWait?(behind: LeaseHolder): void;
+  /** Called before each signature, with what the agent has filled in. */
+  onDraft?(draft: Draft): void;
+  /** Called if the previous spec was signed by a clock that is ahead, so that this one has to wait. */
+  onClockSkew?(explanation: string): void;
+}
+
+/** Another rollout has the service, and the caller did not want to wait. */
+export class BusyError extends Error {
+  override readonly name = 'BusyError';
+  readonly behind: LeaseHolder;
+
+  constructor(behind: LeaseHolder) {
+    super(`${behind.description} is ahead, on ${behind.coordinator}`);
+    this.behind = behind;
+  }
+}
+
+const realEnvironment: OperatorEnvironment = { clockMs: () => Date.now(), pause, randomBytes };
+
+/** Issues the commands of one person. It signs only what that person asked for, so the agent cannot alter it. */
+export class Operator {
+  readonly #options: OperatorOptions;
+  readonly #environment: OperatorEnvironment;
+
+  constructor(options: OperatorOptions) {
+    this.#options = options;
+    this.#environment = options.environment ?? realEnvironment;
+  }
+
+  /**
+   * Waits for its turn, signs a spec and starts its rollout. If the same change is already running, it resolves to that rollout instead.
+   *
+   * @throws {BusyError} If another rollout is ahead and `waits` is false.
+   * @throws {Error} If the agent refuses the change. Nothing has changed then.
+   */
+  async submit(
+    change: Change,
+    plan: Plan,
+    options: SubmitOptions,
+  ): Promise<RolloutRef & { readonly isAttached: boolean }> {
+    const { requests, by } = this.#options;
+    const ticket = options.waits ? this.#environment.randomBytes(12).toString('hex') : undefined;
+    for (let redrafts = 0; redrafts < redraftsLimit; ) {
+      options.signal?.throwIfAborted();
+      const turn = await requests.turn({ change, by, ticket });
+      const reply =
+        turn.status === 'ready'
+          ? await requests.start({ ...(await this.#seal(change, turn.draft, plan, options)), ticket })
+          : turn;
+      if (reply.status === 'outdated') redrafts += 1;
+      else if (reply.status === 'waiting') {
+        if (!options.waits) throw new BusyError(reply.behind);
+        options.onWait?.(reply.behind);
+        await this.#environment.pause(turnMs);
+      } else {
+        const { rollout, coordinator } = reply;
+        return { rollout, coordinator, isAttached: reply.status === 'running' };
+      }
+    }
+    throw new Error(`${change.resource} keeps changing: repeat the command`);
+  }
+
+  /** Sends `promote`, `cancel` or `unlock` for a rollout. Rejects if no member has applied it. */
+  async control(verb: ControlVerb, resource: string, { rollout, coordinator }: RolloutRef) {
+    const { requests, by } = this.#options;
+    const atMs = this.#environment.clockMs();
+    const command = await this.#sign({ verb, resource, rollout, by, to: {}, atMs });
+    return requests.control({ command, coordinator });
+  }
+
+  /** Stops managing a resource. Nodes keep what they have. */
+  async forget(resource: string, options: Pick<SubmitOptions, 'onClockSkew'> = {}): Promise<void> {
+    const { requests, by } = this.#options;
+    const plan = { canary: 0, batch: '100%', maxFailures: 0 };
+    const envelopes: Envelope[] = [];
+    for (const { version, to, earliestMs } of await requests.managed({ resource })) {
+      const key = this.#newKey();
+      const atMs = await this.#timeFrom(earliestMs, options);
+      const spec = await this.#sign({ resource, version, to, by, plan, atMs, rolloutKey: key.publicKey });
+      envelopes.push({ spec, commit: key.prove(specIdOf(spec), { type: 'commit' }) });
+    }
+    await requests.forget({ envelopes });
+  }
+
+  async #seal(change: Change, draft: Draft, plan: Plan, options: SubmitOptions) {
+    const isRollback = change.type === 'rollback';
+    // Only a rollback takes its version and targets from the agent. Targets accept those only with the evidence in the envelope.
+    const { version, content, to } = isRollback ? draft : change;
+    if (version !== (change.version ?? version))
+      throw new Error(`the agent proposes ${version} instead of ${change.version}`);
+    options.onDraft?.(draft);
+    const key = this.#newKey();
+    const fields: SpecFields = {
+      resource: change.resource,
+      version,
+      content,
+      to,
+      by: this.#options.by,
+      plan,
+      before: isRollback ? undefined : draft.before,
+      isKept: isRollback || change.isKept || undefined,
+      isRollback: isRollback || undefined,
+      atMs: await this.#timeFrom(draft.earliestMs, options),
+      rolloutKey: key.publicKey,
+    };
+    const whole = { ...draft.evidence, spec: await this.#sign(fields) };
+    // A later rollback can also find the previous spec on members that applied it. The commit needs some room, too.
+    const isTooLarge = jsonBytes({ ...whole, commit: ' '.repeat(100) }) > envelopeLimitBytes;
+    const envelope = isTooLarge ? { ...whole, previous: undefined } : whole;
+    return { envelope, privateKey: key.privateKey };
+  }
+
+  async #sign(fields: CommandFields): Promise<Signed> {
+    const { sign } = this.#options;
+    if (sign === undefined) return { command: JSON.stringify(fields) };
+    const { json, signature } = splitSignedText(await sign(fields));
+    return { command: json, signature: signature.toString('base64') };
+  }
+
+  /**
+   * The previous spec may come from a signer whose clock is ahead. Signing a later time instead of waiting would let the agent hold this
+   * spec back, and outrank later ones with it.
+   */
+  async #timeFrom(earliestMs: number, options: Pick<SubmitOptions, 'onClockSkew'>): Promise<number> {
+    const environment = this.#environment;
+    const aheadMs = earliestMs - environment.clockMs();
+    if (this.#options.sign === undefined) return Math.max(earliestMs, Math.floor(environment.clockMs()));
+    const ahead = formatGoDuration(Math.ceil(aheadMs / 1_000) * 1_000);
+    const problem = `the last spec is ${ahead} in the future (is the clock of this machine or of its signer wrong?)`;
+    if (aheadMs > commandLifetimeMs) throw new Error(problem);
+    if (aheadMs > 1_000) options.onClockSkew?.(problem);
+    while (environment.clockMs() < earliestMs)
+      await environment.pause(earliestMs - environment.clockMs());
+    return Math.floor(environment.clockMs());
+  }
+
+  #newKey(): RolloutKey {
+    return new RolloutKey(this.#environment.randomBytes(32).toString('base64url'));
+  }
+}

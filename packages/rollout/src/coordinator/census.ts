@@ -1,0 +1,180 @@
+// See docs/protocol/rollouts.md, "Starting a rollout".
+
+import { byCodePoint, type LeaseHolder, memberSelector } from '@tserf/agent/plugin';
+import type { AntiEntropy } from '../desired-state/anti-entropy.js';
+import { type Answer, liveNames, type Member, type RolloutHost } from '../host/host.js';
+import { type LeaseScope, scopeOf } from '../leases/keys.js';
+import type { HistoryEntry } from '../protocol/history.js';
+import type { Spec } from '../protocol/spec.js';
+
+/** A lease covers at most this many services. */
+const servicesLimit = 16;
+
+/** How often a silent member is asked. A rollout would go on without it, so one lost reply must not decide that. */
+const tries = { expected: 3, unexpected: 2 };
+
+/** A member that has never answered, such as a Serf agent, is not waited for again within this time. */
+const muteMs = 60_000;
+
+/** A member that takes part in a rollout: a target, or a node that only runs the same service. */
+export interface Found {
+  readonly name: string;
+  /** `absent`: a target that has failed or does not answer. */
+  readonly role: 'target' | 'bystander' | 'absent';
+  /** The service that a change interrupts on a target. */
+  readonly service: string | undefined;
+  /** Its offer for a lease. */
+  readonly offer?: string | undefined;
+  /** Why it is absent although it is a live member. */
+  readonly silence?: string | undefined;
+}
+
+export interface Census {
+  readonly scope: LeaseScope;
+  /** By name, with this node last. */
+  readonly nodes: readonly Found[];
+  /** Members that are down or silent, and might be targets. */
+  readonly unknown: readonly string[];
+  /** The rollouts that hold a lease or wait for one, each with a node that knows of it. Holders come first. */
+  readonly ahead: readonly { readonly node: string; readonly holder: LeaseHolder }[];
+  /** The most recent rollout of the resource that each target remembers. */
+  readonly lastRollouts: readonly HistoryEntry[];
+}
+
+/** Finds out who a rollout concerns. It changes nothing on other members. */
+export class CensusTaker {
+  readonly #host: RolloutHost;
+  readonly #antiEntropy: AntiEntropy;
+  readonly #hasAnswered = new Set<string>();
+  readonly #mutedUntilMs = new Map<string, number>();
+
+  constructor(host: RolloutHost, antiEntropy: AntiEntropy) {
+    this.#host = host;
+    this.#antiEntropy = antiEntropy;
+  }
+
+  membersJoined(names: readonly string[]): void {
+    for (const name of names) this.#mutedUntilMs.delete(name);
+  }
+
+  /**
+   * Also fetches the specs that the targets know and this node does not.
+   *
+   * @throws {Error} If no live member is a target.
+   */
+  async take({ resource, to }: Pick<Spec, 'resource' | 'to'>): Promise<Census> {
+    const host = this.#host;
+    this.#forgetDeparted();
+    const selected = host.members().filter(await memberSelector(to));
+    // Without patterns, a spec is for all members that have the resource, which only they can tell.
+    const isExplicit = Object.keys(to).length > 0;
+    const alive = selected.flatMap(({ name, status }) => (status === 'alive' ? name : []));
+    const inspected = await this.#askEach(alive, isExplicit, (name) =>
+      host.ask(name, 'inspect', { resource }),
+    );
+    const targets = new Map(
+      [...inspected].flatMap(([name, { reply }]) =>
+        reply?.status === 'target' ? [[name, reply] as const] : [],
+      ),
+    );
+    if (targets.size === 0) throw new Error(whyNoTargets(inspected));
+    const services = [...new Set([...targets.values()].flatMap(({ service }) => service ?? []))];
+    if (services.length > servicesLimit)
+      throw new Error(`${resource} belongs to more than ${servicesLimit} services: narrow -to`);
+
+    const scope = scopeOf(host, resource, services);
+    const isSilent = (name: string) => inspected.get(name)?.failure === 'silent';
+    const asked = services.length === 0 ? [...targets.keys()] : liveNames(host);
+    const digests = new Map([...targets].map(([name, { digest }]) => [name, digest]));
+    const [surveyed] = await Promise.all([
+      this.#askEach(
+        asked.filter((name) => !isSilent(name)),
+        false,
+        (name) => host.askAgent(name, 'survey', scope),
+      ),
+      this.#antiEntropy.syncWith(digests),
+    ]);
+
+    const peers = new Set([...surveyed.values()].flatMap(({ reply }) => reply?.peers ?? []));
+    const selectedNames = new Set(selected.map(({ name }) => name));
+    const nodes: Found[] = [];
+    const unknown: string[] = [];
+    for (const { name, status } of host.members()) {
+      const survey = surveyed.get(name)?.reply;
+      const target = targets.get(name);
+      const failure = inspected.get(name)?.failure;
+      const isMissing = status === 'failed' || (status === 'alive' && survey === undefined);
+      const mayBeTarget =
+        selectedNames.has(name) &&
+        (failure === 'incompatible' || (isMissing && (failure === 'silent' || !inspected.has(name))));
+      if (target !== undefined)
+        nodes.push({ name, role: 'target', service: target.service, offer: survey?.offer });
+      else if (mayBeTarget && (isExplicit || peers.has(name) || failure === 'incompatible'))
+        nodes.push({ name, role: 'absent', service: services[0], silence: silenceOf(status, failure) });
+      else if (survey?.services.length || (isMissing && peers.has(name)))
+        nodes.push({ name, role: 'bystander', service: undefined, offer: survey?.offer });
+      else if (mayBeTarget) unknown.push(name);
+    }
+
+    // The coordinator changes last, because it has to supervise the others.
+    const rank = ({ name }: Found) => Number(name === host.self.name);
+    nodes.sort((one, other) => rank(one) - rank(other) || byCodePoint(one.name, other.name));
+    const aheadOf = (field: 'holder' | 'waiter') =>
+      nodes.flatMap(({ name: node }) => {
+        const holder = surveyed.get(node)?.reply?.[field];
+        return holder === undefined || holder.isPreemptible ? [] : { node, holder };
+      });
+    return {
+      scope,
+      nodes,
+      unknown: unknown.sort(byCodePoint),
+      ahead: [...aheadOf('holder'), ...aheadOf('waiter')],
+      lastRollouts: [...targets.values()].flatMap(({ last }) => last ?? []),
+    };
+  }
+
+  async #askEach<Reply>(
+    names: readonly string[],
+    isExpected: boolean,
+    ask: (name: string) => Promise<Answer<Reply>>,
+  ): Promise<ReadonlyMap<string, Answer<Reply>>> {
+    const host = this.#host;
+    const askOne = async (name: string): Promise<Answer<Reply>> => {
+      const isKnown = this.#hasAnswered.has(name);
+      if (!isKnown && host.nowMs() < (this.#mutedUntilMs.get(name) ?? 0))
+        return { failure: 'silent' };
+      const limit = isExpected || isKnown ? tries.expected : tries.unexpected;
+      for (let count = 0; count < limit && host.member(name)?.status === 'alive'; count += 1) {
+        const answer = await ask(name);
+        if (answer.failure === 'silent') continue;
+        this.#hasAnswered.add(name);
+        return answer;
+      }
+      this.#mutedUntilMs.set(name, host.nowMs() + muteMs);
+      return { failure: 'silent' };
+    };
+    return new Map(await Promise.all(names.map(async (name) => [name, await askOne(name)] as const)));
+  }
+
+  #forgetDeparted(): void {
+    for (const known of [this.#hasAnswered, this.#mutedUntilMs])
+      for (const name of known.keys()) if (!this.#host.member(name)) known.delete(name);
+  }
+}
+
+function silenceOf(status: Member['status'], failure: string | undefined): string | undefined {
+  if (status !== 'alive') return undefined;
+  return failure === 'incompatible' ? 'it speaks another protocol version' : 'it does not answer';
+}
+
+function whyNoTargets(
+  inspected: ReadonlyMap<string, Answer<{ readonly status: string; readonly reason?: string }>>,
+): string {
+  for (const [name, { reply, failure }] of inspected) {
+    if (reply?.reason !== undefined) return `${name} says: ${reply.reason}`;
+    if (failure === 'incompatible') return `${name} speaks another protocol version`;
+  }
+  const silent = [...inspected].find(([, { failure }]) => failure === 'silent');
+  const hint = silent === undefined ? '' : ` (${silent[0]} does not answer)`;
+  return `no live member has these tags and the plugin${hint}`;
+}

@@ -1,0 +1,210 @@
+import type { LeaseHolder } from '@tserf/agent/plugin';
+import { commandLifetimeMs } from '@tserf/signing';
+import type { AntiEntropy } from '../desired-state/anti-entropy.js';
+import type { SpecStore } from '../desired-state/spec-store.js';
+import type { Verifier } from '../desired-state/verifier.js';
+import type { HistoryStore } from '../history/history-store.js';
+import { inBackground, liveNames, type RolloutHost, shuffled } from '../host/host.js';
+import { envelopeLimitBytes, jsonBytes, sampleOf } from '../protocol/limits.js';
+import type { Progress } from '../protocol/progress.js';
+import type { Change, StartReply, Turn } from '../protocol/requests.js';
+import { RolloutKey } from '../protocol/rollout-key.js';
+import { type Envelope, readSpec, type Spec } from '../protocol/spec.js';
+import { type Census, CensusTaker } from './census.js';
+import { fingerprintOf, holderOf, type Intent } from './descriptions.js';
+import { Drafts } from './drafts.js';
+import { Queue } from './queue.js';
+import { Rollout } from './rollout.js';
+import { LeaseHeldError } from './rollout-error.js';
+import { Roster } from './roster.js';
+import { savedRollouts } from './saved-rollout.js';
+
+/** How many finished rollouts are kept for clients that follow them, and for the dashboard. */
+const finishedLimit = 20;
+
+/** How many members an agent that knows nothing about a resource asks for their specs. */
+const searchLimit = 200;
+
+export interface CoordinatorParts {
+  readonly host: RolloutHost;
+  readonly store: SpecStore;
+  readonly verifier: Verifier;
+  readonly history: HistoryStore;
+  readonly antiEntropy: AntiEntropy;
+}
+
+/** Starts the rollouts that clients of this agent ask for, and keeps track of them. Errors are meant for the operator. */
+export class Coordinator {
+  readonly census: CensusTaker;
+  readonly #parts: CoordinatorParts;
+  readonly #host: RolloutHost;
+  readonly #drafts: Drafts;
+  readonly #queue: Queue;
+  readonly #running = new Map<string, Rollout>();
+  /** The latest comes last. */
+  #finished: readonly Progress[] = [];
+
+  constructor(parts: CoordinatorParts) {
+    this.census = new CensusTaker(parts.host, parts.antiEntropy);
+    this.#parts = parts;
+    this.#host = parts.host;
+    this.#drafts = new Drafts(parts.host, parts.store, parts.verifier);
+    this.#queue = new Queue(parts.host);
+  }
+
+  /** Continues the rollouts that a restart of the agent has interrupted. */
+  resume(): void {
+    const { host, store } = this.#parts;
+    for (const saved of savedRollouts(host)) {
+      const spec = readSpec(saved.envelope);
+      if (spec === undefined) continue;
+      const rollout = new Rollout(host, store, spec, saved);
+      this.#supervise(rollout, rollout.resume(host.clockMs() - saved.savedMs));
+    }
+  }
+
+  /** The recent rollouts of this coordinator, the running ones last. */
+  get rollouts(): readonly Progress[] {
+    return [...this.#finished, ...[...this.#running.values()].map(({ progress }) => progress)];
+  }
+
+  /** The specs of `rollouts`. */
+  get specs(): readonly Spec[] {
+    return [...this.#finished, ...this.#running.values()].map(({ spec }) => spec);
+  }
+
+  running(id: string): Rollout | undefined {
+    return this.#running.get(id);
+  }
+
+  progress(id: string): Progress | undefined {
+    return this.#running.get(id)?.progress ?? this.#finished.findLast((each) => each.id === id);
+  }
+
+  /** Tells a client whether it can sign now. With a `ticket`, it keeps a place in the queue until then. */
+  async turn(change: Change, by: string, ticket: string | undefined): Promise<Turn> {
+    try {
+      const behind = await this.#queue.ahead(ticket);
+      if (behind !== undefined) return this.#waiting(behind, this.#drafts.intentOf(change), ticket);
+      if (change.type === 'rollback') await this.catchUp(change.resource);
+      const census = await this.census.take(this.#drafts.intentOf(change));
+      const intent = this.#drafts.intentOf(change);
+      const blocker = await this.#blocker(census, intent, by, ticket);
+      if (blocker !== undefined) return this.#waiting(blocker, intent, ticket);
+      const own = this.#parts.history.lastRollout(change.resource);
+      const lastRollouts = [...(own ? [own] : []), ...census.lastRollouts];
+      return { status: 'ready', draft: await this.#drafts.draft(change, census, lastRollouts) };
+    } catch (error) {
+      this.#queue.leave(ticket);
+      throw error;
+    }
+  }
+
+  /** Acquires the leases for a spec, and runs its rollout in the background. */
+  async start(envelope: Envelope, privateKey: string, ticket?: string): Promise<StartReply> {
+    const { host, store } = this.#parts;
+    let keepsPlace = false;
+    try {
+      const spec = await this.verified(envelope);
+      if (spec.content === undefined) throw new Error('the spec has no content');
+      if (new RolloutKey(privateKey).publicKey !== spec.rolloutKey)
+        throw new Error('the key does not belong to the spec');
+      if (this.progress(spec.id) !== undefined) throw new Error('the command was used before');
+      const census = await this.census.take(spec);
+      const rollout = new Rollout(host, store, spec, {
+        envelope,
+        privateKey,
+        by: await this.#parts.verifier.signerOf(spec),
+        follows: store.newest(spec.resource)?.id,
+        beganMs: host.clockMs(),
+        services: [...census.scope.services],
+        unknown: sampleOf(census.unknown),
+        nodes: Roster.recordsOf(census),
+        stage: 'admitting',
+        isFirstRelease: false,
+        sources: [],
+        isPromoted: false,
+        restarts: 0,
+      });
+      keepsPlace = true;
+      if (!(await rollout.acquireLeases(() => this.#isCurrent(spec, census))))
+        return { status: 'outdated' };
+      keepsPlace = false;
+      this.#supervise(rollout, Promise.resolve());
+      return { status: 'started', rollout: spec.id, coordinator: host.self.name };
+    } catch (error) {
+      keepsPlace = error instanceof LeaseHeldError;
+      if (error instanceof LeaseHeldError) return { status: 'waiting', behind: error.holder };
+      throw error;
+    } finally {
+      if (!keepsPlace) this.#queue.leave(ticket);
+    }
+  }
+
+  /** Reads a new spec from a client. Each target verifies it again; this check keeps a bad one from taking their leases. */
+  async verified(envelope: Envelope): Promise<Spec> {
+    const { host, verifier } = this.#parts;
+    if (jsonBytes(envelope) > envelopeLimitBytes)
+      throw new Error(`the spec is larger than ${envelopeLimitBytes} bytes`);
+    const spec = readSpec(envelope);
+    if (spec === undefined) throw new Error('the command cannot be read');
+    const isSigned = envelope.spec.signature !== undefined;
+    if (!isSigned && host.operators?.policy.signatures === 'require')
+      throw new Error('this cluster accepts only signed commands: use the command line');
+    const rejection = await verifier.rejection(spec);
+    if (rejection !== undefined) {
+      await verifier.record(spec, 'refused', rejection.message);
+      throw new Error(rejection.message);
+    }
+    if (isSigned && host.clockMs() - spec.atMs > commandLifetimeMs)
+      throw new Error('the command has expired (is the clock of the agent or of the signer wrong?)');
+    return spec;
+  }
+
+  /** This agent may have just started, or missed the last commit, because it is not a target itself. */
+  async catchUp(resource: string): Promise<void> {
+    const { host, store, antiEntropy } = this.#parts;
+    await antiEntropy.sync();
+    if (store.newest(resource) !== undefined) return;
+    await antiEntropy.compareWith(shuffled(host, liveNames(host)).slice(0, searchLimit));
+  }
+
+  /** Another rollout may have committed between the census and the leases. Under the leases, none can. */
+  async #isCurrent(spec: Spec, census: Census): Promise<boolean> {
+    const targets = census.nodes.filter(({ role }) => role === 'target').map(({ name }) => name);
+    await this.#parts.antiEntropy.compareWith(shuffled(this.#host, targets).slice(0, 3));
+    return !this.#drafts.isOutdated(spec, census);
+  }
+
+  async #blocker(census: Census, intent: Intent, by: string, ticket: string | undefined) {
+    const first = census.ahead.find(({ holder }) => holder.id !== ticket)?.holder;
+    if (first === undefined || ticket === undefined) return first;
+    const sinceMs = this.#host.clockMs();
+    return this.#queue.enter(holderOf(this.#host, intent, { id: ticket, by, sinceMs }), census);
+  }
+
+  async #waiting(behind: LeaseHolder, intent: Intent, ticket: string | undefined): Promise<Turn> {
+    const { id: rollout, coordinator, fingerprint } = behind;
+    if (fingerprint !== fingerprintOf(this.#host, intent)) return { status: 'waiting', behind };
+    // It may only be waiting itself, or its coordinator may have died.
+    const { reply } = await this.#host.ask(coordinator, 'progress', { rollout, offset: 0 });
+    if (!reply) return { status: 'waiting', behind };
+    this.#queue.leave(ticket);
+    return { status: 'running', rollout, coordinator };
+  }
+
+  #supervise(rollout: Rollout, ready: Promise<void>): void {
+    const { host, history } = this.#parts;
+    const { id } = rollout.spec;
+    const run = async () => {
+      await ready;
+      const entry = await rollout.run();
+      host.announce(entry);
+      await history.add(entry);
+      this.#finished = [...this.#finished, rollout.progress].slice(-finishedLimit);
+      this.#running.delete(id);
+    };
+    this.#running.set(id, rollout);
+    inBackground(host, run());
+  }
+}

@@ -1,0 +1,108 @@
+import type { SpecStore } from '../desired-state/spec-store.js';
+import type { Verifier } from '../desired-state/verifier.js';
+import { askAll, type RolloutHost } from '../host/host.js';
+import type { HistoryEntry } from '../protocol/history.js';
+import type { Change, Draft } from '../protocol/requests.js';
+import { isSame, type Signed, type Spec, type Version, versionBefore } from '../protocol/spec.js';
+import type { Census } from './census.js';
+import type { Intent } from './descriptions.js';
+
+/** Works out the parts of a spec that its signer cannot know. Errors are meant for the operator. */
+export class Drafts {
+  readonly #host: RolloutHost;
+  readonly #store: SpecStore;
+  readonly #verifier: Verifier;
+
+  constructor(host: RolloutHost, store: SpecStore, verifier: Verifier) {
+    this.#host = host;
+    this.#store = store;
+    this.#verifier = verifier;
+  }
+
+  /** What a change means, given the desired state. A rollback after a rollback leads to the same version. */
+  intentOf(change: Change): Intent {
+    if (change.type === 'update') return change;
+    const { resource } = change;
+    const newest = this.#store.newest(resource);
+    if (newest?.content === undefined) throw new Error(`${resource} has no version yet`);
+    // Without a previous version, `draft` explains what is wrong, once the targets have said what they know.
+    const { version, content } = newest.isRollback ? newest : (newest.before ?? newest);
+    return { resource, version, content, to: newest.to, isRollback: true };
+  }
+
+  /** @param lastRollouts The most recent rollouts of the resource that this node and the targets remember. */
+  async draft(change: Change, census: Census, lastRollouts: readonly HistoryEntry[]): Promise<Draft> {
+    const intent = this.intentOf(change);
+    const { resource, version, content, to } = intent;
+    const newest = this.#store.newest(resource);
+    const earliestMs = (newest?.atMs ?? 0) + 1;
+    if (change.type === 'rollback' && newest !== undefined) {
+      this.#checkRollback(change, newest, lastRollouts);
+      const evidence = { original: await this.#original(resource, intent), undoes: newest.envelope.spec };
+      return { version, content, to, earliestMs, evidence };
+    }
+    const before = this.before(intent, census);
+    const isKept = change.type === 'update' && change.isKept;
+    const evidence = {
+      original: isKept ? await this.#original(resource, intent) : undefined,
+      previous: before && (await this.#knownOriginal(resource, before)),
+    };
+    return { version, content, to, before, earliestMs, evidence };
+  }
+
+  /** Where a rollback from this update would lead. */
+  before(intent: Intent, { nodes }: Census): Version | undefined {
+    const targets = nodes.flatMap(({ name, role }) =>
+      role === 'target' ? (this.#host.member(name) ?? []) : [],
+    );
+    return versionBefore(intent, this.#store.newestFor(targets, intent.resource));
+  }
+
+  /** Whether a spec was drafted before a rollout that has succeeded since. */
+  isOutdated(spec: Spec, census: Census): boolean {
+    const newest = this.#store.newest(spec.resource);
+    if (newest !== undefined && newest.atMs >= spec.atMs) return true;
+    if (spec.isRollback) return newest?.envelope.spec.command !== spec.envelope.undoes?.command;
+    return !isSame(spec.before, this.before(spec, census));
+  }
+
+  #checkRollback(
+    { resource, version: expected }: Extract<Change, { type: 'rollback' }>,
+    newest: Spec,
+    lastRollouts: readonly HistoryEntry[],
+  ): void {
+    const previous = newest.isRollback ? newest.version : newest.before?.version;
+    const failed = lastRollouts.find(
+      ({ action, result, follows }) =>
+        action === 'update' && result !== 'succeeded' && follows === newest.id,
+    );
+    if (failed !== undefined && expected === undefined) {
+      const command = `tserf ${this.#host.kind.command} rollback ${resource} ${previous}`;
+      const further =
+        previous === undefined || newest.isRollback ? '' : ` To go back further, run "${command}"`;
+      throw new Error(
+        `nothing to roll back: ${resource} ${failed.version} did not succeed and was rolled back automatically, so ${newest.version} is still the current version.${further}`,
+      );
+    }
+    if (previous === undefined) throw new Error(`${resource} had no version before ${newest.version}`);
+    if (expected !== undefined && expected !== previous)
+      throw new Error(`a rollback of ${resource} leads to ${previous}, not to ${expected}`);
+  }
+
+  async #original(resource: string, version: Version): Promise<Signed | undefined> {
+    const known = await this.#knownOriginal(resource, version);
+    if (known !== undefined || this.#host.operators === undefined) return known;
+    const replies = await askAll(this.#host, 'find', { resource, version: version.version });
+    const candidates = [...replies.values()].flatMap(({ originals }) => originals);
+    return this.#verifier.originalOf(resource, version, candidates);
+  }
+
+  async #knownOriginal(resource: string, version: Version): Promise<Signed | undefined> {
+    if (this.#host.operators === undefined) return undefined;
+    const enclosed = this.#store
+      .of(resource)
+      .flatMap(({ envelope }) => [envelope.spec, envelope.original, envelope.previous]);
+    const kept = this.#store.originals.of(resource, version.version);
+    return this.#verifier.originalOf(resource, version, [...enclosed, ...kept]);
+  }
+}

@@ -1,0 +1,315 @@
+import { type LeaseHolder, leaseTtlMs, z } from '@tserf/agent/plugin';
+import { inBackground, type RolloutHost } from '../host/host.js';
+import { Wakeup } from '../host/wakeup.js';
+import type { LeaseScope } from '../leases/keys.js';
+import { type LeaseResult, NodeLease, renewMs } from '../leases/node-lease.js';
+import { clipReason } from '../protocol/limits.js';
+import type { Rejection, StepName, StepOutcome } from '../protocol/messages.js';
+import { type NodeProgress, type NodeState, nodeStates } from '../protocol/progress.js';
+import type { RolloutKey } from '../protocol/rollout-key.js';
+import type { Spec } from '../protocol/spec.js';
+import type { Availability, PlanNode } from './plan.js';
+import { RolloutError } from './rollout-error.js';
+
+/** How old a report may be when a step relies on it. */
+const recentMs = 3_000;
+
+/** Interval between requests to a node whose state is about to change, or that is silent or busy. */
+const retryMs = 500;
+
+/** A node that has left may only be restarting its agent. */
+const restartMs = 10_000;
+
+const runningStates = {
+  prepare: 'preparing',
+  apply: 'applying',
+  check: 'checking',
+  undo: 'undoing',
+} as const satisfies Record<StepName, NodeState>;
+
+const finishedStates = {
+  prepare: { done: 'waiting', failed: 'failed' },
+  apply: { done: 'done', failed: 'failed' },
+  check: { done: 'done', failed: 'failed' },
+  undo: { done: 'undone', failed: 'undo-failed' },
+} as const satisfies Record<StepName, Record<StepOutcome['status'], NodeState>>;
+
+/** What the coordinator knows of a node, also after a restart. */
+export const participantSchema = z.object({
+  name: z.string(),
+  /** Missing for a bystander. */
+  state: z.enum(nodeStates).optional(),
+  service: z.string().optional(),
+  reason: z.string().optional(),
+  isCanary: z.boolean().default(false),
+  isConfirmed: z.boolean().default(false),
+  /** Its service was down before this rollout changed it. */
+  wasDown: z.boolean().default(false),
+  wasGone: z.boolean().default(false),
+  token: z.string().optional(),
+});
+
+export type ParticipantRecord = z.output<typeof participantSchema>;
+
+/** What the participants of a rollout share. */
+export interface RolloutContext {
+  readonly host: RolloutHost;
+  readonly spec: Spec;
+  readonly key: RolloutKey;
+  readonly scope: LeaseScope;
+  readonly holder: LeaseHolder;
+  /** Something has happened that may change the next decision. */
+  changed(): void;
+  /** The rollout cannot continue. */
+  interrupt(error: RolloutError): void;
+}
+
+/** One node in a rollout, as its coordinator sees it. It keeps the node's lease alive, and drives one step at a time. */
+export class Participant implements PlanNode {
+  readonly name: string;
+  readonly service: string | undefined;
+  readonly lease: NodeLease;
+  state: NodeState | undefined;
+  isCanary: boolean;
+  isConfirmed: boolean;
+  wasGone: boolean;
+  /** Why it has rejected the spec. */
+  rejection: Rejection | undefined;
+  readonly #context: RolloutContext;
+  readonly #wakeup: Wakeup;
+  #wasDown: boolean;
+  #phase: string | undefined;
+  #reason: string | undefined;
+  #output: string | undefined;
+  #heardMs: number;
+  /** A coordinator that has just started takes all other members for failed ones, until it has met them. */
+  #wasSeenAlive = false;
+  #isStopped = false;
+
+  constructor(context: RolloutContext, record: ParticipantRecord) {
+    const { host, scope, holder } = context;
+    this.name = record.name;
+    this.state = record.state;
+    this.service = record.service;
+    this.isCanary = record.isCanary;
+    this.isConfirmed = record.isConfirmed;
+    this.wasGone = record.wasGone;
+    this.lease = new NodeLease(host, record.name, scope, holder);
+    this.lease.token = record.token;
+    this.#context = context;
+    this.#wakeup = new Wakeup(host);
+    this.#wasDown = record.wasDown;
+    this.#reason = record.reason;
+    this.#heardMs = host.nowMs();
+  }
+
+  get record(): ParticipantRecord {
+    const { name, state, service, isCanary, isConfirmed, wasGone } = this;
+    const own = { reason: this.#reason, wasDown: this.#wasDown, token: this.lease.token };
+    return { name, state, service, isCanary, isConfirmed, wasGone, ...own };
+  }
+
+  /** Undefined for a bystander. */
+  get progress(): NodeProgress | undefined {
+    const { name, state } = this;
+    return state && { name, state, phase: this.#phase, reason: this.#reason, output: this.#output };
+  }
+
+  /** The step that it is in. */
+  get step(): StepName | undefined {
+    return (Object.keys(runningStates) as StepName[]).find(
+      (step) => runningStates[step] === this.state,
+    );
+  }
+
+  get isRecent(): boolean {
+    return this.#context.host.nowMs() - this.lease.confirmedMs < recentMs;
+  }
+
+  /** Whether it has died, left, or been silent for as long as a lease lasts. It may come back. */
+  get isGone(): boolean {
+    if (this.wasGone) return true;
+    if (this.lease.isFresh) return false;
+    const { host } = this.#context;
+    const silentMs = host.nowMs() - this.#heardMs;
+    const status = this.#wasSeenAlive ? host.member(this.name)?.status : 'alive';
+    if (status === 'failed') return true;
+    // A step may restart the agent, which then leaves for a while.
+    const mayReturn = status === 'alive' || this.state === 'applying' || this.state === 'undoing';
+    return silentMs > (mayReturn ? leaseTtlMs : restartMs);
+  }
+
+  availability(service: string | undefined): Availability | undefined {
+    const { lease, state } = this;
+    const isOwn = state !== undefined && service === this.service;
+    // A target's agent does not know the service before the first version of a file has arrived.
+    const reported = (service === undefined ? undefined : lease.availability(service)) ?? (isOwn ? 'serving' : undefined);
+    if (this.wasGone) return isOwn || (state === undefined && service !== undefined) ? 'gone' : undefined;
+    if (reported === undefined || lease.isFresh) return reported;
+    return this.isGone ? 'gone' : 'unknown';
+  }
+
+  /** Renews or acquires the lease, which also refreshes the node's report. */
+  async keepLease(): Promise<LeaseResult> {
+    const { host } = this.#context;
+    const result = await this.lease.keep();
+    this.#wasSeenAlive ||= host.member(this.name)?.status === 'alive';
+    if (result.status !== 'silent') this.#heardMs = host.nowMs();
+    return result;
+  }
+
+  /** Keeps the lease in the background until `stop`. */
+  startRenewing(): void {
+    if (!this.wasGone) inBackground(this.#context.host, this.#renewContinuously());
+  }
+
+  /** Asks for a new report soon. */
+  refresh(): void {
+    this.#wakeup.notify();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#wakeup.notify();
+  }
+
+  /** Has a target verify the spec, and notes whether it has to change. Resolves to whether it has answered. */
+  async admit(): Promise<boolean> {
+    const { host, spec } = this.#context;
+    const input = { envelope: spec.envelope, ...this.#grant('admit') };
+    const { reply } = await host.ask(this.name, 'admit', input);
+    if (reply === undefined) return false;
+    if (reply.status === 'rejected' && reply.code === 'lease-expired') {
+      await this.keepLease();
+      return false;
+    }
+    if (reply.status === 'rejected') this.#reject(reply);
+    else if (this.state === 'queued') {
+      // A rollout also repairs drift, and restarts a service that is down.
+      if (reply.holds === 'intact' && this.availability(this.service) !== 'down')
+        this.state = 'unchanged';
+    } else if (reply.holds === 'other' && (this.state === 'done' || this.state === 'unchanged'))
+      this.#leaveOut('skipped', 'it has lost the version');
+    return true;
+  }
+
+  /** Gives up on a target that has not started to change. It reconciles when it can. */
+  skip(): void {
+    const status = this.#context.host.member(this.name)?.status;
+    if (status === 'alive') this.#leaveOut('unreachable', 'it does not answer');
+    else this.#leaveOut('skipped', status === 'failed' ? 'it has failed' : 'it has left');
+  }
+
+  /** Enters a step. The node is told by `run`, after the coordinator has saved that. */
+  begin(step: StepName): void {
+    if (step === 'prepare' || step === 'apply')
+      this.#wasDown = this.availability(this.service) === 'down';
+    this.state = runningStates[step];
+    this.#phase = undefined;
+  }
+
+  /** Drives the step that the node is in, in the background. */
+  run(sources: readonly string[]): void {
+    const { step } = this;
+    if (step !== undefined) inBackground(this.#context.host, this.#drive(step, sources));
+  }
+
+  async #drive(step: StepName, sources: readonly string[]): Promise<void> {
+    const { host, spec } = this.#context;
+    const name = { resource: spec.resource, rollout: spec.id, step };
+    let isStarted = false;
+    let wasStarted = false;
+    while (!this.#isStopped && this.step === step) {
+      const { reply } = isStarted
+        ? await host.ask(this.name, 'poll', name)
+        : await host.ask(this.name, 'step', { ...name, ...this.#grant(step), sources: [...sources] });
+      if (this.step !== step) break;
+      if (reply?.status === 'done' || reply?.status === 'failed') {
+        // The next decision needs the state of the service after the step. A request that is in flight may be older.
+        if (step !== 'prepare') await this.keepLease().then(() => this.keepLease());
+        this.#finish(step, reply);
+      } else if (reply?.status === 'started' || reply?.status === 'running') {
+        isStarted = true;
+        wasStarted = true;
+        if (reply.status === 'running') this.#phase = reply.phase && clipReason(reply.phase);
+      } else if (reply?.status === 'rejected' && reply.code !== 'lease-expired') {
+        this.#reject(reply);
+      } else if (reply === undefined && this.isGone) {
+        // A node that dies in the middle of a change may have been killed by it.
+        const reason = 'it stopped answering during the change';
+        if (wasStarted && step !== 'prepare') this.#finish(step, { status: 'failed', reason });
+        else this.skip();
+      } else {
+        if (reply?.status === 'not-started') isStarted = false;
+        if (reply?.status === 'busy') this.#phase = 'finishing an earlier change';
+        this.refresh();
+        await host.pause(retryMs);
+      }
+    }
+    this.refresh();
+    this.#context.changed();
+  }
+
+  #finish(step: StepName, outcome: StepOutcome): void {
+    this.state = finishedStates[step][outcome.status];
+    this.#phase = undefined;
+    this.isConfirmed = step === 'check';
+    if (outcome.status === 'done') return;
+    if (this.state === 'failed' && this.#wasDown) this.state = 'still-down';
+    this.#reason = clipReason(outcome.reason);
+    this.#output = outcome.output;
+  }
+
+  #reject(rejection: Rejection): void {
+    const { code, message } = rejection;
+    const hasChanged = this.state === 'done' || this.state === 'checking' || this.state === 'undoing';
+    if (code === 'superseded')
+      this.#context.interrupt(new RolloutError('interrupted', code, `${this.name}: ${message}`));
+    this.rejection = rejection;
+    // The machine was recreated, or has given up on the rollout while it was cut off.
+    if (code === 'unknown-rollout' || code === 'finished' || code === 'superseded' || hasChanged)
+      this.#leaveOut('skipped', message);
+    else this.#leaveOut('rejected', message);
+  }
+
+  #leaveOut(state: NodeState, reason: string): void {
+    this.state = state;
+    this.#phase = undefined;
+    this.#reason = clipReason(reason);
+  }
+
+  async #renewContinuously(): Promise<void> {
+    const { host, scope, changed, interrupt } = this.#context;
+    let needsAdmission = false;
+    // The first pause is random, to spread the renewals of many nodes.
+    for (let pauseMs = renewMs * (0.5 + host.random() / 2); !this.#isStopped; pauseMs = renewMs) {
+      const states = [this.service, ...scope.services].map((service) => this.availability(service));
+      const isSettling = this.step === undefined && states.some(isUnsettled);
+      const isSoon = isSettling || needsAdmission || !this.lease.isFresh;
+      await this.#wakeup.sleep(isSoon ? (this.isGone ? recentMs : retryMs) : pauseMs);
+      if (this.#isStopped) return;
+      const result = await this.keepLease();
+      // After a restart of this agent, the node may still count its own earlier lease.
+      if (result.status === 'held' && result.by.id !== this.#context.spec.id) {
+        const reason = `${this.name} is now leased to ${result.by.description}`;
+        interrupt(new RolloutError('interrupted', 'lease-lost', reason));
+      }
+      // A new lease means that the node has restarted or was cut off, so it may have changed.
+      needsAdmission ||= result.status === 'granted';
+      const isSettled = this.state === 'done' || this.state === 'unchanged';
+      if (needsAdmission && this.lease.isFresh) needsAdmission = isSettled && !(await this.admit());
+      if (this.isGone && (this.state === 'queued' || this.state === 'waiting')) this.skip();
+      changed();
+    }
+  }
+
+  #grant(type: 'admit' | StepName) {
+    const { key, spec } = this.#context;
+    const fencingToken = this.lease.token ?? 'none';
+    return { fencingToken, proof: key.prove(spec.id, { type, node: this.name, fencingToken }) };
+  }
+}
+
+function isUnsettled(availability: Availability | undefined): boolean {
+  return availability === 'pending' || availability === 'changing';
+}

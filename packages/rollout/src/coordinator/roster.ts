@@ -1,0 +1,161 @@
+import { leaseTtlMs } from '@tserf/agent/plugin';
+import type { RolloutHost } from '../host/host.js';
+import type { Acknowledgment } from '../protocol/messages.js';
+import type { NodeState } from '../protocol/progress.js';
+import type { Census } from './census.js';
+import {
+  Participant,
+  type ParticipantRecord,
+  participantSchema,
+  type RolloutContext,
+} from './participant.js';
+import { LeaseHeldError } from './rollout-error.js';
+
+/** How often a silent node is asked for its lease, or to admit the spec. */
+const tries = 3;
+
+/** Of two rollouts that each got some leases, the one with the lower ID waits this long for the other to give up. */
+const contendMs = 5_000;
+
+/** How long to wait for the first health checks. */
+const settleMs = 10_000;
+
+const retryMs = 250;
+
+/** How long the last message is repeated to silent targets. They learn the outcome from other members later. */
+const farewellMs = 4_000;
+
+/** All nodes of a rollout: its targets, and the bystanders that run the same services. */
+export class Roster {
+  readonly all: readonly Participant[];
+  readonly targets: readonly Participant[];
+  readonly #context: RolloutContext;
+  readonly #host: RolloutHost;
+
+  static recordsOf({ nodes }: Census): ParticipantRecord[] {
+    return nodes.map(({ name, role, service, offer, silence }) => {
+      const absence = silence === undefined ? 'skipped' : 'unreachable';
+      return participantSchema.parse({
+        name,
+        service,
+        token: offer,
+        state: { target: 'queued', absent: absence, bystander: undefined }[role],
+        reason: role === 'absent' ? (silence ?? 'it has failed') : undefined,
+        wasGone: role !== 'target' && offer === undefined || role === 'absent',
+      });
+    });
+  }
+
+  constructor(context: RolloutContext, records: readonly ParticipantRecord[]) {
+    this.all = records.map((record) => new Participant(context, record));
+    this.targets = this.all.filter(({ state }) => state !== undefined);
+    this.#context = context;
+    this.#host = context.host;
+  }
+
+  named(names: readonly string[]): Participant[] {
+    const wanted = new Set(names);
+    return this.all.filter(({ name }) => wanted.has(name));
+  }
+
+  inState(...states: readonly NodeState[]): Participant[] {
+    return this.targets.filter(({ state }) => state !== undefined && states.includes(state));
+  }
+
+  /** Whether at least half of the targets that the rollout began with still answer. Those that have left on purpose do not count. */
+  get hasQuorum(): boolean {
+    const hasLeft = ({ name }: Participant) => this.#host.member(name)?.status === 'left';
+    const expected = this.targets.filter((node) => !node.wasGone && !hasLeft(node));
+    return 2 * expected.filter(({ lease }) => lease.isFresh).length >= expected.length;
+  }
+
+  /**
+   * Acquires the lease of every reachable node. If that fails, it holds none.
+   *
+   * @throws {LeaseHeldError} If another rollout has one.
+   * @throws {Error} If no more than half of the live targets answer.
+   */
+  async acquire(): Promise<void> {
+    try {
+      const reachable = this.all.filter(({ wasGone }) => !wasGone);
+      let hasLost = false;
+      const acquisitions = reachable.map((node) =>
+        this.#acquire(node, () => hasLost).catch((error) => {
+          hasLost = true;
+          throw error;
+        }),
+      );
+      await Promise.all(acquisitions);
+      const live = this.targets.filter(({ state }) => state !== 'skipped');
+      const leased = live.filter(({ wasGone }) => !wasGone);
+      if (2 * leased.length <= live.length)
+        throw new Error(`only ${leased.length} of ${live.length} live targets answer`);
+    } catch (error) {
+      await this.release();
+      throw error;
+    }
+  }
+
+  /** Has the targets verify the spec, once it is known which of them are down. */
+  async admit(): Promise<void> {
+    const host = this.#host;
+    const untilMs = host.nowMs() + settleMs;
+    const admissions = this.inState('queued').map(async (node) => {
+      while (node.availability(node.service) === 'pending' && host.nowMs() < untilMs)
+        await host.pause(retryMs);
+      for (let count = 0; count < tries; count += 1)
+        if (node.state !== 'queued' || (await node.admit())) return;
+      node.skip();
+    });
+    await Promise.all(admissions);
+  }
+
+  /** Repeats the last message of the rollout until the targets have acknowledged it. Resolves to whether most of those still there have. */
+  async farewell(
+    send: (name: string) => Promise<{ readonly reply?: Acknowledgment | undefined }>,
+    { needsQuorum }: { readonly needsQuorum: boolean },
+  ): Promise<boolean> {
+    const host = this.#host;
+    const beganMs = host.nowMs();
+    const expected = this.targets.filter((node) => !node.isGone && node.state !== 'rejected');
+    let left = expected;
+    let acknowledged = 0;
+    for (;;) {
+      const answers = await Promise.all(left.map(({ name }) => send(name)));
+      acknowledged += answers.filter(({ reply }) => reply?.status === 'ok').length;
+      left = left.filter((_, index) => answers[index]?.reply === undefined);
+      const hasQuorum = acknowledged > 0 && 2 * acknowledged >= expected.length;
+      const limitMs = needsQuorum && !hasQuorum ? leaseTtlMs : farewellMs;
+      if (left.length === 0 || host.nowMs() - beganMs > limitMs) return hasQuorum;
+      await host.pause(retryMs);
+    }
+  }
+
+  /** Releases all leases, and tells each node some of the others that run its services. */
+  async release(): Promise<void> {
+    const { services } = this.#context.scope;
+    const runsService = (node: Participant) =>
+      services.some((service) => ![undefined, 'empty', 'gone'].includes(node.availability(service)));
+    const peers = this.all.filter(runsService).map(({ name }) => name).slice(0, 9);
+    const reachable = this.all.filter((node) => !node.isGone);
+    for (const node of this.all) node.stop();
+    await Promise.all(reachable.map(({ lease }) => lease.release(peers)));
+  }
+
+  async #acquire(node: Participant, hasLost: () => boolean): Promise<void> {
+    const host = this.#host;
+    const untilMs = host.nowMs() + contendMs;
+    for (let silences = 0; silences < tries && !hasLost(); ) {
+      const result = await node.keepLease();
+      if (result.status === 'held') {
+        const isJunior = result.by.id <= this.#context.holder.id;
+        if (isJunior || host.nowMs() > untilMs) throw new LeaseHeldError(result.by);
+        await host.pause(retryMs);
+      } else if (result.status === 'silent') silences += 1;
+      else return node.startRenewing();
+    }
+    if (hasLost()) return;
+    node.wasGone = true;
+    if (node.state !== undefined) node.skip();
+  }
+}

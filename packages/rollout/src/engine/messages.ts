@@ -1,0 +1,82 @@
+import type { Rollout } from '../coordinator/rollout.js';
+import { rejected } from '../protocol/authorize.js';
+import type { Control } from '../protocol/control.js';
+import {
+  type Acknowledgment,
+  type MessageInput,
+  type MessageName,
+  type MessageReply,
+  pageSizes,
+} from '../protocol/messages.js';
+import { progressPageSize } from '../protocol/progress.js';
+import { fitting } from '../protocol/limits.js';
+import type { Signed } from '../protocol/spec.js';
+import type { EngineParts } from './parts.js';
+import { localStatus } from './status.js';
+
+export type MessageHandlers = {
+  readonly [Name in MessageName]: (
+    input: MessageInput<Name>,
+    call: { readonly from: string },
+  ) => MessageReply<Name> | Promise<MessageReply<Name>>;
+};
+
+/** Routes the messages of other members to the parts of the engine. */
+export function messageHandlers(parts: EngineParts): MessageHandlers {
+  const { host, store, verifier, history, antiEntropy, target, coordinator } = parts;
+
+  async function steer(
+    verb: 'promote' | 'cancel',
+    command: Signed,
+    apply: (rollout: Rollout, control: Control) => Acknowledgment | Promise<Acknowledgment>,
+  ): Promise<Acknowledgment> {
+    const control = await verifier.acceptControl(verb, command);
+    if ('status' in control) return control;
+    const rollout = coordinator.running(control.rollout);
+    if (rollout?.spec.resource === control.resource) return apply(rollout, control);
+    return rejected('unknown-rollout', 'the rollout is no longer running');
+  }
+
+  async function unlock(command: Signed): Promise<Acknowledgment> {
+    const control = await verifier.acceptControl('unlock', command);
+    if ('status' in control) return control;
+    const rollout = coordinator.running(control.rollout);
+    const isCoordinator = rollout?.spec.resource === control.resource;
+    if (isCoordinator) rollout.unlock(control.by);
+    if ((await target.unlock(control)) || isCoordinator) return { status: 'ok' };
+    return rejected('unknown-rollout', 'the rollout holds no lease here');
+  }
+
+  return {
+    inspect: (message) => target.inspect(message),
+    admit: (message) => target.admit(message),
+    step: (message) => target.step(message),
+    poll: (message) => target.poll(message),
+    commit: (message) => target.commit(message),
+    abort: (message) => target.abort(message),
+
+    progress({ rollout, offset }) {
+      const progress = coordinator.progress(rollout);
+      if (progress === undefined) return null;
+      return { ...progress, nodes: progress.nodes.slice(offset, offset + progressPageSize) };
+    },
+    promote: ({ command }) => steer('promote', command, (rollout) => rollout.promote()),
+    cancel: ({ command }) => steer('cancel', command, (rollout, { by }) => rollout.cancel(by)),
+    unlock: ({ command }) => unlock(command),
+
+    digest: ({ digest }, { from }) => ({ digest: antiEntropy.answer(from, digest) }),
+    specIds: ({ offset }) => store.all.slice(offset, offset + pageSizes.specIds).map(({ id }) => id),
+    specs: ({ ids }) => store.all.flatMap(({ id, envelope }) => (ids.includes(id) ? envelope : [])),
+    async find({ resource: name, version }) {
+      const resource = host.resource(name);
+      const originals = fitting(store.originals.of(name, version).slice(0, pageSizes.originals));
+      if (typeof resource === 'string') return { originals };
+      return { originals, content: await resource.find(version).catch(() => undefined) };
+    },
+
+    status: (message) => localStatus(parts, message),
+    historyDigests: ({ sinceMs }) => history.digests(sinceMs),
+    historyIds: ({ log, sinceMs }) => history.idsOf(log, sinceMs),
+    historyEntries: ({ ids }) => fitting(history.withIds(ids)),
+  };
+}

@@ -1,0 +1,19 @@
+import type { Coordinator } from '../coordinator/coordinator.js';
+import type { AntiEntropy } from '../desired-state/anti-entropy.js';
+import type { SpecStore } from '../desired-state/spec-store.js';
+import type { Verifier } from '../desired-state/verifier.js';
+import type { Executors } from '../executor/executors.js';
+import type { Target } from '../executor/target.js';
+import type { HistoryStore } from '../history/history-store.js';
+import type { RolloutHost } from '../host/host.js';
+
+export interface EngineParts {
+  readonly host: RolloutHost;
+  readonly store: SpecStore;
+  readonly verifier: Verifier;
+  readonly history: HistoryStore;
+  readonly antiEntropy: AntiEntropy;
+  readonly executors: Executors;
+  readonly target: Target;
+  readonly coordinator: Coordinator;
+}

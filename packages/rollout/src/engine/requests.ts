@@ -1,0 +1,83 @@
+import { readJson } from '@tserf/agent/plugin';
+import { askAll, type NoReply } from '../host/host.js';
+import { controlSchema } from '../protocol/control.js';
+import { sampleOf } from '../protocol/limits.js';
+import type { EngineRequests } from '../protocol/requests.js';
+import type { Envelope, Signed } from '../protocol/spec.js';
+import type { EngineParts } from './parts.js';
+import { clusterStatus } from './status.js';
+
+/** Answers the clients of this agent. Errors are meant for the operator. */
+export function requestHandlers(parts: EngineParts): EngineRequests {
+  const { host, store, coordinator } = parts;
+  return {
+    async signing({ resource }) {
+      const signatures = host.operators?.policy.signatures;
+      return signatures === undefined ? null : { signatures, action: host.action(resource) };
+    },
+    turn: ({ change, by, ticket }) => coordinator.turn(change, by, ticket),
+    start: ({ envelope, privateKey, ticket }) => coordinator.start(envelope, privateKey, ticket),
+    async progress({ coordinator: member, ...input }) {
+      const { reply, failure } = await host.ask(member, 'progress', input);
+      if (failure !== undefined) throw noReply(member, failure);
+      return reply;
+    },
+    control: ({ command, coordinator: member }) => control(parts, command, member),
+    async managed({ resource }) {
+      await coordinator.catchUp(resource);
+      const newest = store.newest(resource);
+      if (newest === undefined) throw new Error(`${resource} has no version yet`);
+      const specs = store.of(resource).filter(({ content }) => content !== undefined);
+      return specs.map(({ version, to }) => ({ version, to, earliestMs: newest.atMs + 1 }));
+    },
+    forget: ({ envelopes }) => forget(parts, envelopes),
+    status: (input) => clusterStatus(parts, input, { withOutput: false }),
+    statusWithOutput: (input) => clusterStatus(parts, input, { withOutput: true }),
+  };
+}
+
+async function control({ host }: EngineParts, command: Signed, coordinator: string) {
+  const verb = readJson(controlSchema, command.command)?.verb;
+  if (verb === undefined) throw new Error('the command cannot be read');
+  if (verb !== 'unlock') {
+    const { reply, failure } = await host.ask(coordinator, verb, { command });
+    if (failure !== undefined) throw noReply(coordinator, failure);
+    if (reply.status === 'rejected') throw new Error(`${coordinator} says: ${reply.message}`);
+    return { nodes: sampleOf([coordinator]) };
+  }
+  const replies = [...(await askAll(host, verb, { command }))];
+  const applied = replies.flatMap(([name, { status }]) => (status === 'ok' ? name : []));
+  const [refusal] = replies.flatMap(([name, reply]) =>
+    reply.status === 'rejected' && reply.code !== 'unknown-rollout'
+      ? `${name} says: ${reply.message}`.slice(0, 500)
+      : [],
+  );
+  if (applied.length === 0) throw new Error(refusal ?? 'the rollout holds no lease anymore');
+  return { nodes: sampleOf(applied.sort()), refusal };
+}
+
+/** Stops managing a resource on all nodes. What they have stays as it is. */
+async function forget(parts: EngineParts, envelopes: readonly Envelope[]): Promise<null> {
+  const { host, store, verifier, coordinator } = parts;
+  const specs = await Promise.all(envelopes.map((envelope) => coordinator.verified(envelope)));
+  if (specs.some(({ content }) => content !== undefined))
+    throw new Error('a spec with content needs a rollout');
+  for (const spec of specs) {
+    const [reply] = await store.learn([spec.envelope]);
+    if (reply?.status === 'rejected') throw new Error(reply.message);
+    if (!store.of(spec.resource).some(({ id }) => id === spec.id))
+      throw new Error(`a newer spec for ${spec.resource} has arrived: repeat the command`);
+    await verifier.record(spec, 'succeeded', 'forget');
+    await askAll(host, 'commit', { envelope: spec.envelope });
+  }
+  return null;
+}
+
+function noReply(coordinator: string, failure: NoReply): Error {
+  const what = {
+    silent: 'does not answer',
+    'no-plugin': 'does not run the plugin',
+    incompatible: 'speaks another protocol version',
+  }[failure];
+  return new Error(`${coordinator}, which coordinates the rollout, ${what}`);
+}

@@ -1,0 +1,111 @@
+import { byCodePoint } from '@tserf/agent/plugin';
+import { type Answer, liveNames, type Member } from '../host/host.js';
+import { fitting } from '../protocol/limits.js';
+import { type MessageInput, type MessageReply, pageSizes } from '../protocol/messages.js';
+import { outputsLimit } from '../protocol/progress.js';
+import type { ResourceState, Status } from '../protocol/status.js';
+import type { EngineParts } from './parts.js';
+
+/** A page for a client has about this many lines, each for one resource on one node. */
+const linesLimit = 10_000;
+
+type NodeStatus = Status[number]['nodes'][number];
+
+interface Selection {
+  readonly resource?: string | undefined;
+  readonly after?: string | undefined;
+}
+
+/** This node's part of `status`. */
+export async function localStatus(
+  { executors, store }: EngineParts,
+  { limit, ...selection }: MessageInput<'status'>,
+): Promise<MessageReply<'status'>> {
+  executors.openExpected();
+  const names = selected(executors.all.map(({ name }) => name), selection);
+  const states: ResourceState[] = [];
+  let next = 0;
+  for (; next < names.length && states.length < limit; next += limit) {
+    const page = await Promise.all(names.slice(next, next + limit).map((name) => executors.stateOf(name)));
+    states.push(...page.flatMap((state) => state ?? []));
+  }
+  const sent = fitting(states.slice(0, limit));
+  const hasMore = sent.length < states.length || next < names.length;
+  return { states: sent, hasMore, digest: store.digest };
+}
+
+/**
+ * A page of the state of resources on all nodes. The desired state is the one that this node knows after comparing with the others: a
+ * member that is down does not answer, and one that has just returned may not know it.
+ */
+export async function clusterStatus(
+  parts: EngineParts,
+  selection: Selection,
+  { withOutput }: { readonly withOutput: boolean },
+): Promise<{ resources: Status; next?: string | undefined }> {
+  const { host, store, antiEntropy } = parts;
+  const members = host.members().toSorted((one, other) => byCodePoint(one.name, other.name));
+  const limit = Math.max(1, Math.min(pageSizes.states, Math.floor(linesLimit / members.length)));
+  const ask = async (name: string) => [name, await host.ask(name, 'status', { ...selection, limit })] as const;
+  const answers = new Map(await Promise.all(liveNames(host).map(ask)));
+  const replies = [...answers].flatMap(([name, { reply }]) => (reply ? { name, ...reply } : []));
+  await antiEntropy.syncWith(new Map(replies.map(({ name, digest }) => [name, digest])));
+
+  const mentioned = replies.flatMap(({ states }) => states.map(({ resource }) => resource));
+  const managed = store.resources.filter((name) => store.newest(name)?.content !== undefined);
+  const known = selected([...new Set([...mentioned, ...managed])], selection);
+  // Beyond the end of a member's page, nothing is known about that member.
+  const ends = replies.flatMap(({ states, hasMore }) => (hasMore && states.at(-1)?.resource) || []);
+  const [end] = ends.sort(byCodePoint);
+  const names = known.filter((name) => end === undefined || byCodePoint(name, end) <= 0).slice(0, limit);
+
+  const resources = names.map((resource) => {
+    const nodes = members.flatMap(
+      (member) => lineOf(parts, resource, member, answers.get(member.name)) ?? [],
+    );
+    const shown = nodes.filter(({ output }) => withOutput && output).slice(0, outputsLimit);
+    return {
+      resource,
+      nodes: nodes.map((node) => (shown.includes(node) ? node : { ...node, output: undefined })),
+    };
+  });
+  const hasMore = selection.resource === undefined && (end !== undefined || names.length < known.length);
+  return {
+    resources: resources.filter(({ nodes }) => nodes.length > 0),
+    next: hasMore ? names.at(-1) : undefined,
+  };
+}
+
+/** Undefined if the member neither has the resource nor should have it. */
+function lineOf(
+  { store, antiEntropy }: EngineParts,
+  resource: string,
+  member: Member,
+  answer: Answer<MessageReply<'status'>> | undefined,
+): NodeStatus | undefined {
+  const { name } = member;
+  const spec = store.desiredFor(member, resource);
+  const desired = spec?.content && spec.version;
+  const state = answer?.reply?.states.find((each) => each.resource === resource);
+  if (state !== undefined) {
+    const { resource: _, ...reported } = state;
+    const isCurrent = state.isCurrent && (desired ?? state.version) === state.version;
+    return { name, ...reported, desired: desired ?? state.desired, isCurrent };
+  }
+  if (spec === undefined || desired === undefined) return undefined;
+  if (member.status === 'failed')
+    return { name, desired, isCurrent: false, problem: 'this member has failed' };
+  if (answer?.failure === 'incompatible')
+    return { name, desired, isCurrent: false, problem: 'it speaks another protocol version' };
+  // Without patterns, a silent member may be a Serf agent that has nothing to do with the resource.
+  const isExpected = Object.keys(spec.to).length > 0 || antiEntropy.isPeer(name);
+  if (answer?.failure === 'silent' && isExpected)
+    return { name, desired, isCurrent: false, problem: 'it does not answer' };
+  return undefined;
+}
+
+function selected(names: readonly string[], { resource, after }: Selection): string[] {
+  const isSelected = (name: string) =>
+    name === (resource ?? name) && (after === undefined || byCodePoint(name, after) > 0);
+  return names.filter(isSelected).sort(byCodePoint);
+}

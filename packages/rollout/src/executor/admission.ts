@@ -1,0 +1,88 @@
+import { readJson, z } from '@tserf/agent/plugin';
+import { type RolloutHost, tryToWrite } from '../host/host.js';
+import { resourceKey } from '../leases/keys.js';
+import {
+  type StepName,
+  type StepOutcome,
+  stepNames,
+  stepOutcomeSchema,
+} from '../protocol/messages.js';
+import { envelopeSchema, readSpec, type Spec } from '../protocol/spec.js';
+
+/** How long a node waits for its coordinator to acquire the lease again, after the lease has expired or the agent has restarted. */
+const graceMs = 20_000;
+
+const savedSchema = z.object({
+  envelope: envelopeSchema,
+  outcomes: z.partialRecord(z.enum(stepNames), stepOutcomeSchema),
+  isFinished: z.boolean(),
+});
+
+const savedPrefix = 'admission ';
+
+/** The resources for which this node had admitted a rollout at its last start. */
+export function admittedResources({ saved }: RolloutHost): readonly string[] {
+  const names = [...saved.keys()].filter((name) => name.startsWith(savedPrefix));
+  return names.map((name) => name.slice(savedPrefix.length));
+}
+
+/** The last rollout that this node has admitted for a resource, with the outcomes of its steps. It survives restarts. */
+export class Admission {
+  readonly spec: Spec;
+  readonly #host: RolloutHost;
+  #outcomes: Partial<Record<StepName, StepOutcome>> = {};
+  #isFinished = false;
+  #leasedMs: number;
+
+  static restore(host: RolloutHost, resource: string): Admission | undefined {
+    const saved = readJson(savedSchema, host.saved.get(savedPrefix + resource) ?? '');
+    const spec = readSpec(saved?.envelope);
+    if (saved === undefined || spec === undefined) return undefined;
+    const admission = new Admission(host, spec);
+    admission.#outcomes = saved.outcomes;
+    admission.#isFinished = saved.isFinished;
+    return admission;
+  }
+
+  constructor(host: RolloutHost, spec: Spec) {
+    this.spec = spec;
+    this.#host = host;
+    this.#leasedMs = host.nowMs();
+  }
+
+  /** The node does no further step for a finished rollout. */
+  get isFinished(): boolean {
+    return this.#isFinished;
+  }
+
+  outcomeOf(step: StepName): StepOutcome | undefined {
+    return this.#outcomes[step];
+  }
+
+  /** The outcome is visible at once. Resolves when it has been saved. */
+  record(step: StepName, outcome: StepOutcome): Promise<void> {
+    this.#outcomes = { ...this.#outcomes, [step]: outcome };
+    // Preparing again after a restart does no harm, so this one is not worth a write.
+    return step === 'prepare' && outcome.status === 'done' ? Promise.resolve() : this.save();
+  }
+
+  async finish(): Promise<void> {
+    if (this.#isFinished) return;
+    this.#isFinished = true;
+    await this.save();
+  }
+
+  /** Whether the rollout has been without this node's lease for too long. Call it every few seconds. */
+  isAbandoned(): boolean {
+    const host = this.#host;
+    const holder = host.leases.holderOf([resourceKey(host, this.spec.resource)]);
+    if (holder?.id === this.spec.id) this.#leasedMs = host.nowMs();
+    return host.nowMs() - this.#leasedMs > graceMs;
+  }
+
+  save(): Promise<void> {
+    const { envelope, resource } = this.spec;
+    const saved = { envelope, outcomes: this.#outcomes, isFinished: this.#isFinished };
+    return tryToWrite(this.#host, savedPrefix + resource, JSON.stringify(saved));
+  }
+}

@@ -1,0 +1,132 @@
+import { reasonOf, type ServiceAvailability } from '@tserf/agent/plugin';
+import { type LocalService, orTimeout, type RolloutHost } from '../host/host.js';
+import type { ManagedResource } from '../host/managed-resource.js';
+import type { ResourceHealth } from '../resource/resource.js';
+import type { ResourceChanger } from './resource-changer.js';
+
+/** How long a reply to another member waits for a health check. A slower check counts for the next reply. */
+const checkWaitMs = 1_500;
+
+/** `switching` is the part of a change in which the service is out: from the drain until the first successful check. */
+export type Activity = 'idle' | 'changing' | 'switching';
+
+/** The state of one resource's service on this node. The tag `drain` is derived from it, and is never set directly. */
+export class Condition {
+  activity: Activity = 'idle';
+  /** There is nothing to serve, as of the last `update`. */
+  isEmpty = false;
+  readonly #name: string;
+  readonly #host: RolloutHost;
+  readonly #changer: Pick<ResourceChanger, 'actual' | 'isUnhealthy'>;
+  #checking: Promise<void> | undefined;
+  /** The result of the last check that was run here. */
+  #problem: string | undefined;
+
+  constructor(name: string, host: RolloutHost, changer: ResourceChanger) {
+    this.#name = name;
+    this.#host = host;
+    this.#changer = changer;
+  }
+
+  /** What the agent knows about the service, from all plugins. Undefined if there is no service. */
+  get availability(): ServiceAvailability | undefined {
+    const service = this.#resource?.service;
+    return service === undefined ? undefined : this.#host.leases.availability(service)?.availability;
+  }
+
+  /** What this resource contributes to its service. See docs/protocol/rollouts.md, "Availability". */
+  get service(): LocalService | undefined {
+    const resource = this.#resource;
+    if (resource?.service === undefined) return undefined;
+    const health = this.#health;
+    const isSwitching = this.activity === 'switching' && resource.drainMs !== undefined;
+    const isBroken = this.#changer.isUnhealthy && health !== undefined;
+    const idle = this.isEmpty ? 'empty' : 'ready';
+    return {
+      name: resource.service,
+      condition: this.activity === 'idle' ? idle : 'changing',
+      isDrained: this.isEmpty || isSwitching || isBroken,
+      checks: health?.watch === undefined ? [] : [health],
+    };
+  }
+
+  /** Never rejects. */
+  async update(): Promise<void> {
+    const resource = this.#resource;
+    this.isEmpty = (await resource?.isEmpty?.().catch(() => this.isEmpty)) ?? false;
+    if (!this.#changer.isUnhealthy || this.activity !== 'idle') return;
+    // After a failed rollback, the service stays drained until it recovers or the tag `down` takes over.
+    if (this.availability === 'down') this.#changer.isUnhealthy = false;
+    else void this.#runCheck();
+  }
+
+  /** How the installed version has drifted, or why its service is down. It takes 1.5 seconds at most, apart from `difference`. */
+  async damage(): Promise<string | undefined> {
+    const drift = await this.#drift();
+    if (drift !== undefined || this.activity !== 'idle') return drift;
+    const service = this.#resource?.service;
+    // Nothing watches a resource without a service, so it is checked on demand.
+    if (service === undefined) {
+      const problem = await this.#check();
+      return problem && `its health check fails: ${problem}`;
+    }
+    const report = this.#host.leases.availability(service);
+    return report?.availability === 'down' ? `its service is down: ${report.reason}` : undefined;
+  }
+
+  /** Whether the installed version has no drift and passes its check right now. */
+  async isIntact(): Promise<boolean> {
+    if ((await this.#drift()) !== undefined) return false;
+    await this.#runCheck();
+    return this.#problem === undefined;
+  }
+
+  get #resource(): ManagedResource | undefined {
+    const resource = this.#host.resource(this.#name);
+    return typeof resource === 'string' ? undefined : resource;
+  }
+
+  /** Undefined while nothing is installed. */
+  get #health(): ResourceHealth | undefined {
+    const isInstalled = this.#changer.actual?.content !== undefined && !this.isEmpty;
+    return isInstalled ? this.#resource?.health : undefined;
+  }
+
+  async #drift(): Promise<string | undefined> {
+    const { actual } = this.#changer;
+    return actual && this.#resource?.difference?.(actual).catch(reasonOf);
+  }
+
+  async #check(): Promise<string | undefined> {
+    if (this.#health === undefined) return undefined;
+    await orTimeout(this.#host, checkWaitMs, this.#runCheck());
+    return this.#problem;
+  }
+
+  #runCheck(): Promise<void> {
+    const run = async () => {
+      this.#problem = await this.#health?.check(this.#host.signal).then(() => undefined, reasonOf);
+      this.#checking = undefined;
+      if (this.#problem === undefined && this.activity === 'idle') this.#changer.isUnhealthy = false;
+    };
+    this.#checking ??= run();
+    return this.#checking;
+  }
+}
+
+/** Merges the contributions of resources that share a service. Resources that share `watch` are checked once. */
+export function mergeServices(parts: readonly LocalService[]): LocalService[] {
+  const byName = new Map<string, LocalService>();
+  for (const part of parts) {
+    const known = byName.get(part.name) ?? part;
+    const conditions = [known.condition, part.condition];
+    const isNew = ({ watch }: ResourceHealth) => !known.checks.some((each) => each.watch === watch);
+    byName.set(part.name, {
+      name: part.name,
+      condition: (['changing', 'empty'] as const).find((each) => conditions.includes(each)) ?? 'ready',
+      isDrained: known.isDrained || part.isDrained,
+      checks: [...known.checks, ...part.checks.filter(isNew)],
+    });
+  }
+  return [...byName.values()];
+}

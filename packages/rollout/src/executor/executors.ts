@@ -1,0 +1,111 @@
+import { reasonOf } from '@tserf/agent/plugin';
+import type { SpecStore } from '../desired-state/spec-store.js';
+import type { Verifier } from '../desired-state/verifier.js';
+import type { RolloutHost } from '../host/host.js';
+import { resourceKey } from '../leases/keys.js';
+import { clipOutput, clipReason } from '../protocol/limits.js';
+import type { ResourceState } from '../protocol/status.js';
+import { admittedResources } from './admission.js';
+import { mergeServices } from './condition.js';
+import { Executor, type ExecutorParts } from './executor.js';
+import { savedResources } from './resource-changer.js';
+
+/** The executors of this node. One exists only for a resource that the configuration or a verified spec names, never for a made-up name. */
+export class Executors {
+  readonly #host: RolloutHost;
+  readonly #store: SpecStore;
+  readonly #parts: ExecutorParts;
+  readonly #byName = new Map<string, Executor>();
+
+  constructor(host: RolloutHost, store: SpecStore, verifier: Verifier) {
+    this.#host = host;
+    this.#store = store;
+    this.#parts = {
+      host,
+      verifier,
+      desired: (resource) => store.desiredFor(host.self, resource),
+      publish: () => this.publish(),
+    };
+  }
+
+  get all(): readonly Executor[] {
+    return [...this.#byName.values()];
+  }
+
+  find(resource: string): Executor | undefined {
+    return this.#byName.get(resource);
+  }
+
+  open(resource: string): Executor {
+    const executor = this.find(resource) ?? new Executor(resource, this.#parts);
+    this.#byName.set(resource, executor);
+    return executor;
+  }
+
+  /** Resumes interrupted changes. Resolves when the services are declared, so an empty one is drained before the node joins. */
+  async start(): Promise<void> {
+    const saved = [...savedResources(this.#host), ...admittedResources(this.#host)];
+    const executors = [...new Set(saved)].map((resource) => this.open(resource));
+    this.openExpected();
+    await Promise.all(this.all.map(({ condition }) => condition.update()));
+    for (const executor of executors) executor.resume();
+    await this.publish();
+  }
+
+  /** Creates the executors for the resources that this node should have. Returns the new ones. */
+  openExpected(): Executor[] {
+    const host = this.#host;
+    const isExpected = (resource: string) =>
+      this.#store.desiredFor(host.self, resource)?.content !== undefined &&
+      typeof host.resource(resource) !== 'string';
+    const isNew = (resource: string) => !this.#byName.has(resource);
+    const desired = this.#store.resources.filter((name) => isNew(name) && isExpected(name));
+    return [...host.resources().filter(isNew), ...desired].map((name) => this.open(name));
+  }
+
+  /** Never rejects. */
+  async publish(): Promise<void> {
+    const services = mergeServices(this.all.flatMap(({ condition }) => condition.service ?? []));
+    await this.#host
+      .declare(services)
+      .catch((error) => this.#host.log.error(`cannot declare services: ${reasonOf(error)}`));
+  }
+
+  /** Undefined if this node does not have the resource, or if it is no longer managed. */
+  async stateOf(name: string): Promise<ResourceState | undefined> {
+    const host = this.#host;
+    const executor = this.find(name);
+    const desired = this.#store.desiredFor(host.self, name);
+    const isForgotten = desired !== undefined && desired.content === undefined;
+    const holder = host.leases.holderOf([resourceKey(host, name)]);
+    if (executor === undefined || typeof host.resource(name) === 'string') return undefined;
+    if (isForgotten && holder === undefined) return undefined;
+    const isCurrent = desired === undefined || executor.has(desired);
+    const problem = isCurrent ? await executor.condition.damage() : await this.#obstacle(executor);
+    const isRollout = holder !== undefined && !holder.isPreemptible;
+    return {
+      resource: name,
+      version: executor.actual?.version,
+      desired: desired?.version,
+      isCurrent,
+      phase: executor.phase,
+      leasedTo: isRollout ? { rollout: holder.id, coordinator: holder.coordinator } : undefined,
+      problem: problem && clipReason(problem),
+      output: clipOutput(executor.failure?.error.output ?? ''),
+    };
+  }
+
+  /** Why a node that lacks the desired version does not have it yet. */
+  async #obstacle(executor: Executor): Promise<string | undefined> {
+    return executor.failure?.error.message ?? (await this.refusal(executor)) ?? executor.waitingFor;
+  }
+
+  /** Why this node does not accept the desired spec, for example because its operator's key has been revoked. */
+  async refusal({ name, desired }: Executor): Promise<string | undefined> {
+    const resource = this.#host.resource(name);
+    if (typeof resource === 'string') return resource;
+    if (desired === undefined) return undefined;
+    const rejection = await this.#parts.verifier.rejection(desired);
+    return rejection?.message ?? resource.refuses(desired).catch(reasonOf);
+  }
+}

@@ -1,0 +1,158 @@
+import { oneAtATime, reasonOf } from '@tserf/agent/plugin';
+import type { SpecStore } from '../desired-state/spec-store.js';
+import type { Verifier } from '../desired-state/verifier.js';
+import type { HistoryStore } from '../history/history-store.js';
+import type { RolloutHost } from '../host/host.js';
+import { resourceKey } from '../leases/keys.js';
+import { authorize, rejected } from '../protocol/authorize.js';
+import type { Control } from '../protocol/control.js';
+import { clipReason } from '../protocol/limits.js';
+import type {
+  Acknowledgment,
+  MessageInput,
+  MessageReply,
+  Rejection,
+  StepName,
+} from '../protocol/messages.js';
+import { readSpec, type Spec, specIdOf } from '../protocol/spec.js';
+import type { Executor } from './executor.js';
+import type { Executors } from './executors.js';
+
+export interface TargetParts {
+  readonly host: RolloutHost;
+  readonly store: SpecStore;
+  readonly verifier: Verifier;
+  readonly history: HistoryStore;
+  readonly executors: Executors;
+}
+
+const unknownRollout = rejected('unknown-rollout', 'this node has not admitted the rollout');
+
+/** A node's side of the rollouts that others coordinate. It trusts no message: see `authorize`. */
+export class Target {
+  readonly #parts: TargetParts;
+  /** A repeated admission must not overtake the first one, which uses up the operator's signature. */
+  readonly #inTurn = oneAtATime();
+
+  constructor(parts: TargetParts) {
+    this.#parts = parts;
+  }
+
+  inspect({ resource: name }: MessageInput<'inspect'>): MessageReply<'inspect'> {
+    const { host, store, history } = this.#parts;
+    const resource = host.resource(name);
+    if (typeof resource === 'string') return { status: 'not-a-target', reason: clipReason(resource) };
+    const { service } = resource;
+    return { status: 'target', service, digest: store.digest, last: history.lastRollout(name) };
+  }
+
+  async admit(message: MessageInput<'admit'>): Promise<MessageReply<'admit'>> {
+    const spec = readSpec(message.envelope);
+    if (spec === undefined) return rejected('malformed', 'the spec cannot be read');
+    const resource = this.#parts.host.resource(spec.resource);
+    if (typeof resource === 'string') return rejected('not-a-target', resource);
+    const rejection = await this.#inTurn(() => this.#accept(spec, message));
+    if (rejection !== undefined) return rejection;
+    const refusal = await resource.refuses(spec).catch(reasonOf);
+    if (refusal !== undefined) return rejected('refused', refusal);
+
+    const executor = this.#parts.executors.open(spec.resource);
+    const damage = executor.has(spec) ? await executor.condition.damage() : undefined;
+    // A change that is running may be on its way to another version.
+    if (!executor.has(spec) || executor.condition.activity !== 'idle')
+      return { status: 'admitted', holds: 'other' };
+    return { status: 'admitted', holds: damage === undefined ? 'intact' : 'damaged' };
+  }
+
+  async step(message: MessageInput<'step'>): Promise<MessageReply<'step'>> {
+    const spec = this.#executorOf(message)?.admission?.spec;
+    if (spec === undefined) return unknownRollout;
+    const verdict = await this.#parts.verifier.rejection(spec);
+    // Nothing is awaited from here on, so the step starts under the facts that allowed it.
+    const executor = this.#executorOf(message);
+    if (executor === undefined) return unknownRollout;
+    const rejection = this.#authorize(message.step, spec, message, verdict);
+    return rejection ?? { status: executor.startStep(spec, message.step, message.sources) };
+  }
+
+  async poll(message: MessageInput<'poll'>): Promise<MessageReply<'poll'>> {
+    const executor = this.#parts.executors.find(message.resource);
+    return executor?.poll(message.rollout, message.step) ?? { status: 'not-started' };
+  }
+
+  async commit({ envelope, entry }: MessageInput<'commit'>): Promise<Acknowledgment> {
+    const { store, history } = this.#parts;
+    const [reply = unknownRollout] = await store.learn([envelope]);
+    const isStored = store.all.some(({ id }) => id === entry?.id && id === specIdOf(envelope.spec));
+    if (isStored && entry?.result === 'succeeded') await history.add(entry);
+    return reply;
+  }
+
+  async abort(message: MessageInput<'abort'>): Promise<Acknowledgment> {
+    const executor = this.#executorOf(message);
+    const spec = executor?.admission?.spec;
+    if (executor === undefined || spec === undefined) return unknownRollout;
+    const rejection = authorize({ type: 'abort', proof: message.proof }, { spec });
+    if (rejection !== undefined) return rejection;
+    await executor.finishRollout();
+    if (message.entry.id === spec.id) await this.#parts.history.add(message.entry);
+    return { status: 'ok' };
+  }
+
+  /** Carries out an operator's verified `unlock`. Resolves to whether the rollout held this node's lease. */
+  async unlock(control: Control): Promise<boolean> {
+    const { host } = this.#parts;
+    const wasLeased = host.leases.revoke(control.rollout, resourceKey(host, control.resource));
+    await this.#executorOf(control)?.finishRollout();
+    return wasLeased;
+  }
+
+  async #accept(spec: Spec, grant: Grant): Promise<Rejection | undefined> {
+    const { verifier, store, executors } = this.#parts;
+    const verdict = await verifier.rejection(spec);
+    const rejection = this.#authorize('admit', spec, grant, verdict);
+    if (rejection !== undefined) {
+      if (rejection === verdict) await verifier.record(spec, 'refused', rejection.message);
+      return rejection;
+    }
+    if (executors.find(spec.resource)?.admission?.spec.id === spec.id) return undefined;
+    const refusal = await verifier.accept(spec);
+    if (refusal !== undefined) return refusal;
+    const executor = executors.open(spec.resource);
+    await Promise.all([
+      executor.admit(spec),
+      executor.condition.update(),
+      store.originals.add(spec),
+    ]);
+    return undefined;
+  }
+
+  #authorize(
+    type: 'admit' | StepName,
+    spec: Spec,
+    { fencingToken, proof }: Grant,
+    verdict: Rejection | undefined,
+  ): Rejection | undefined {
+    const { host, store } = this.#parts;
+    const holder = host.leases.holderOfToken(fencingToken, resourceKey(host, spec.resource));
+    const admission = this.#executorOf({ resource: spec.resource, rollout: spec.id })?.admission;
+    return authorize(
+      { type, node: host.self.name, fencingToken, proof },
+      {
+        spec,
+        verdict,
+        isLeased: holder?.id === spec.id,
+        isFinished: admission?.isFinished ?? false,
+        desired: store.desiredFor(host.self, spec.resource),
+      },
+    );
+  }
+
+  /** Undefined unless this is the last rollout that the node has admitted for the resource. */
+  #executorOf(name: { readonly resource: string; readonly rollout: string }): Executor | undefined {
+    const executor = this.#parts.executors.find(name.resource);
+    return executor?.admission?.spec.id === name.rollout ? executor : undefined;
+  }
+}
+
+type Grant = Pick<MessageInput<'admit'>, 'fencingToken' | 'proof'>;

@@ -1,0 +1,61 @@
+import { readJson, z } from '@tserf/agent/plugin';
+import { type RolloutHost, tryToWrite } from '../host/host.js';
+import { sha256Of } from '../protocol/file-ref.js';
+import {
+  type HistoryEntry,
+  type HistoryLog,
+  historyEntrySchema,
+  historyLogSchema,
+  logOf,
+} from '../protocol/history.js';
+import type { MessageReply } from '../protocol/messages.js';
+
+const fileName = 'history';
+
+const entriesLimit = 500;
+
+/** The rollouts in which this node took part, as coordinator or target, and its own reconciliations. */
+export class HistoryStore {
+  readonly #host: RolloutHost;
+  /** The latest comes last. */
+  #entries: readonly HistoryEntry[];
+
+  constructor(host: RolloutHost) {
+    this.#host = host;
+    this.#entries = readJson(z.array(historyEntrySchema), host.saved.get(fileName) ?? '[]') ?? [];
+  }
+
+  get latest(): HistoryEntry | undefined {
+    return this.#entries.at(-1);
+  }
+
+  lastRollout(resource: string): HistoryEntry | undefined {
+    return this.#entries.findLast(
+      (entry) => entry.resource === resource && logOf(entry) === 'rollouts',
+    );
+  }
+
+  withIds(ids: readonly string[]): HistoryEntry[] {
+    const wanted = new Set(ids);
+    return this.#entries.filter(({ id }) => wanted.has(id));
+  }
+
+  idsOf(log: HistoryLog, sinceMs: number): string[] {
+    const entries = this.#entries.filter((each) => logOf(each) === log && each.endedMs >= sinceMs);
+    return entries.map(({ id }) => id).sort();
+  }
+
+  digests(sinceMs: number): MessageReply<'historyDigests'> {
+    const digests = historyLogSchema.options.flatMap((log) => {
+      const ids = this.idsOf(log, sinceMs);
+      return ids.length === 0 ? [] : [[log, sha256Of(ids.join(' ')).slice(0, 32)] as const];
+    });
+    return Object.fromEntries(digests);
+  }
+
+  async add(entry: HistoryEntry): Promise<void> {
+    if (this.#entries.some(({ id }) => id === entry.id)) return;
+    this.#entries = [...this.#entries, entry].slice(-entriesLimit);
+    await tryToWrite(this.#host, fileName, JSON.stringify(this.#entries));
+  }
+}

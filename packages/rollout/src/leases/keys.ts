@@ -1,0 +1,22 @@
+import type { RolloutHost } from '../host/host.js';
+import { sha256Of } from '../protocol/file-ref.js';
+
+/** What a lease covers on each node. See docs/protocol/rollouts.md, "Leases". */
+export interface LeaseScope {
+  readonly keys: readonly string[];
+  readonly services: readonly string[];
+}
+
+/** The name of a resource is hashed, because it may be longer than a key. */
+export function resourceKey({ kind }: RolloutHost, resource: string): string {
+  return `resource:${kind.plugin}:${sha256Of(resource).slice(0, 32)}`;
+}
+
+export function scopeOf(
+  host: RolloutHost,
+  resource: string,
+  services: readonly string[],
+): LeaseScope {
+  const serviceKeys = services.map((service) => `service:${service}`);
+  return { keys: [resourceKey(host, resource), ...serviceKeys], services };
+}

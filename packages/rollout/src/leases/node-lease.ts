@@ -1,0 +1,122 @@
+import {
+  type LeaseHolder,
+  leaseTtlMs,
+  type ServiceAvailability,
+  type ServiceReport,
+} from '@tserf/agent/plugin';
+import type { RolloutHost } from '../host/host.js';
+import type { LeaseScope } from './keys.js';
+
+/** Leases are renewed three times per lifetime, so one lost renewal does no harm. */
+export const renewMs = leaseTtlMs / 3;
+
+export type LeaseResult =
+  | { readonly status: 'granted' | 'renewed' | 'silent' }
+  | { readonly status: 'held'; readonly by: LeaseHolder };
+
+/** The holder's side of the lease on one node. */
+export class NodeLease {
+  readonly node: string;
+  /** The fencing token. Before the lease is granted, it is the node's offer. */
+  token: string | undefined;
+  /** When the last successful request was sent, by the monotonic clock. */
+  confirmedMs = Number.NEGATIVE_INFINITY;
+  readonly #host: RolloutHost;
+  readonly #scope: LeaseScope;
+  readonly #holder: LeaseHolder;
+  #isGranted = false;
+  #isAnswering = false;
+  #services: readonly ServiceReport[] = [];
+  #seq = 0;
+  #request: Promise<LeaseResult> | undefined;
+
+  constructor(host: RolloutHost, node: string, scope: LeaseScope, holder: LeaseHolder) {
+    this.node = node;
+    this.#host = host;
+    this.#scope = scope;
+    this.#holder = holder;
+  }
+
+  /** Whether the node answered the last request, and the lease lasts long enough to start a step under it. */
+  get isFresh(): boolean {
+    return this.#isAnswering && this.#host.nowMs() - this.confirmedMs < leaseTtlMs / 2;
+  }
+
+  /** As of the last reply. Undefined if the node does not run the service. */
+  availability(service: string): ServiceAvailability | undefined {
+    return this.#services.find(({ name }) => name === service)?.availability;
+  }
+
+  /** Continues a lease that was granted before this agent restarted. */
+  resume(token: string, seq: number): void {
+    this.token = token;
+    this.#seq = seq;
+    this.#isGranted = true;
+  }
+
+  /** Renews the lease, or acquires it if it has expired or was never granted. Concurrent calls share one request. */
+  keep(): Promise<LeaseResult> {
+    this.#request ??= this.#keep().finally(() => {
+      this.#request = undefined;
+    });
+    return this.#request;
+  }
+
+  /** @param peers Other members that run the services, for the node to remember. */
+  async release(peers: readonly string[] = []): Promise<void> {
+    // A request in flight may be about to acquire the lease.
+    await this.#request;
+    const { token } = this;
+    this.token = undefined;
+    this.#isGranted = false;
+    this.#isAnswering = false;
+    if (token === undefined) return;
+    const input = { token, peers: peers.filter((name) => name !== this.node).slice(0, 8) };
+    const { failure } = await this.#host.askAgent(this.node, 'release', input);
+    // Otherwise the next rollout waits until the lease has expired.
+    if (failure === 'silent') void this.#host.askAgent(this.node, 'release', input).catch(() => {});
+  }
+
+  async #keep(): Promise<LeaseResult> {
+    const sentMs = this.#host.nowMs();
+    const result = (await this.#renew()) ?? (await this.#acquire()) ?? (await this.#acquire());
+    this.#isAnswering = result?.status === 'granted' || result?.status === 'renewed';
+    if (this.#isAnswering) this.confirmedMs = sentMs;
+    return result ?? { status: 'silent' };
+  }
+
+  /** Undefined if there is no lease to renew. */
+  async #renew(): Promise<LeaseResult | undefined> {
+    const { token } = this;
+    if (!this.#isGranted || token === undefined) return undefined;
+    this.#seq += 1;
+    const { reply } = await this.#host.askAgent(this.node, 'renew', { token, seq: this.#seq });
+    if (reply === undefined) return { status: 'silent' };
+    if (reply.status === 'renewed') {
+      this.#services = reply.services;
+      return reply;
+    }
+    this.#isGranted = false;
+    this.token = undefined;
+    return undefined;
+  }
+
+  /** Undefined if the offer has expired. */
+  async #acquire(): Promise<LeaseResult | undefined> {
+    const { node } = this;
+    this.token ??= (await this.#host.askAgent(node, 'survey', this.#scope)).reply?.offer;
+    if (this.token === undefined) return { status: 'silent' };
+    const input = { ...this.#scope, token: this.token, holder: this.#holder };
+    const { reply } = await this.#host.askAgent(node, 'acquire', input);
+    if (reply === undefined) return { status: 'silent' };
+    if (reply.status === 'expired') {
+      this.token = undefined;
+      return undefined;
+    }
+    if (reply.status === 'granted') {
+      this.#isGranted = true;
+      this.#services = reply.services;
+    }
+    return reply;
+  }
+}

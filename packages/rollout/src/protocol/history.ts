@@ -1,0 +1,39 @@
+import { z } from '@tserf/agent/plugin';
+import {
+  idSchema,
+  nameSchema,
+  nodeSampleSchema,
+  reasonSchema,
+  resourceSchema,
+  versionNameSchema,
+} from './limits.js';
+
+/** A finished rollout or reconciliation, for `tserf history`. Times are milliseconds since the epoch. */
+export const historyEntrySchema = z.object({
+  id: idSchema,
+  resource: resourceSchema,
+  action: z.enum(['update', 'rollback', 'reconcile']),
+  version: versionNameSchema,
+  by: nameSchema,
+  /** For a reconciliation, the node itself. */
+  coordinator: nameSchema,
+  beganMs: z.number(),
+  endedMs: z.number(),
+  result: z.enum(['succeeded', 'failed', 'canceled', 'interrupted']),
+  reason: reasonSchema.optional(),
+  /** The nodes that have the version now; after a failure, those where it failed. */
+  nodes: nodeSampleSchema,
+  /** The ID of the resource's newest committed spec when the rollout began. */
+  follows: idSchema.optional(),
+});
+
+export type HistoryEntry = Readonly<z.output<typeof historyEntrySchema>>;
+
+/** All targets store the same entries of rollouts, while each node has its own reconciliations. So the two are compared separately. */
+export const historyLogSchema = z.enum(['rollouts', 'reconciliations']);
+
+export type HistoryLog = z.output<typeof historyLogSchema>;
+
+export function logOf({ action }: HistoryEntry): HistoryLog {
+  return action === 'reconcile' ? 'reconciliations' : 'rollouts';
+}

@@ -1,0 +1,42 @@
+import { z } from '@tserf/agent/plugin';
+import {
+  idSchema,
+  nameSchema,
+  outputSchema,
+  reasonSchema,
+  resourceSchema,
+  versionNameSchema,
+} from './limits.js';
+
+/** Names a rollout, and the member that knows its progress. */
+export const rolloutRefSchema = z.object({ rollout: idSchema, coordinator: nameSchema });
+
+export type RolloutRef = Readonly<z.output<typeof rolloutRefSchema>>;
+
+const stateSchema = z.object({
+  /** The version that the node has. */
+  version: versionNameSchema.optional(),
+  desired: versionNameSchema.optional(),
+  /** Whether the actual state is the desired one. */
+  isCurrent: z.boolean(),
+  /** What the node is doing, such as `draining`. */
+  phase: reasonSchema.optional(),
+  /** The rollout that holds the node's lease. */
+  leasedTo: rolloutRefSchema.optional(),
+  /** Why it lacks the desired version, how it has drifted, or why its service is down. */
+  problem: reasonSchema.optional(),
+  /** What was printed when the desired version failed here. */
+  output: outputSchema.optional(),
+});
+
+export const resourceStateSchema = stateSchema.extend({ resource: resourceSchema });
+
+/** A resource on one node. */
+export type ResourceState = Readonly<z.output<typeof resourceStateSchema>>;
+
+export const statusSchema = z.array(
+  z.object({ resource: z.string(), nodes: z.array(stateSchema.extend({ name: z.string() })) }),
+);
+
+/** The actual and desired state of each resource on each node, sorted by name. */
+export type Status = z.output<typeof statusSchema>;

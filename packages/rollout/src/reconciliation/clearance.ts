@@ -1,0 +1,189 @@
+// See docs/protocol/rollouts.md, "Reconciliation".
+
+import type { LeaseHolder, ServiceAvailability } from '@tserf/agent/plugin';
+import type { SpecStore } from '../desired-state/spec-store.js';
+import { inBackground, type Member, type RolloutHost, shuffled } from '../host/host.js';
+import { type LeaseScope, scopeOf } from '../leases/keys.js';
+import { NodeLease, renewMs } from '../leases/node-lease.js';
+import { clipReason } from '../protocol/limits.js';
+import { batchSize, type Spec } from '../protocol/spec.js';
+
+/** Maximum number of other nodes that are leased. Beyond it, a very small batch is no longer honored exactly. */
+const escortsLimit = 16;
+
+/** How many members are asked at a time while looking for escorts. */
+const searchWidth = 32;
+
+/** How long to wait for a node's health check. */
+const pendingLimitMs = 5_000;
+const pendingPollMs = 500;
+
+/** Why a node may not change right now. */
+export interface Obstacle {
+  readonly code: 'busy' | 'last-serving-node';
+  readonly reason: string;
+}
+
+interface Escort {
+  readonly name: string;
+  readonly offer: string;
+  readonly isServing: boolean;
+}
+
+/**
+ * The leases under which a node changes itself. A node that serves nothing needs only its own. A serving node also leases a few others
+ * (escorts), which cannot change meanwhile. With three escorts each, at most a quarter of the nodes change at once; and one escort must be
+ * serving, so the service stays up. That takes a constant number of messages, however many nodes are behind.
+ */
+export class Clearance {
+  readonly #host: RolloutHost;
+  readonly #store: SpecStore;
+  readonly #spec: Spec;
+  readonly #isLocal: boolean;
+  readonly #service: string | undefined;
+  readonly #scope: LeaseScope;
+  readonly #holder: LeaseHolder;
+  readonly #own: NodeLease;
+  #escorts: readonly NodeLease[] = [];
+  #isReleased = false;
+
+  /** @param options With `isLocal`, the change interrupts nothing, so it needs no escorts. */
+  constructor(host: RolloutHost, store: SpecStore, spec: Spec, { isLocal = false } = {}) {
+    const resource = host.resource(spec.resource);
+    const coordinator = host.self.name;
+    this.#host = host;
+    this.#store = store;
+    this.#spec = spec;
+    this.#isLocal = isLocal;
+    this.#service = typeof resource === 'string' ? undefined : resource.service;
+    this.#scope = scopeOf(host, spec.resource, this.#service === undefined ? [] : [this.#service]);
+    this.#holder = {
+      id: host.newId(),
+      coordinator,
+      description: `the reconciliation of ${spec.resource} on ${coordinator}`.slice(0, 300),
+      sinceMs: host.clockMs(),
+      isPreemptible: true,
+    };
+    this.#own = this.#leaseOn(coordinator);
+  }
+
+  /** False once a rollout has preempted the lease on this node. */
+  get isValid(): boolean {
+    return this.#host.leases.holderOf(this.#scope.keys)?.id === this.#holder.id;
+  }
+
+  /** Runs `change` under the leases, or resolves to the reason why they are not available now. */
+  async run(change: () => Promise<void>): Promise<Obstacle | undefined> {
+    try {
+      const obstacle = await this.#acquire();
+      if (obstacle !== undefined) return obstacle;
+      inBackground(this.#host, this.#keepRenewing());
+      await change();
+      return undefined;
+    } finally {
+      this.#isReleased = true;
+      const leases = [this.#own, ...this.#escorts];
+      const peers = leases.map(({ node }) => node);
+      await Promise.all(leases.map((lease) => lease.release(peers)));
+    }
+  }
+
+  async #acquire(): Promise<Obstacle | undefined> {
+    const service = this.#service;
+    const own = await this.#settled(this.#own);
+    if (typeof own === 'object') return own;
+    if (own === 'changing' || own === 'pending') return busy(`${service} to settle on this node`);
+    if (this.#isLocal || (own !== undefined && own !== 'serving')) return undefined;
+
+    const found = await this.#findEscorts();
+    if ('code' in found) return found;
+    this.#escorts = found.escorts.map(({ name, offer }) => this.#leaseOn(name, offer));
+    const results = await Promise.all(this.#escorts.map((lease) => this.#settled(lease)));
+    const obstacle = results.find((result) => typeof result === 'object');
+    if (obstacle !== undefined) return obstacle;
+    if (service === undefined || !found.isShared || results.includes('serving')) return undefined;
+    const reason = `waiting, because this is the last node that serves ${service} (fix another one, or roll out ${this.#spec.version} with -allow-downtime)`;
+    return { code: 'last-serving-node', reason };
+  }
+
+  /** Acquires a lease, and resolves to the availability of the service on that node. */
+  async #settled(lease: NodeLease): Promise<ServiceAvailability | Obstacle | undefined> {
+    const untilMs = this.#host.nowMs() + pendingLimitMs;
+    for (;;) {
+      const result = await lease.keep();
+      if (result.status === 'held') return busy(result.by.description);
+      if (result.status === 'silent') return busy(`${lease.node} to answer`);
+      const availability = this.#service && lease.availability(this.#service);
+      if (availability !== 'pending' || this.#host.nowMs() > untilMs)
+        return availability || undefined;
+      await this.#host.pause(pendingPollMs);
+    }
+  }
+
+  /** Surveys random members until there are enough escorts. `isShared`: the service runs on other nodes, too, even if they are dead. */
+  async #findEscorts(): Promise<{ escorts: readonly Escort[]; isShared: boolean } | Obstacle> {
+    const host = this.#host;
+    const service = this.#service;
+    const others = host.members().filter(({ name }) => name !== host.self.name);
+    const alive = others.filter(({ status }) => status === 'alive');
+    const isTarget = (member: Member) =>
+      this.#store.desiredFor(member, this.#spec.resource)?.content !== undefined;
+    const targets = alive.filter(isTarget);
+    const rest = service === undefined ? [] : alive.filter((member) => !isTarget(member));
+    const candidates = [...shuffled(host, targets), ...shuffled(host, rest)];
+    const count = targets.length + 1;
+    const perBatch = Math.ceil(count / batchSize(this.#spec.plan, count));
+    const wanted = Math.min(escortsLimit, Math.max(service === undefined ? 0 : 1, perBatch - 1));
+
+    const found: Escort[] = [];
+    const answered = new Set<string>();
+    const isEnough = () =>
+      found.length >= wanted && (service === undefined || found.some((each) => each.isServing));
+    for (let start = 0; start < candidates.length && !isEnough(); start += searchWidth) {
+      const surveys = candidates.slice(start, start + searchWidth).map(async (member) => ({
+        member,
+        survey: (await host.askAgent(member.name, 'survey', this.#scope)).reply,
+      }));
+      for (const { member, survey } of await Promise.all(surveys)) {
+        if (survey === undefined) continue;
+        answered.add(member.name);
+        const { holder, offer, services } = survey;
+        if (holder !== undefined && !holder.isPreemptible) return busy(holder.description);
+        const availability = service === undefined ? 'serving' : services[0]?.availability;
+        if (availability === undefined || (availability === 'empty' && !isTarget(member))) continue;
+        found.push({ name: member.name, offer, isServing: availability === 'serving' });
+      }
+    }
+    found.sort((one, other) => Number(other.isServing) - Number(one.isServing));
+    const isShared = found.length > 0 || (await this.#hasLostPeers(answered));
+    return { escorts: found.slice(0, wanted), isShared };
+  }
+
+  /** Whether a member that has failed or is silent runs the service, too. One that has left is gone on purpose. */
+  async #hasLostPeers(answered: ReadonlySet<string>): Promise<boolean> {
+    const host = this.#host;
+    const { reply } = await host.askAgent(host.self.name, 'survey', this.#scope);
+    return (reply?.peers ?? []).some((name) => {
+      const status = host.member(name)?.status;
+      return (status === 'alive' || status === 'failed') && !answered.has(name);
+    });
+  }
+
+  async #keepRenewing(): Promise<void> {
+    for (;;) {
+      await this.#host.pause(renewMs);
+      if (this.#isReleased) return;
+      await Promise.all([this.#own, ...this.#escorts].map((lease) => lease.keep()));
+    }
+  }
+
+  #leaseOn(node: string, offer?: string): NodeLease {
+    const lease = new NodeLease(this.#host, node, this.#scope, this.#holder);
+    lease.token = offer;
+    return lease;
+  }
+}
+
+function busy(what: string): Obstacle {
+  return { code: 'busy', reason: clipReason(`waiting for ${what}`) };
+}
