@@ -16,7 +16,7 @@ export type {
 } from './plugin/definition.js';
 export { type FileRef, fileRefSchema, sha256Of } from './protocol/file-ref.js';
 export { type Content, defineRolloutKind, type RolloutKind } from './protocol/kind.js';
-export { type Spec, type Version, versionSha256 } from './protocol/spec.js';
+export { type Spec, signedText, type Version, versionSha256 } from './protocol/spec.js';
 export {
   type AcceptedSpec,
   type Resource,

@@ -1,6 +1,16 @@
-/** The entry point `@tserf/rollout/protocol`: kinds, and the schema of everything that crosses a process boundary. It loads no engine. */
+/** The entry point `@tserf/rollout/protocol`: kinds, the schema of everything that crosses a process boundary, and the client's side of a rollout. It loads no engine. */
 
+export {
+  BusyError,
+  Operator,
+  OperatorError,
+  type OperatorOptions,
+  type SubmitOptions,
+} from './client/operator.js';
+export { readProgress, readStatus, requestsOf } from './client/requests.js';
+export type { ControlVerb } from './protocol/control.js';
 export { type FileRef, fileRefSchema, sha256Schema } from './protocol/file-ref.js';
+export { type HistoryEntry, historyEntrySchema } from './protocol/history.js';
 export {
   type Content,
   defineRolloutKind,
@@ -10,10 +20,11 @@ export {
   rolloutProtocol,
   rolloutTrait,
 } from './protocol/kind.js';
-export { type HistoryEntry, historyEntrySchema } from './protocol/messages.js';
+export { protocolVersion } from './protocol/messages.js';
 export { type NodeState, type Progress, progressSchema } from './protocol/progress.js';
-export { rollbackPlan, type Status, statusSchema } from './protocol/requests.js';
-export { type Spec, specSchema, type Version } from './protocol/spec.js';
+export { type Change, type EngineRequests, rollbackPlan } from './protocol/requests.js';
+export { type Plan, type Spec, signedText, specSchema, type Version } from './protocol/spec.js';
+export { type RolloutRef, type Status, statusSchema } from './protocol/status.js';
 export {
   kindNamesSchema,
   localViewSchema,

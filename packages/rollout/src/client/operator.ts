@@ -46,8 +46,6 @@ export type CommandFields = Pick<SpecFields, 'resource' | 'to' | 'atMs'> &
 export interface SubmitOptions {
   /** Whether to queue behind other rollouts of the same service. Otherwise, `submit` rejects with a `BusyError`. */
   readonly waits: boolean;
-  /** Stops waiting. */
-  readonly signal?: AbortSignal | undefined;
   /** Called about once a second while another rollout is ahead. */
   onWait?(behind: LeaseHolder): void;
   /** Called before each signature, with what the agent has filled in. */
@@ -56,8 +54,13 @@ export interface SubmitOptions {
   onClockSkew?(explanation: string): void;
 }
 
+/** The operator has declined to sign or send a command. The message says why. */
+export class OperatorError extends Error {
+  override readonly name: string = 'OperatorError';
+}
+
 /** Another rollout has the service, and the caller did not want to wait. */
-export class BusyError extends Error {
+export class BusyError extends OperatorError {
   override readonly name = 'BusyError';
   readonly behind: LeaseHolder;
 
@@ -93,11 +96,13 @@ export class Operator {
     const { requests, by } = this.#options;
     const ticket = options.waits ? this.#environment.randomBytes(12).toString('hex') : undefined;
     for (let redrafts = 0; redrafts < redraftsLimit; ) {
-      options.signal?.throwIfAborted();
       const turn = await requests.turn({ change, by, ticket });
       const reply =
         turn.status === 'ready'
-          ? await requests.start({ ...(await this.#seal(change, turn.draft, plan, options)), ticket })
+          ? await requests.start({
+              ...(await this.#seal(change, turn.draft, plan, options)),
+              ticket,
+            })
           : turn;
       if (reply.status === 'outdated') redrafts += 1;
       else if (reply.status === 'waiting') {
@@ -109,7 +114,7 @@ export class Operator {
         return { rollout, coordinator, isAttached: reply.status === 'running' };
       }
     }
-    throw new Error(`${change.resource} keeps changing: repeat the command`);
+    throw new OperatorError(`${change.resource} keeps changing: repeat the command`);
   }
 
   /** Sends `promote`, `cancel` or `unlock` for a rollout. Rejects if no member has applied it. */
@@ -128,7 +133,15 @@ export class Operator {
     for (const { version, to, earliestMs } of await requests.managed({ resource })) {
       const key = this.#newKey();
       const atMs = await this.#timeFrom(earliestMs, options);
-      const spec = await this.#sign({ resource, version, to, by, plan, atMs, rolloutKey: key.publicKey });
+      const spec = await this.#sign({
+        resource,
+        version,
+        to,
+        by,
+        plan,
+        atMs,
+        rolloutKey: key.publicKey,
+      });
       envelopes.push({ spec, commit: key.prove(specIdOf(spec), { type: 'commit' }) });
     }
     await requests.forget({ envelopes });
@@ -139,7 +152,7 @@ export class Operator {
     // Only a rollback takes its version and targets from the agent. Targets accept those only with the evidence in the envelope.
     const { version, content, to } = isRollback ? draft : change;
     if (version !== (change.version ?? version))
-      throw new Error(`the agent proposes ${version} instead of ${change.version}`);
+      throw new OperatorError(`the agent proposes ${version} instead of ${change.version}`);
     options.onDraft?.(draft);
     const key = this.#newKey();
     const fields: SpecFields = {
@@ -173,13 +186,17 @@ export class Operator {
    * The previous spec may come from a signer whose clock is ahead. Signing a later time instead of waiting would let the agent hold this
    * spec back, and outrank later ones with it.
    */
-  async #timeFrom(earliestMs: number, options: Pick<SubmitOptions, 'onClockSkew'>): Promise<number> {
+  async #timeFrom(
+    earliestMs: number,
+    options: Pick<SubmitOptions, 'onClockSkew'>,
+  ): Promise<number> {
     const environment = this.#environment;
     const aheadMs = earliestMs - environment.clockMs();
-    if (this.#options.sign === undefined) return Math.max(earliestMs, Math.floor(environment.clockMs()));
+    if (this.#options.sign === undefined)
+      return Math.max(earliestMs, Math.floor(environment.clockMs()));
     const ahead = formatGoDuration(Math.ceil(aheadMs / 1_000) * 1_000);
     const problem = `the last spec is ${ahead} in the future (is the clock of this machine or of its signer wrong?)`;
-    if (aheadMs > commandLifetimeMs) throw new Error(problem);
+    if (aheadMs > commandLifetimeMs) throw new OperatorError(problem);
     if (aheadMs > 1_000) options.onClockSkew?.(problem);
     while (environment.clockMs() < earliestMs)
       await environment.pause(earliestMs - environment.clockMs());

@@ -16,7 +16,10 @@ export function requestsOf(
   call: (request: Request, input: never) => Promise<unknown>,
 ): EngineRequests {
   const names = Object.keys(engineRequests) as (keyof EngineRequests)[];
-  const entries = names.map((name) => [name, (input: never) => call(protocol.requests[name], input)]);
+  const entries = names.map((name) => [
+    name,
+    (input: never) => call(protocol.requests[name], input),
+  ]);
   return Object.fromEntries(entries);
 }
 

@@ -1,7 +1,6 @@
 import {
   type Command,
   commandTable,
-  countNodes,
   defineAgentCommand,
   defineCommandGroup,
   type FlagTable,
@@ -10,19 +9,22 @@ import {
   showValue,
   signerFlags,
 } from '@tserf/command';
+import type { ControlVerb } from '../protocol/control.js';
 import type { Content, RolloutKind } from '../protocol/kind.js';
 import { rollbackPlan } from '../protocol/requests.js';
+import { type Plan, planSchema } from '../protocol/spec.js';
+import { controlTexts, findRollout, rolloutFlag, unlockResult } from './control.js';
 import type { RolloutCommandDefinition, Update, UpdateContext } from './definition.js';
-import { batchFlag, updateFlags } from './flags.js';
+import { defaultPauseMs, paceFlags, updateFlags } from './flags.js';
 import { followRollout } from './follow.js';
-import { statusResult } from './status.js';
+import { askStatus, statusResult } from './status.js';
 import { Submitter } from './submit.js';
 
 type Definition = RolloutCommandDefinition<FlagTable, Content>;
 
 /**
- * Defines `tserf COMMAND RESOURCE VERSION` for a kind, with the subcommands `rollback`, `status`, `unlock` and `forget`. All of them come
- * with help, signing, progress and `-format=json`. Export the result as `command` from the module that package.json names in
+ * Defines `tserf COMMAND RESOURCE VERSION` for a kind, with the subcommands `rollback`, `status`, `promote`, `cancel`, `unlock` and `forget`.
+ * All of them come with help, signing, progress and `-format=json`. Export the result as `command` from the module that package.json names in
  * `tserf.commands`.
  *
  * @example
@@ -41,7 +43,12 @@ export function defineRolloutCommand<
   const subcommands = commandTable({
     rollback: ['Restores the previous version', async () => rollbackCommand(kind, untyped)],
     status: ['Shows what each node has', async () => statusCommand(kind, untyped)],
-    unlock: ['Stops the running rollout', async () => unlockCommand(kind, untyped)],
+    promote: ['Continues a paused rollout', async () => controlCommand('promote', kind, untyped)],
+    cancel: ['Undoes the running rollout', async () => controlCommand('cancel', kind, untyped)],
+    unlock: [
+      'Revokes the leases of a stuck rollout',
+      async () => controlCommand('unlock', kind, untyped),
+    ],
     forget: [`Stops managing one ${kind.noun}`, async () => forgetCommand(kind, untyped)],
   });
   return defineCommandGroup({
@@ -64,7 +71,10 @@ function updateCommand(kind: RolloutKind, definition: Definition): Command {
     flags: { ...definition.flags, ...updateFlags },
     ...(argument !== undefined && { argument }),
     failure: definition.failure ?? 'Error starting the rollout',
-    check: (context) => definition.check?.(context as UpdateContext<FlagTable>),
+    check(context) {
+      const own = context as UpdateContext<FlagTable>;
+      return pauseProblem(own) ?? planProblem(planOf(own)) ?? definition.check?.(own);
+    },
     async run(context, client) {
       const { args, flags } = context;
       const own = context as UpdateContext<FlagTable>;
@@ -73,14 +83,44 @@ function updateCommand(kind: RolloutKind, definition: Definition): Command {
       const { signedAction } = submitter;
       const update = (await definition.update?.(own, { client, signedAction })) ?? {};
       refuseUnknownKeys(update);
-      const progress = await submitter.update(update, {
-        version: update.version ?? args[1] ?? '',
-        to: flags.to,
-        plan: { canary: flags.canary, batch: flags.batch, maxFailures: flags['max-failures'] },
-      });
-      return followRollout(context, progress, { client, kind, review });
+      const target = { version: update.version ?? args[1] ?? '', to: flags.to };
+      const pace = { plan: planOf(own), waits: !flags['no-wait'] };
+      const rollout = await submitter.update(update, target, pace);
+      return followRollout(context, rollout, { client, kind, resource, review });
     },
   });
+}
+
+function planOf({ flags }: UpdateContext<FlagTable>): Plan {
+  return {
+    canary: flags.canary,
+    batch: flags.batch,
+    maxFailures: flags['max-failures'],
+    allowDowntime: flags['allow-downtime'],
+    pauseMs: flags['pause-after-canary']
+      ? Math.ceil(flags['pause-timeout'] ?? defaultPauseMs)
+      : undefined,
+  };
+}
+
+function pauseProblem({ flags }: UpdateContext<FlagTable>): string | undefined {
+  if (flags['pause-after-canary'])
+    return flags.canary === 0 ? '-pause-after-canary needs at least one -canary' : undefined;
+  return flags['pause-timeout'] === undefined
+    ? undefined
+    : '-pause-timeout needs -pause-after-canary';
+}
+
+/** The agent would only say that it cannot read the spec. */
+function planProblem(plan: Plan): string | undefined {
+  const [issue] = planSchema.safeParse(plan).error?.issues ?? [];
+  const flagNames = {
+    canary: 'canary',
+    batch: 'batch',
+    maxFailures: 'max-failures',
+    pauseMs: 'pause-timeout',
+  };
+  return issue && `-${flagNames[issue.path[0] as keyof typeof flagNames]} ${issue.message}`;
 }
 
 const updateKeys: readonly string[] = [
@@ -103,17 +143,22 @@ function refuseUnknownKeys(update: Update): void {
 
 function rollbackCommand(kind: RolloutKind, definition: Definition): Command {
   return defineAgentCommand({
-    usage: `${kind.command} rollback [options] ${kind.noun}`,
+    usage: `${kind.command} rollback [options] ${kind.noun} [version]`,
     description:
-      'Restores the previous version on all nodes that the last rollout targeted. A second rollback changes nothing.',
-    flags: { ...batchFlag, ...signerFlags },
+      'Restores the previous version on all nodes that the last rollout targeted. A second rollback changes nothing. A rollout that fails is rolled back automatically, so right after one, this command does nothing and exits with 1, unless you name the previous version.',
+    flags: { ...paceFlags, ...signerFlags },
     examples: example(kind, definition, 'rollback', 'Restore the previous version.'),
     failure: 'Error rolling back',
+    check: ({ flags }) => planProblem(rollbackPlan(flags.batch)),
     async run(context, client) {
-      const [resource = ''] = context.args;
+      const {
+        args: [resource = '', version],
+        flags,
+      } = context;
       const submitter = await openSubmitter(kind, definition, { context, client, resource });
-      const progress = await submitter.rollback(rollbackPlan(context.flags.batch));
-      return followRollout(context, progress, { client, kind, review: definition.review });
+      const plan = rollbackPlan(flags.batch, flags['allow-downtime']);
+      const rollout = await submitter.rollback(version, { plan, waits: !flags['no-wait'] });
+      return followRollout(context, rollout, { client, kind, resource, review: definition.review });
     },
   });
 }
@@ -126,29 +171,27 @@ function statusCommand(kind: RolloutKind, definition: Definition): Command {
     examples: example(kind, definition, 'status', `Show one ${kind.noun}.`),
     failure: 'Error asking for the status',
     async run({ args: [resource] }, client) {
-      return statusResult(await client.call(kind.protocol.requests.status, { resource }), resource);
+      return statusResult(await askStatus(client, kind, resource), resource);
     },
   });
 }
 
-function unlockCommand(kind: RolloutKind, definition: Definition): Command {
+function controlCommand(verb: ControlVerb, kind: RolloutKind, definition: Definition): Command {
+  const { description, example: meaning, failure } = controlTexts[verb];
   return defineAgentCommand({
-    usage: `${kind.command} unlock [options] ${kind.noun}`,
-    description:
-      'Stops the running rollout. Its nodes finish their current step. The lease of an unresponsive coordinator expires after 30 seconds.',
-    examples: example(kind, definition, 'unlock', 'Stop the running rollout.'),
-    failure: 'Error unlocking',
-    async run({ args: [resource = ''] }, client) {
-      const status = await client.call(kind.protocol.requests.unlock, { resource });
-      const nodes = status
-        .flatMap((each) => each.nodes)
-        .filter((node) => node.coordinator !== undefined);
-      const coordinator = nodes[0]?.coordinator ?? null;
-      const text =
-        coordinator === null
-          ? `No rollout of ${showValue(resource)} has changed any node at the moment`
-          : `Stopped the rollout that ${showValue(coordinator)} coordinates on ${countNodes(nodes.length)}`;
-      return { text, json: { resource, coordinator, nodes: nodes.map(({ name }) => name) } };
+    usage: `${kind.command} ${verb} [options] ${kind.noun}`,
+    description,
+    flags: { ...rolloutFlag, ...signerFlags },
+    examples: example(kind, definition, verb, meaning),
+    failure,
+    async run(context, client) {
+      const [resource = ''] = context.args;
+      const rollout = await findRollout(client, kind, resource, context.flags.rollout);
+      const submitter = await openSubmitter(kind, definition, { context, client, resource });
+      const reply = await submitter.control(verb, rollout);
+      if (verb === 'unlock') return unlockResult(resource, rollout, reply);
+      const options = { client, kind, resource, review: definition.review };
+      return followRollout(context, rollout, { ...options, isCanceling: verb === 'cancel' });
     },
   });
 }

@@ -50,7 +50,7 @@ export interface RolloutCommandDefinition<Flags extends FlagTable, C extends Con
   readonly arguments?: string;
   /** What shells complete as an argument. */
   readonly argument?: ArgumentKind;
-  /** In addition to `-to`, `-canary`, `-batch`, `-max-failures` and the flags for signing, the agent and the output format. */
+  /** In addition to the flags that all rollouts have, such as `-to` and `-batch`. */
   readonly flags?: Flags;
   /** The name of a resource, for the examples in the help of the subcommands. */
   readonly exampleResource?: string;
@@ -58,7 +58,7 @@ export interface RolloutCommandDefinition<Flags extends FlagTable, C extends Con
   readonly failure?: string;
   /** The actions that the plugin's `action` may ask for, besides that of the kind. The command signs no others. */
   readonly otherActions?: readonly string[];
-  /** Subcommands in addition to `rollback`, `status`, `unlock` and `forget`. */
+  /** Subcommands in addition to `rollback`, `status`, `promote`, `cancel`, `unlock` and `forget`. */
   readonly commands?: readonly CommandEntry[];
   /** Returns what is wrong with the command line, if anything. Runs before the agent is contacted. */
   check?(context: UpdateContext<NoInfer<Flags>>): string | undefined;
@@ -66,6 +66,6 @@ export interface RolloutCommandDefinition<Flags extends FlagTable, C extends Con
   resource?(context: UpdateContext<Flags>): string;
   /** Builds the update. Runs after a signing key was found. Throw a `CommandError` to stop with a message. */
   update?(context: UpdateContext<Flags>, session: UpdateSession): Update<C> | Promise<Update<C>>;
-  /** Amends a finished rollout or rollback before it is printed. Setting `isRefused` makes the command exit with 1. */
+  /** Amends a finished rollout or rollback before it is printed. A node that is `rejected` or `unreachable` makes the command exit with 1. */
   review?(progress: Progress, client: RpcClient): Promise<Progress>;
 }

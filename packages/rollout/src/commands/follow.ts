@@ -1,4 +1,4 @@
-import { pause } from '@tserf/agent/plugin';
+import { leaseTtlMs, pause } from '@tserf/agent/plugin';
 import {
   type AgentContext,
   CommandError,
@@ -9,67 +9,87 @@ import {
   rpcTarget,
   showValue,
 } from '@tserf/command';
+import { readProgress } from '../client/requests.js';
 import type { RolloutKind } from '../protocol/kind.js';
-import type { Progress } from '../protocol/progress.js';
+import type { NodeState, Progress } from '../protocol/progress.js';
+import type { RolloutRef } from '../protocol/status.js';
 import { rolloutJson } from './json.js';
-import { openRolloutView, resultText } from './progress-text.js';
+import { openRolloutView, pauseText, resultText, unknownNote } from './progress-text.js';
+import { requestsVia } from './submit.js';
 
-const pollMs = 250;
-
-/** How long the agent may be unreachable: a rollout may restart the agent that coordinates it. */
-const restartLimitMs = 30_000;
+/** Many rollouts are short, so the interval between polls starts small and doubles. It is longer for large rollouts. */
+const pollMs = { first: 30, longest: 250, perNode: 0.5 };
 
 interface FollowOptions {
   readonly client: RpcClient;
   readonly kind: RolloutKind;
+  readonly resource: string;
   readonly review: ((progress: Progress, client: RpcClient) => Promise<Progress>) | undefined;
+  /** The user wants the rollout undone, so that is what counts as success. */
+  readonly isCanceling?: boolean;
 }
 
 /** Shows the progress of a rollout until it finishes. The rollout continues if the command exits early. */
 export async function followRollout(
   { flags, io, connect }: AgentContext<Record<never, never>>,
-  first: Progress,
-  { client, kind, review }: FollowOptions,
+  rollout: RolloutRef,
+  { client, kind, resource, review, isCanceling = false }: FollowOptions,
 ): Promise<Outcome> {
-  const { resource } = first;
-  const hint = `see "tserf ${kind.command} status ${showValue(resource)}"`;
-  const show = flags.format === 'text' ? openRolloutView(io) : () => {};
+  const commandFor = (verb: string) => `"tserf ${kind.command} ${verb} ${showValue(resource)}"`;
+  const show = flags.format === 'text' ? openRolloutView(io) : undefined;
   const stopping = new AbortController();
   const ignoreSignal = io.onSignal('SIGINT', () => stopping.abort());
   let agent = client;
-  let progress = first;
-  let note: string | undefined;
   let heardMs = Date.now();
-  try {
-    while (progress.end === undefined) {
-      show(progress);
-      await pause(pollMs, stopping.signal);
-      if (stopping.signal.aborted) {
-        const stop = `stop it with "tserf ${kind.command} unlock ${showValue(resource)}"`;
-        printLine(io.stderr, `It continues in the background: ${hint}, or ${stop}`);
-        return 1;
-      }
-      let latest: Progress | null = progress;
-      try {
-        latest = await agent.call(kind.protocol.requests.progress, { resource });
-        heardMs = Date.now();
-      } catch (error) {
-        if (Date.now() - heardMs > restartLimitMs)
-          throw new CommandError(`${failureText(error)}: ${hint} on another agent`);
-        await agent.close();
-        agent = await connect(rpcTarget(flags, io.env)).catch(() => agent);
-      }
-      if (latest?.id !== first.id) throw new CommandError(`the agent was restarted: ${hint}`);
-      progress = latest;
+
+  /** Undefined while the agent or the coordinator is unreachable: a rollout may restart both. */
+  async function poll(): Promise<Progress | undefined> {
+    let progress: Progress | undefined;
+    try {
+      progress = await readProgress(requestsVia(agent, kind), rollout);
+    } catch (error) {
+      if (Date.now() - heardMs > leaseTtlMs)
+        throw new CommandError(`${failureText(error)}: see ${commandFor('status')} on any agent`);
+      await agent.close();
+      agent = await connect(rpcTarget(flags, io.env)).catch(() => agent);
+      return undefined;
     }
-    show(progress);
-    progress = (await review?.(progress, agent)) ?? progress;
-    note = await downMembersNote(progress, agent);
+    if (progress === undefined)
+      throw new CommandError(
+        `${rollout.coordinator} was restarted, so the result is unknown: see ${commandFor('status')}`,
+      );
+    heardMs = Date.now();
+    return progress;
+  }
+
+  try {
+    let wasPaused = isCanceling;
+    for (
+      let waitMs = pollMs.first;
+      !stopping.signal.aborted;
+      waitMs = Math.min(pollMs.longest, 2 * waitMs)
+    ) {
+      const progress = await poll();
+      const hint = progress && !isCanceling ? pauseText(progress, commandFor) : undefined;
+      if (progress !== undefined) show?.(progress, hint);
+      if (show === undefined && hint !== undefined && !wasPaused) printLine(io.stderr, hint);
+      wasPaused ||= hint !== undefined;
+      if (progress?.end !== undefined)
+        return outcomeOf((await review?.(progress, agent)) ?? progress, isCanceling);
+      await pause(waitMs + pollMs.perNode * (progress?.nodeCount ?? 0), stopping.signal);
+    }
+    const choices = `see ${commandFor('status')}, or undo it with ${commandFor('cancel')}`;
+    printLine(io.stderr, `The rollout continues in the background: ${choices}`);
+    return 1;
   } finally {
     ignoreSignal();
     await agent.close();
   }
-  const ok = isSuccess(progress);
+}
+
+function outcomeOf(progress: Progress, isCanceling: boolean): Outcome {
+  const ok = isCanceling ? isUndone(progress) : isComplete(progress);
+  const note = unknownNote(progress);
   return {
     text: resultText(progress),
     json: rolloutJson(progress, ok),
@@ -78,24 +98,25 @@ export async function followRollout(
   };
 }
 
-/** Without `-to`, members that are down do not count as targets, because nobody knows whether they have the plugin. */
-async function downMembersNote(
-  { spec, end, nodes, away }: Progress,
-  client: RpcClient,
-): Promise<string | undefined> {
-  const isForAll = spec !== undefined && Object.keys(spec.to).length === 0;
-  if (!isForAll || end?.result !== 'succeeded') return undefined;
-  const reported = new Set([...away, ...nodes.map(({ name }) => name)]);
-  // The rollout has succeeded, even if its agent is restarting now.
-  const members = await client.members().catch(() => []);
-  const down = members.filter(({ name, status }) => status === 'failed' && !reported.has(name));
-  if (down.length === 0) return undefined;
-  const names = down.map(({ name }) => showValue(name)).sort();
-  return `Down, and changed when they return if they have the plugin: ${names.join(', ')}`;
+/** Whether the version is committed, and every live target has it, apart from the failures that the user has allowed. */
+function isComplete(progress: Progress): boolean {
+  const { action, end, spec } = progress;
+  // A rollback goes on whatever fails, but that does not make it complete.
+  const allowed = action === 'rollback' ? 0 : spec.plan.maxFailures;
+  return (
+    end?.result === 'succeeded' &&
+    end.code === undefined &&
+    countOf(progress, 'rejected', 'unreachable') === 0 &&
+    countOf(progress, 'failed', 'still-down') <= allowed
+  );
 }
 
-function isSuccess({ action, nodes, end, isRefused }: Progress): boolean {
-  // A rollback counts as succeeded even if nodes fail, so the exit code must report them.
-  const isPartial = action === 'rollback' && nodes.some(({ state }) => state === 'failed');
-  return end?.result === 'succeeded' && !isRefused && !isPartial;
+function isUndone(progress: Progress): boolean {
+  const result = progress.end?.result;
+  const hasEnded = result === 'canceled' || result === 'failed';
+  return hasEnded && countOf(progress, 'done', 'undo-failed') === 0;
+}
+
+function countOf({ nodes }: Progress, ...states: readonly NodeState[]): number {
+  return nodes.filter(({ state }) => states.includes(state)).length;
 }

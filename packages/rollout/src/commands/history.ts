@@ -10,8 +10,8 @@ import {
   showValue,
   withAgent,
 } from '@tserf/command';
+import type { HistoryEntry } from '../protocol/history.js';
 import { rolloutProtocol, rolloutTrait } from '../protocol/kind.js';
-import type { HistoryEntry } from '../protocol/messages.js';
 import { verifyFlags } from './audit/verify-flags.js';
 import { historyJson } from './json.js';
 
@@ -60,11 +60,20 @@ async function show(client: RpcClient, sinceMs: number): Promise<Result> {
   );
   if (requests.length === 0)
     throw new CommandError('this agent has no rollout plugin: use an agent that has one');
-  const entries = (await Promise.all(requests))
+  const histories = await Promise.all(requests);
+  const omitted = histories.reduce((sum, history) => sum + history.omitted, 0);
+  const entries = histories
     .flatMap(({ kind, entries }) => entries.map((entry) => ({ ...entry, command: kind.command })))
     .sort((one, other) => one.endedMs - other.endedMs);
   const text = alignColumns(entries.map(lineOf)) || 'Nothing was changed in this time';
-  return { text, json: entries.map((entry) => historyJson(entry, entry.command)) };
+  const json = entries.map((entry) => historyJson(entry, entry.command));
+  if (omitted === 0) return { text, json };
+  return {
+    text,
+    json,
+    note: `${omitted} older entries did not fit: choose a shorter -since`,
+    exitCode: 1,
+  };
 }
 
 function lineOf(entry: Entry): readonly string[] {
@@ -76,8 +85,8 @@ function lineOf(entry: Entry): readonly string[] {
     rollback: `rollback ${target.join(' → ')}`,
     reconcile: target.join(' '),
   }[action];
-  const where = nodes.length === 1 ? nodes[0] : countNodes(nodes.length);
-  const outcome = nodes.length === 0 ? result : `${result} on ${where}`;
+  const where = nodes.count === 1 ? nodes.names[0] : countNodes(nodes.count);
+  const outcome = nodes.count === 0 ? result : `${result} on ${where}`;
   const why = reason === undefined ? '' : `: ${reason}`;
   return [timeText(endedMs), isReconcile ? action : by, what, outcome + why].map(showValue);
 }

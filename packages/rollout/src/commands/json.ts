@@ -1,9 +1,9 @@
 // The output of `-format=json`. README.md documents these shapes.
 
 import { isoTime, type JsonValue } from '@tserf/command';
-import type { HistoryEntry } from '../protocol/messages.js';
+import type { HistoryEntry } from '../protocol/history.js';
 import type { Progress } from '../protocol/progress.js';
-import type { Status } from '../protocol/requests.js';
+import type { Status } from '../protocol/status.js';
 
 /** A finished rollout. `ok` agrees with the exit code. */
 export function rolloutJson(progress: Progress, ok: boolean): JsonValue {
@@ -16,16 +16,17 @@ export function rolloutJson(progress: Progress, ok: boolean): JsonValue {
     by: progress.by,
     coordinator: progress.coordinator,
     began_at: isoTime(progress.beganMs) ?? null,
-    ended_at: isoTime(progress.endedMs ?? progress.beganMs) ?? null,
+    ended_at: isoTime(progress.end?.atMs ?? progress.beganMs) ?? null,
     result: progress.end?.result ?? null,
+    code: progress.end?.code?.replaceAll('-', '_') ?? null,
     reason: progress.end?.reason ?? null,
     nodes: progress.nodes.map(({ name, state, reason, output }) => ({
       name,
-      state: state.replace(' ', '_'),
+      state: state.replace('-', '_'),
       reason: reason ?? null,
       output: output || null,
     })),
-    away: progress.away,
+    unknown: { count: progress.unknown.count, names: progress.unknown.names },
   };
 }
 
@@ -38,8 +39,10 @@ export function statusJson(status: Status): JsonValue {
       desired: node.desired ?? null,
       current: node.isCurrent,
       phase: node.phase ?? null,
-      coordinator: node.coordinator ?? null,
+      rollout: node.leasedTo?.rollout ?? null,
+      coordinator: node.leasedTo?.coordinator ?? null,
       problem: node.problem ?? null,
+      output: node.output ?? null,
     })),
   }));
 }
@@ -57,6 +60,7 @@ export function historyJson(entry: HistoryEntry, command: string): JsonValue {
     ended_at: isoTime(entry.endedMs) ?? null,
     result: entry.result,
     reason: entry.reason ?? null,
-    nodes: entry.nodes,
+    node_count: entry.nodes.count,
+    nodes: entry.nodes.names,
   };
 }

@@ -1,56 +1,69 @@
 import type { Io } from '@tserf/command';
 import { alignColumns, countNodes, printLine, showText, showValue } from '@tserf/command';
-import type { Progress } from '../protocol/progress.js';
+import type { NodeProgress, NodeState, Progress } from '../protocol/progress.js';
 
-type Node = Progress['nodes'][number];
-
-/** What the operator reads when a node does not say what it does. */
-const words: Readonly<Record<Node['state'], string>> = {
-  new: 'waiting',
+/** What the operator reads when a node does not say what it is doing. */
+const words: Readonly<Record<NodeState, string>> = {
+  queued: 'waiting',
   preparing: 'preparing',
   waiting: 'waiting',
-  working: 'changing',
-  checking: 'checked once more',
+  applying: 'changing',
+  checking: 'checking once more',
   undoing: 'rolling back',
   done: 'done',
   unchanged: 'has it already',
   failed: 'failed',
+  'still-down': 'still down',
   undone: 'rolled back',
-  'undo failed': 'rollback failed',
-  absent: 'left out',
+  'undo-failed': 'rollback failed',
+  skipped: 'skipped',
+  unreachable: 'unreachable',
+  rejected: 'rejected',
 };
 
-const isOver = ({ state }: Node) =>
-  ['done', 'unchanged', 'failed', 'undone', 'undo failed', 'absent'].includes(state);
+const activeStates: ReadonlySet<NodeState> = new Set([
+  'queued',
+  'preparing',
+  'waiting',
+  'applying',
+  'checking',
+  'undoing',
+]);
 
-function textOf({ state, phase }: Node): string {
-  const hasPhase = state === 'preparing' || state === 'working';
-  return (hasPhase && phase) || words[state];
+/** The result lists this many nodes with a problem. `-format=json` has all of them. */
+const problemsLimit = 20;
+
+/** Enough of a rollout's ID to tell it from the others. */
+export function shortId(rollout: string): string {
+  return showValue(rollout.slice(0, 8));
 }
 
-/** Shows a rollout that runs: redrawn in place on a terminal, and otherwise as one line for each node when it is over. */
-export function openRolloutView({ stdout }: Pick<Io, 'stdout'>): (progress: Progress) => void {
+/** Shows a running rollout: redrawn in place on a terminal, and otherwise as one line for each node when it is finished. */
+export function openRolloutView({
+  stdout,
+}: Pick<Io, 'stdout'>): (progress: Progress, footer: string | undefined) => void {
   let drawn = '';
-  const last = new Map<string, string>();
-  const printNews = (key: string, text: string) => {
-    if (last.get(key) !== text) printLine(stdout, text);
-    last.set(key, text);
+  const printed = new Map<string, string>();
+  const printChange = (key: string, text: string) => {
+    if (printed.get(key) !== text) printLine(stdout, text);
+    printed.set(key, text);
   };
-  return (progress) => {
+  return (progress, footer) => {
     const { nodes } = progress;
     if (stdout.isTTY !== true) {
-      // Before there is a spec, it is not known who takes part.
-      if (progress.spec !== undefined)
-        printNews('', `${titleOf(progress)}: ${countNodes(nodes.length)}`);
-      for (const node of nodes.filter(isOver))
-        printNews(node.name, `  ${showValue(node.name)}: ${words[node.state]}`);
+      printChange('title', `${titleOf(progress)}: ${countNodes(nodes.length)}`);
+      for (const { name, state } of nodes.filter((node) => !isActive(node)))
+        printChange(`node ${name}`, `  ${showValue(name)}: ${words[state]}`);
+      if (footer !== undefined) printChange('footer', footer);
       return;
     }
-    const room = (stdout.rows || 24) - 3;
-    const shown = nodes.length <= room ? nodes : nodes.filter((node) => !isOver(node));
-    const title = `${titleOf(progress)}: ${currentNodes(nodes)} of ${countNodes(nodes.length)} done`;
+    const footerLines = footer?.split('\n') ?? [];
+    const room = (stdout.rows || 24) - 3 - footerLines.length;
+    const changing = nodes.filter((node) => isActive(node) && words[node.state] !== 'waiting');
+    const shown = nodes.length <= room ? nodes : changing;
+    const title = `${titleOf(progress)}: ${count(nodes, 'done', 'unchanged')} of ${countNodes(nodes.length)} done`;
     const width = (stdout.columns || 80) - 1;
-    const lines = [title, ...nodeLines(shown.slice(0, room))];
+    const lines = [title, ...nodeLines(shown.slice(0, room)), ...footerLines];
     const next = lines.map((line) => `${line.slice(0, width)}\n`).join('');
     if (next === drawn) return;
     const up = drawn.split('\n').length - 1;
@@ -59,39 +72,93 @@ export function openRolloutView({ stdout }: Pick<Io, 'stdout'>): (progress: Prog
   };
 }
 
-/** How a rollout ended, with the reason and the last output of each node that failed or was left out. */
+/** What to do about a paused rollout; undefined if it is not paused. */
+export function pauseText(
+  { pausedUntilMs }: Progress,
+  commandFor: (verb: string) => string,
+): string | undefined {
+  if (pausedUntilMs === undefined) return undefined;
+  const time = new Date(pausedUntilMs).toLocaleTimeString('en-US', { hourCycle: 'h23' });
+  return [
+    `Paused after the canary, and canceled at ${time} unless you continue.`,
+    `  To continue: ${commandFor('promote')}`,
+    `  To undo it:  ${commandFor('cancel')}`,
+  ].join('\n');
+}
+
+/** How a rollout ended, with the reason and the last output of the nodes that failed or were left out. */
 export function resultText(progress: Progress): string {
-  const problems = progress.nodes.filter(({ reason }) => reason !== undefined);
+  const all = progress.nodes.filter(({ reason }) => reason !== undefined);
+  const problems = all
+    .toSorted((a, b) => Number(a.state === 'skipped') - Number(b.state === 'skipped'))
+    .slice(0, problemsLimit);
   const details = nodeLines(problems).flatMap((line, index) => {
     const { reason = '', output = '' } = problems[index] ?? {};
     const printed = output === '' ? [] : showText(output).trimEnd().split('\n');
     return [`${line}: ${showValue(reason)}`, ...printed.map((each) => `    | ${each}`)];
   });
-  const away = progress.away.map(showValue).join(', ');
-  const isLater = away !== '' && progress.end?.result === 'succeeded';
-  const later = isLater ? [`Away, and changed when they return: ${away}`] : [];
-  return [summaryOf(progress), ...details, ...later].join('\n');
+  const more = all.length > problems.length ? [`  and ${all.length - problems.length} more`] : [];
+  return [summaryOf(progress), ...details, ...more, ...outlookOf(progress)].join('\n');
+}
+
+/** Without `-to`, members that are down or silent do not count as targets, because nobody knows whether they have the resource. */
+export function unknownNote({ end, unknown }: Progress): string | undefined {
+  if (end?.result !== 'succeeded' || unknown.count === 0) return undefined;
+  const more =
+    unknown.count > unknown.names.length ? ` and ${unknown.count - unknown.names.length} more` : '';
+  return `Down or silent, and changed later if they have the plugin: ${unknown.names.map(showValue).join(', ')}${more}`;
 }
 
 function summaryOf(progress: Progress): string {
   const { nodes, end } = progress;
   const title = titleOf(progress);
-  const count = (...states: readonly Node['state'][]) =>
-    nodes.filter(({ state }) => states.includes(state)).length;
-  const current = currentNodes(nodes);
-  const failed = count('failed', 'undo failed');
-  const undone = count('undone');
   const reason = showText(end?.reason ?? '');
-  if (end?.result === 'interrupted')
-    return `${title} was interrupted: ${reason}\nThe nodes finish their current step, and then return to the desired state. To change that, repeat the command.`;
-  if (end?.result === 'succeeded') return `${title} succeeded on ${countNodes(current)}`;
-  if (failed === 0) return `${title} failed: ${reason}`;
-  const others = undone === 0 ? 'no other node has changed' : `${countNodes(undone)} rolled back`;
-  return `${title} failed on ${countNodes(failed)}; ${others}`;
+  const current = count(nodes, 'done', 'unchanged');
+  const failed = count(nodes, 'failed', 'still-down');
+  if (end?.result === 'succeeded') {
+    const where =
+      current === nodes.length ? countNodes(current) : `${current} of ${countNodes(nodes.length)}`;
+    return `${title} succeeded on ${where}${end.code === undefined ? '' : `, but ${reason}`}`;
+  }
+  if (end?.result === 'interrupted') return `${title} was interrupted: ${reason}`;
+  const undone = count(nodes, 'undone');
+  const isUntouched = count(nodes, 'done', 'undone', 'undo-failed') === 0;
+  const rest = isUntouched
+    ? `no ${failed === 0 ? '' : 'other '}node has changed`
+    : `${countNodes(undone)} rolled back`;
+  if (end?.result === 'canceled') return `${title} was stopped (${reason}); ${rest}`;
+  if (end?.code === 'last-serving-node') return `${title} was stopped; ${rest}\n${reason}`;
+  return failed === 0
+    ? `${title} failed: ${reason}`
+    : `${title} failed on ${countNodes(failed)}; ${rest}`;
 }
 
-const currentNodes = (nodes: readonly Node[]) =>
-  nodes.filter(({ state }) => state === 'done' || state === 'unchanged').length;
+/** What happens next without a further command. */
+function outlookOf({ nodes, end, version }: Progress): readonly string[] {
+  if (end?.result === 'interrupted')
+    return [
+      'The nodes finish their current step, and then return to the desired state. To change that, repeat the command.',
+    ];
+  if (end?.result === 'succeeded') {
+    const isBehind = count(nodes, 'skipped', 'unreachable', 'failed', 'still-down') > 0;
+    return isBehind
+      ? [`Nodes that lack ${showValue(version)} get it by themselves as soon as they can.`]
+      : [];
+  }
+  const kept = nodes.filter(({ state }) => state === 'done').map(({ name }) => showValue(name));
+  if (kept.length === 0) return [];
+  return [
+    `Still on ${showValue(version)}, because they are unreachable or the last to serve: ${kept.slice(0, problemsLimit).join(', ')}. They roll back by themselves when that is safe.`,
+  ];
+}
+
+function isActive({ state }: NodeProgress): boolean {
+  return activeStates.has(state);
+}
+
+function count(nodes: readonly NodeProgress[], ...states: readonly NodeState[]): number {
+  return nodes.filter(({ state }) => states.includes(state)).length;
+}
 
 /** Such as `shop 1.2.3`. */
 function titleOf({ resource, version, action }: Progress): string {
@@ -100,7 +167,10 @@ function titleOf({ resource, version, action }: Progress): string {
   );
 }
 
-function nodeLines(nodes: readonly Node[]): readonly string[] {
-  const rows = nodes.map((node) => [`  ${showValue(node.name)}`, showValue(textOf(node))]);
+function nodeLines(nodes: readonly NodeProgress[]): readonly string[] {
+  const rows = nodes.map(({ name, state, phase }) => [
+    `  ${showValue(name)}`,
+    showValue(phase ?? words[state]),
+  ]);
   return rows.length === 0 ? [] : alignColumns(rows).split('\n');
 }

@@ -1,8 +1,33 @@
-import { alignColumns, countNodes, type Result, showValue } from '@tserf/command';
-import type { Status } from '../protocol/requests.js';
+import { errorCode } from '@tserf/agent/plugin';
+import {
+  alignColumns,
+  countNodes,
+  type Result,
+  type RpcClient,
+  showText,
+  showValue,
+} from '@tserf/command';
+import { readStatus } from '../client/requests.js';
+import type { RolloutKind } from '../protocol/kind.js';
+import type { Status } from '../protocol/status.js';
 import { statusJson } from './json.js';
+import { shortId } from './progress-text.js';
+import { requestsVia } from './submit.js';
 
 type NodeStatus = Status[number]['nodes'][number];
+
+/** With the output of failed reconciliations, if the client has the permission to see it. */
+export function askStatus(
+  client: RpcClient,
+  kind: RolloutKind,
+  resource?: string,
+): Promise<Status> {
+  const requests = requestsVia(client, kind);
+  return readStatus(requests.statusWithOutput, resource).catch((error) => {
+    if (errorCode(error) !== 'REFUSED') throw error;
+    return readStatus(requests.status, resource);
+  });
+}
 
 /** The output of `status`, for one resource or for all. The exit code is 1 unless every node is in sync. */
 export function statusResult(all: Status, resource: string | undefined): Result {
@@ -18,22 +43,32 @@ export function statusResult(all: Status, resource: string | undefined): Result 
 }
 
 function resourceText({ resource, nodes }: Status[number]): string {
-  const coordinator = nodes.find((node) => node.coordinator !== undefined)?.coordinator;
+  const rollout = nodes.find(({ leasedTo }) => leasedTo !== undefined)?.leasedTo;
   const state =
-    coordinator === undefined
+    rollout === undefined
       ? `in sync on ${nodes.filter(isInSync).length} of ${countNodes(nodes.length)}`
-      : `${coordinator} coordinates a rollout`;
-  const rows = nodes.map(({ name, version = '-', desired, isCurrent, phase, problem }) => {
-    const drift = isCurrent || coordinator !== undefined ? undefined : `desired: ${desired}`;
-    const notes = [drift, phase ?? problem].filter((note) => note !== undefined);
-    return [`  ${name}`, version, notes.join('; ')].map(showValue);
-  });
-  return [showValue(`${resource}: ${state}`), alignColumns(rows)].join('\n').replace(/ +$/gm, '');
+      : `${rollout.coordinator} coordinates the rollout ${shortId(rollout.rollout)}`;
+  const rows = nodes.map(
+    ({ name, version = '-', desired, isCurrent, phase, problem, leasedTo }) => {
+      const drift = isCurrent || leasedTo !== undefined ? undefined : `desired: ${desired}`;
+      const notes = [drift, phase ?? problem].filter((note) => note !== undefined);
+      return [`  ${name}`, version, notes.join('; ')].map(showValue);
+    },
+  );
+  const lines = alignColumns(rows)
+    .split('\n')
+    .flatMap((line, index) => {
+      const printed = nodes[index]?.output
+        ? showText(nodes[index].output).trimEnd().split('\n')
+        : [];
+      return [line, ...printed.map((each) => `    | ${each}`)];
+    });
+  return [showValue(`${resource}: ${state}`), ...lines].join('\n').replace(/ +$/gm, '');
 }
 
 /** The other nodes would accept the resource, but neither have it nor should have it. */
-function isInvolved({ version, desired, phase }: NodeStatus): boolean {
-  return (version ?? desired ?? phase) !== undefined;
+function isInvolved({ version, desired, phase, leasedTo }: NodeStatus): boolean {
+  return (version ?? desired ?? phase ?? leasedTo) !== undefined;
 }
 
 function isInSync({ isCurrent, problem }: NodeStatus): boolean {

@@ -1,6 +1,6 @@
-import { createHash, randomBytes } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { hostname, userInfo } from 'node:os';
-import { formatGoDuration, pause } from '@tserf/agent/plugin';
+import type { LeaseHolder } from '@tserf/agent/plugin';
 import {
   CommandError,
   type Patterns,
@@ -10,18 +10,15 @@ import {
   showText,
 } from '@tserf/command';
 import { findSigner, NoKeyError } from '@tserf/command/signing';
-import { commandLifetimeMs, payloadHash } from '@tserf/signing';
+import { BusyError, Operator, OperatorError, type OperatorOptions } from '../client/operator.js';
+import { requestsOf } from '../client/requests.js';
+import type { ControlVerb } from '../protocol/control.js';
 import type { Content, RolloutKind } from '../protocol/kind.js';
-import type { Progress } from '../protocol/progress.js';
-import type { Change, SpecDraft, UpdateRequest } from '../protocol/requests.js';
-import { type Spec, specsLimit } from '../protocol/spec.js';
+import type { Change, Draft, EngineRequests, StageRequest } from '../protocol/requests.js';
+import type { Plan, Spec } from '../protocol/spec.js';
+import type { RolloutRef } from '../protocol/status.js';
 import type { Update } from './definition.js';
 import { upload } from './upload.js';
-
-interface Signer {
-  readonly action: string;
-  readonly sign: Awaited<ReturnType<typeof findSigner>>;
-}
 
 interface SubmitterOptions {
   readonly context: SignerContext;
@@ -31,10 +28,29 @@ interface SubmitterOptions {
   readonly resource: string;
 }
 
-/** Submits changes of one resource to the agent, signed if the plugin asks for that. The agent cannot alter what the user asked for. */
+interface Signer {
+  readonly action: string;
+  readonly sign: NonNullable<OperatorOptions['sign']>;
+}
+
+/** How a change is rolled out. */
+export interface Pace {
+  readonly plan: Plan;
+  /** Whether to queue behind other rollouts. */
+  readonly waits: boolean;
+}
+
+/** The engine's requests, sent to the agent that a client is connected to. */
+export function requestsVia(client: RpcClient, { protocol }: RolloutKind): EngineRequests {
+  return requestsOf(protocol, (request, input) => client.call(request, input));
+}
+
+/** Submits the changes of one resource from a terminal: it finds the user's key, sends files, and says what it is waiting for. */
 export class Submitter {
+  /** Undefined if commands are not signed. */
+  readonly signedAction: string | undefined;
   readonly #options: SubmitterOptions;
-  readonly #signer: Signer | undefined;
+  readonly #operator: Operator;
 
   /** Finds the signing key first, because preparing an update may take long. */
   static async open(options: SubmitterOptions): Promise<Submitter> {
@@ -44,7 +60,7 @@ export class Submitter {
     const action = otherActions.includes(rule.action) ? rule.action : kind.action;
     try {
       const sign = await findSigner(context, client, { action, resource });
-      return new Submitter(options, { action, sign });
+      return new Submitter(options, { action, sign: (fields) => sign({ action, ...fields }) });
     } catch (error) {
       if (!(error instanceof NoKeyError) || rule.signatures !== 'log') throw error;
       tell(context, `Warning: with 'signatures: require', this would fail: ${error.message}`);
@@ -53,66 +69,70 @@ export class Submitter {
   }
 
   private constructor(options: SubmitterOptions, signer: Signer | undefined) {
+    const requests = requestsVia(options.client, options.kind);
+    this.signedAction = signer?.action;
     this.#options = options;
-    this.#signer = signer;
+    this.#operator = new Operator({ requests, by: whoami(), sign: signer?.sign });
   }
 
-  /** Undefined if specs are not signed. */
-  get signedAction(): string | undefined {
-    return this.#signer?.action;
-  }
-
-  /** Starts the rollout of a version. */
-  async update(update: Update, target: Pick<Spec, 'version' | 'to' | 'plan'>): Promise<Progress> {
+  /** Sends the content of a version, and starts its rollout. */
+  async update(
+    update: Update,
+    { version, to }: Pick<Spec, 'version' | 'to'>,
+    pace: Pace,
+  ): Promise<RolloutRef> {
     const { client, kind, resource } = this.#options;
-    const { content = {}, params, signedContent } = update;
+    const { content, params } = update;
     const { file, bytes, sha256 } = await this.#attach(update);
-    const isKept = signedContent !== undefined && sha256 === undefined;
-    const request = { ...target, resource, by: whoami(), content, file, sha256, isKept, params };
-    if (this.#signer === undefined)
-      return client.call(kind.protocol.requests.update, request, { bytes });
-    const known = (offered: Content) => {
-      if (signedContent !== undefined) return signedContent(offered, sha256);
-      return file === undefined
-        ? content
-        : { ...content, file: { ...(offered['file'] as object), sha256 } };
-    };
-    return this.#start(this.#signer, { ...request, type: 'update' }, known, bytes);
+    const request = { resource, version, content, file, sha256, params };
+    const offered = await client.call(kind.protocol.requests.stage, request, { bytes });
+    const known = this.signedAction === undefined ? offered : knownContent(update, offered, sha256);
+    const isKept = known === undefined;
+    return this.#submit(
+      { type: 'update', resource, version, to, content: known ?? offered, isKept },
+      pace,
+    );
   }
 
-  /** Starts a rollback to the previous version. */
-  rollback(plan: Spec['plan']): Promise<Progress> {
-    const { client, kind, resource } = this.#options;
-    const request = { resource, by: whoami(), plan };
-    return this.#signer === undefined
-      ? client.call(kind.protocol.requests.rollback, request)
-      : this.#start(this.#signer, { ...request, type: 'rollback' }, () => undefined);
+  /** Starts a rollback. With a `version`, only to that one. */
+  rollback(version: string | undefined, pace: Pace): Promise<RolloutRef> {
+    return this.#submit({ type: 'rollback', resource: this.#options.resource, version }, pace);
+  }
+
+  control(verb: ControlVerb, rollout: RolloutRef): ReturnType<Operator['control']> {
+    return this.#operator.control(verb, this.#options.resource, rollout).catch(asCommandError);
   }
 
   /** Stops managing the resource. */
-  async forget(): Promise<void> {
-    const { client, kind, resource } = this.#options;
-    const { requests } = kind.protocol;
-    const by = whoami();
-    if (this.#signer === undefined) {
-      await client.call(requests.forget, { resource, by });
-      return;
-    }
-    const { action, sign } = this.#signer;
-    const plan = { canary: 0, batch: '100%', maxFailures: 0 };
-    const drafts = await client.call(requests.draft, { type: 'forget', resource, by });
-    const specs: string[] = [];
-    for (const { number, version, to } of drafts.slice(0, specsLimit)) {
-      const atMs = await this.#waitUntil(number);
-      specs.push(await sign({ action, resource, atMs, number: atMs, version, to, by, plan }));
-    }
-    await client.call(requests.retire, { specs });
+  forget(): Promise<void> {
+    const onClockSkew = (problem: string) => this.#tell(`Waiting, because ${problem}`);
+    return this.#operator.forget(this.#options.resource, { onClockSkew }).catch(asCommandError);
+  }
+
+  async #submit(change: Change, { plan, waits }: Pace): Promise<RolloutRef> {
+    let waitedFor: string | undefined;
+    const onWait = ({ description, coordinator }: LeaseHolder) => {
+      if (description !== waitedFor) this.#tell(`Waiting for ${description}, on ${coordinator}`);
+      waitedFor = description;
+    };
+    const onDraft = ({ version, to }: Draft) => {
+      if (change.type === 'rollback') this.#tell(`Back to ${version} on ${targetsText(to)}`);
+    };
+    const onClockSkew = (problem: string) => this.#tell(`Waiting, because ${problem}`);
+    const { isAttached, ...rollout } = await this.#operator
+      .submit(change, plan, { waits, onWait, onDraft, onClockSkew })
+      .catch(asCommandError);
+    if (isAttached)
+      this.#tell(
+        `This rollout is already running on ${rollout.coordinator}, with its own options: following it`,
+      );
+    return rollout;
   }
 
   async #attach({ file, sha256 }: Update): Promise<Attachment> {
     if (file === undefined) return { sha256 };
     // The agent hashes the file too, but a signer must not rely on that.
-    const hash = this.#signer && sha256 === undefined ? createHash('sha256') : undefined;
+    const hash = this.signedAction && sha256 === undefined ? createHash('sha256') : undefined;
     if (file instanceof Uint8Array) {
       const digest = sha256 ?? hash?.update(file).digest('hex');
       return { file: { type: 'inline' }, bytes: file, sha256: digest };
@@ -121,61 +141,31 @@ export class Submitter {
     return { file: { type: 'upload', id }, sha256: sha256 ?? hash?.digest('hex') };
   }
 
-  /** @param known Returns the content as the user knows it, or undefined if the user does not know it. */
-  async #start(
-    { action, sign }: Signer,
-    change: Exclude<Change, { type: 'forget' }>,
-    known: (offered: Content) => Content | undefined,
-    bytes?: Uint8Array,
-  ): Promise<Progress> {
-    const { context, client, kind, resource } = this.#options;
-    const [draft] = await client.call(kind.protocol.requests.draft, change, { bytes });
-    if (draft === undefined) throw new CommandError('the agent did not draft a spec');
-    const atMs = await this.#waitUntil(draft.number);
-    const isRollback = change.type === 'rollback';
-    const { version, to }: Pick<SpecDraft, 'version' | 'to'> = isRollback ? draft : change;
-    if (isRollback) tell(context, `Back to ${version} on ${targetsText(to)}`);
-    const offered = draft.content ?? {};
-    const content = known(offered);
-    // Without a receipt, any member could claim that the rollout has succeeded.
-    const receipt = randomBytes(16).toString('base64url');
-    const text = await sign({
-      action,
-      resource,
-      atMs,
-      number: atMs,
-      version,
-      content: content ?? offered,
-      to,
-      by: change.by,
-      plan: change.plan,
-      before: draft.before,
-      isKept: content === undefined || undefined,
-      isRollback: isRollback || undefined,
-      receiptSha256: payloadHash(Buffer.from(receipt)),
-    });
-    const basis = content === undefined ? draft.basis : [];
-    const spec = [text, ...basis, receipt].join('\n');
-    return client.call(kind.protocol.requests.start, { spec });
-  }
-
-  /**
-   * The previous spec may come from a signer whose clock is ahead. Signing a later time instead of waiting would let the agent hold this
-   * spec back and outrank later ones with it. Resolves to the current time.
-   */
-  async #waitUntil(atMs: number): Promise<number> {
-    const aheadMs = atMs - Date.now();
-    const ahead = formatGoDuration(Math.ceil(aheadMs / 1_000) * 1_000);
-    const problem = `the last spec is ${ahead} in the future (is the clock of this machine or of its signer wrong?)`;
-    if (aheadMs > commandLifetimeMs) throw new CommandError(problem);
-    if (aheadMs > 1_000) tell(this.#options.context, `Waiting, because ${problem}`);
-    while (Date.now() < atMs) await pause(atMs - Date.now());
-    return Date.now();
+  #tell(text: string): void {
+    tell(this.#options.context, text);
   }
 }
 
-interface Attachment extends Pick<UpdateRequest, 'file' | 'sha256'> {
+interface Attachment extends Pick<StageRequest, 'file' | 'sha256'> {
   readonly bytes?: Uint8Array;
+}
+
+/** The content as the user knows it, because the agent's offer is not trusted. Undefined if the user does not know it. */
+function knownContent(
+  { content = {}, file, signedContent }: Update,
+  offered: Content,
+  sha256: string | undefined,
+): Content | undefined {
+  if (signedContent !== undefined) return signedContent(offered, sha256);
+  return file === undefined
+    ? content
+    : { ...content, file: { ...(offered['file'] as object), sha256 } };
+}
+
+function asCommandError(error: unknown): never {
+  if (error instanceof BusyError)
+    throw new CommandError(`${error.message} (without -no-wait, this command waits)`);
+  throw error instanceof OperatorError ? new CommandError(error.message) : error;
 }
 
 function tell({ io }: SignerContext, text: string): void {

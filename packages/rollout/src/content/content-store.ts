@@ -3,8 +3,11 @@ import type { FetchOptions } from './fetch.js';
 import type { IncomingFile } from './file-store.js';
 import type { FileTransfer } from './file-transfer.js';
 
-/** Maximum number of files that are kept while their spec is still being signed. */
-const pendingLimit = 5;
+/** Maximum number of files that are kept while their commands wait for their turn or their signature. */
+const pendingLimit = 20;
+
+/** Such a file is deleted when its command has not been heard from for this long. */
+const pendingMs = 600_000;
 
 /** An upload that has been idle for this long is deleted when the next one starts. */
 const abandonedMs = 600_000;
@@ -28,8 +31,8 @@ export class ContentStore {
   readonly #options: ContentStoreOptions;
   /** By the ID that the client has chosen. */
   readonly #uploads = new Map<string, Upload>();
-  /** The SHA-256 of new files that no spec references yet. */
-  #pending: readonly string[] = [];
+  /** New files that no spec references yet: when each was last asked for, by SHA-256. */
+  readonly #pending = new Map<string, number>();
 
   constructor(options: ContentStoreOptions) {
     this.#options = options;
@@ -71,17 +74,26 @@ export class ContentStore {
     return this.#options.transfer.fetch(file, options);
   }
 
+  /** Keeps a new file for a command that is still waiting. */
+  keepPending(sha256: string | undefined): void {
+    if (sha256 !== undefined && this.#pending.delete(sha256))
+      this.#pending.set(sha256, performance.now());
+  }
+
   /** Deletes the files that are no longer needed. */
   async prune(): Promise<void> {
     const needed = await this.#options.needed().catch(() => undefined);
     // The dead disk of one resource must not stop the rollouts of the others.
     if (needed === undefined) return;
-    this.#pending = this.#pending.filter((each) => !needed.includes(each)).slice(-pendingLimit);
-    await this.#options.transfer.keepOnly([...needed, ...this.#pending]);
+    for (const [sha256, usedMs] of this.#pending) {
+      const isOver = performance.now() - usedMs > pendingMs || this.#pending.size > pendingLimit;
+      if (isOver || needed.includes(sha256)) this.#pending.delete(sha256);
+    }
+    await this.#options.transfer.keepOnly([...needed, ...this.#pending.keys()]);
   }
 
   async #hold(file: FileRef): Promise<FileRef> {
-    this.#pending = [...this.#pending, file.sha256];
+    this.#pending.set(file.sha256, performance.now());
     await this.prune();
     return file;
   }

@@ -10,10 +10,12 @@ import {
   isListOf,
   listIndex,
 } from '../protocol/file-ref.js';
+import { ContentUnavailableError } from '../resource/resource.js';
 import type { FileStore } from './file-store.js';
+import { findHolders, type LocateHost } from './locate.js';
 
 /** What the transfer needs of its agent. */
-export interface TransferHost extends Pick<HandlerContext, 'count' | 'members' | 'self'> {
+export interface TransferHost extends LocateHost, Pick<HandlerContext, 'count'> {
   /** Resolves to undefined if the member does not reply in time. Never rejects. */
   askChunk(
     member: string,
@@ -45,8 +47,8 @@ const patienceMs = 60_000;
 
 export interface FetchOptions {
   /**
-   * The members that have the file, or are getting it at the moment. Only they learn its SHA-256. If all of them use the same order, they
-   * get the file from each other, and the first one, which must have it, sends it only twice.
+   * The members that have the file, or are getting it at the moment. If all of them use the same order, they get the file from each other, and
+   * the first one, which should have it, sends it only twice. If none of them delivers, any other member that has the file is used.
    */
   readonly from: readonly string[];
   /** Aborts the fetch. The next one resumes it. */
@@ -121,22 +123,16 @@ export class Fetch {
     const isSmall = ref.sizeBytes <= chunkBytes;
     const fanOut = isSmall ? Number.POSITIVE_INFINITY : largeFanOut;
     const senders = sendersOf(host.self.name, from, fanOut);
-    // At random, so that many members do not ask the same one.
-    const others = from.filter((name) => !senders.includes(name) && name !== host.self.name);
-    others.sort(() => Math.random() - 0.5);
+    for (const name of senders) await this.#askOne(name, file, true);
     while (!this.#isComplete) {
-      const alive = host.members().filter(({ status }) => status === 'alive');
-      const names = new Set(alive.map(({ name }) => name));
-      for (const name of [...senders, ...others])
-        if (names.has(name) && !this.#isStuck)
-          await this.#askOne(name, file, senders.includes(name));
+      const holders = await findHolders(host, ref);
+      if (holders.length === 0) throw new ContentUnavailableError('no live member has the content');
+      for (const name of holders) await this.#askOne(name, file, false);
       if (this.#isComplete) return;
-      if (this.#isStuck) {
-        const asked = [...senders, ...others].slice(0, 5).join(', ');
-        throw new Error(
-          `no member has sent the file for ${patienceMs / 1_000} s (asked: ${asked})`,
+      if (this.#isStuck)
+        throw new ContentUnavailableError(
+          `no member has sent the content for ${patienceMs / 1_000} s (asked: ${holders.join(', ')})`,
         );
-      }
       await pause(pollMs.longest, signal);
       signal.throwIfAborted();
     }
@@ -144,7 +140,8 @@ export class Fetch {
 
   /** Gets chunks from a member for as long as it has them. With `mayWait`, also waits while the member gets them itself. */
   async #askOne(name: string, file: FileHandle, mayWait: boolean): Promise<void> {
-    const { signal, ref, store } = this.#parts;
+    const { signal, ref, store, host } = this.#parts;
+    if (!host.members().some((each) => each.name === name && each.status === 'alive')) return;
     let answers: Promise<Chunk | undefined>[] = [];
     let pauseMs = pollMs.first;
     while (!this.#isComplete) {

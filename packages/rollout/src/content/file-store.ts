@@ -8,6 +8,7 @@ import {
   readFile,
   rename,
   rm,
+  stat,
   writeFile,
 } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -60,6 +61,12 @@ export class FileStore {
     } catch {
       return undefined;
     }
+  }
+
+  /** Whether a file of this size is here. Unlike `isIntact`, it does not read it. */
+  async has({ sha256, sizeBytes }: FileRef): Promise<boolean> {
+    const stats = await stat(this.path(sha256)).catch(() => undefined);
+    return stats?.size === sizeBytes;
   }
 
   /** Whether all of the file is here, with a chunk list. */

@@ -6,11 +6,13 @@ import {
   type ChunkRequest,
   chunkBytes,
   type FileRef,
+  type FileState,
   fileRefSchema,
   listIndex,
 } from '../protocol/file-ref.js';
 import { Fetch, type FetchOptions, type TransferHost } from './fetch.js';
 import { FileStore, IncomingFile, sizeError } from './file-store.js';
+import { findHolders } from './locate.js';
 
 export interface TransferOptions {
   /** Where the files are kept: a directory of their own, such as `join(context.dir, 'files')`. */
@@ -86,8 +88,8 @@ export class FileTransfer {
   /**
    * Resolves to the path of the complete, verified file. Do not change that file: copy it.
    *
-   * @throws {Error} when the file is larger than `limitBytes`, when its content does not match, when no member has sent any of it for a
-   * minute, and when `signal` is aborted
+   * @throws {Error} when the file is larger than `limitBytes`, when its content does not match, when no member can send
+   * it, and when `signal` is aborted
    */
   async fetch(ref: FileRef, options: FetchOptions): Promise<string> {
     const checked = fileRefSchema.parse(ref);
@@ -113,11 +115,24 @@ export class FileTransfer {
     return this.#store.path(sha256);
   }
 
+  has(ref: FileRef): Promise<boolean> {
+    return this.#store.has(ref);
+  }
+
+  /** Some members that have a file: only this node, if it has the file itself. */
+  async locate(ref: FileRef): Promise<readonly string[]> {
+    return (await this.#store.has(ref)) ? [this.#host.self.name] : findHolders(this.#host, ref);
+  }
+
+  /** Replies to a member that looks for a file. */
+  async stateFor(ref: FileRef, from: string): Promise<FileState> {
+    const isThere = (await this.#mayRead(ref.sha256, from)) && (await this.#store.has(ref));
+    return isThere ? 'complete' : 'missing';
+  }
+
   /** Replies to a member that asks for a chunk. */
   async read({ sha256, index, bytes }: ChunkRequest, from: string): Promise<Chunk> {
-    const member = this.#host.members().find(({ name }) => name === from);
-    if (member === undefined || !(await this.#options.mayRead(sha256, member)))
-      return { status: 'missing' };
+    if (!(await this.#mayRead(sha256, from))) return { status: 'missing' };
     const part =
       index === listIndex
         ? await this.#store.readList(sha256)
@@ -138,5 +153,10 @@ export class FileTransfer {
       if (!wanted.has(this.#fresh?.sha256 ?? '')) this.#fresh = undefined;
       return this.#store.deleteUnless((sha256) => this.#running.has(sha256) || wanted.has(sha256));
     });
+  }
+
+  async #mayRead(sha256: string, from: string): Promise<boolean> {
+    const member = this.#host.members().find(({ name }) => name === from);
+    return member !== undefined && this.#options.mayRead(sha256, member);
   }
 }

@@ -106,11 +106,17 @@ export class CensusTaker {
       const isMissing = status === 'failed' || (status === 'alive' && survey === undefined);
       const mayBeTarget =
         selectedNames.has(name) &&
-        (failure === 'incompatible' || (isMissing && (failure === 'silent' || !inspected.has(name))));
+        (failure === 'incompatible' ||
+          (isMissing && (failure === 'silent' || !inspected.has(name))));
       if (target !== undefined)
         nodes.push({ name, role: 'target', service: target.service, offer: survey?.offer });
       else if (mayBeTarget && (isExplicit || peers.has(name) || failure === 'incompatible'))
-        nodes.push({ name, role: 'absent', service: services[0], silence: silenceOf(status, failure) });
+        nodes.push({
+          name,
+          role: 'absent',
+          service: services[0],
+          silence: silenceOf(status, failure),
+        });
       else if (survey?.services.length || (isMissing && peers.has(name)))
         nodes.push({ name, role: 'bystander', service: undefined, offer: survey?.offer });
       else if (mayBeTarget) unknown.push(name);
@@ -153,7 +159,9 @@ export class CensusTaker {
       this.#mutedUntilMs.set(name, host.nowMs() + muteMs);
       return { failure: 'silent' };
     };
-    return new Map(await Promise.all(names.map(async (name) => [name, await askOne(name)] as const)));
+    return new Map(
+      await Promise.all(names.map(async (name) => [name, await askOne(name)] as const)),
+    );
   }
 
   #forgetDeparted(): void {

@@ -157,7 +157,9 @@ export class Coordinator {
       throw new Error(rejection.message);
     }
     if (isSigned && host.clockMs() - spec.atMs > commandLifetimeMs)
-      throw new Error('the command has expired (is the clock of the agent or of the signer wrong?)');
+      throw new Error(
+        'the command has expired (is the clock of the agent or of the signer wrong?)',
+      );
     return spec;
   }
 

@@ -31,14 +31,21 @@ export class Drafts {
   }
 
   /** @param lastRollouts The most recent rollouts of the resource that this node and the targets remember. */
-  async draft(change: Change, census: Census, lastRollouts: readonly HistoryEntry[]): Promise<Draft> {
+  async draft(
+    change: Change,
+    census: Census,
+    lastRollouts: readonly HistoryEntry[],
+  ): Promise<Draft> {
     const intent = this.intentOf(change);
     const { resource, version, content, to } = intent;
     const newest = this.#store.newest(resource);
     const earliestMs = (newest?.atMs ?? 0) + 1;
     if (change.type === 'rollback' && newest !== undefined) {
       this.#checkRollback(change, newest, lastRollouts);
-      const evidence = { original: await this.#original(resource, intent), undoes: newest.envelope.spec };
+      const evidence = {
+        original: await this.#original(resource, intent),
+        undoes: newest.envelope.spec,
+      };
       return { version, content, to, earliestMs, evidence };
     }
     const before = this.before(intent, census);
@@ -84,7 +91,8 @@ export class Drafts {
         `nothing to roll back: ${resource} ${failed.version} did not succeed and was rolled back automatically, so ${newest.version} is still the current version.${further}`,
       );
     }
-    if (previous === undefined) throw new Error(`${resource} had no version before ${newest.version}`);
+    if (previous === undefined)
+      throw new Error(`${resource} had no version before ${newest.version}`);
     if (expected !== undefined && expected !== previous)
       throw new Error(`a rollback of ${resource} leads to ${previous}, not to ${expected}`);
   }

@@ -143,8 +143,11 @@ export class Participant implements PlanNode {
     const { lease, state } = this;
     const isOwn = state !== undefined && service === this.service;
     // A target's agent does not know the service before the first version of a file has arrived.
-    const reported = (service === undefined ? undefined : lease.availability(service)) ?? (isOwn ? 'serving' : undefined);
-    if (this.wasGone) return isOwn || (state === undefined && service !== undefined) ? 'gone' : undefined;
+    const reported =
+      (service === undefined ? undefined : lease.availability(service)) ??
+      (isOwn ? 'serving' : undefined);
+    if (this.wasGone)
+      return isOwn || (state === undefined && service !== undefined) ? 'gone' : undefined;
     if (reported === undefined || lease.isFresh) return reported;
     return this.isGone ? 'gone' : 'unknown';
   }
@@ -222,7 +225,11 @@ export class Participant implements PlanNode {
     while (!this.#isStopped && this.step === step) {
       const { reply } = isStarted
         ? await host.ask(this.name, 'poll', name)
-        : await host.ask(this.name, 'step', { ...name, ...this.#grant(step), sources: [...sources] });
+        : await host.ask(this.name, 'step', {
+            ...name,
+            ...this.#grant(step),
+            sources: [...sources],
+          });
       if (this.step !== step) break;
       if (reply?.status === 'done' || reply?.status === 'failed') {
         // The next decision needs the state of the service after the step. A request that is in flight may be older.
@@ -262,7 +269,8 @@ export class Participant implements PlanNode {
 
   #reject(rejection: Rejection): void {
     const { code, message } = rejection;
-    const hasChanged = this.state === 'done' || this.state === 'checking' || this.state === 'undoing';
+    const hasChanged =
+      this.state === 'done' || this.state === 'checking' || this.state === 'undoing';
     if (code === 'superseded')
       this.#context.interrupt(new RolloutError('interrupted', code, `${this.name}: ${message}`));
     this.rejection = rejection;

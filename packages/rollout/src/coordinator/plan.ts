@@ -63,7 +63,9 @@ export function decideUpdate(limits: Limits, nodes: readonly PlanNode[]): Update
 
   // No node changes before all have accepted the content. One that is busy with an earlier change, or silent, does not hold up the others.
   const queued = inState(nodes, 'queued');
-  const preparing = inState(nodes, 'preparing').filter((node) => !isIn(node, 'changing', 'unknown'));
+  const preparing = inState(nodes, 'preparing').filter(
+    (node) => !isIn(node, 'changing', 'unknown'),
+  );
   if (queued.length + preparing.length > 0)
     return act('prepare', queued.slice(0, Math.max(0, preparingLimit - preparing.length)));
 
@@ -214,7 +216,11 @@ function conclude(nodes: readonly PlanNode[]): UpdateDecision {
   if (holders.some((node) => isIn(node, 'serving', 'drained'))) return { type: 'commit' };
   const mayRecover = holders.some((node) => isUnsettled(node.availability(node.service)));
   if (mayRecover) return wait;
-  return { type: 'fail', code: 'no-healthy-node', node: inState(nodes, 'failed', 'still-down')[0]?.name };
+  return {
+    type: 'fail',
+    code: 'no-healthy-node',
+    node: inState(nodes, 'failed', 'still-down')[0]?.name,
+  };
 }
 
 function act(type: StepName | 'refresh', nodes: readonly PlanNode[]): Action {

@@ -54,8 +54,16 @@ export class Queue {
     const known = this.#tickets.get(holder.id);
     if (known === undefined && this.#tickets.size >= ticketsLimit)
       throw new Error(`${ticketsLimit} commands are already waiting on this agent`);
-    const ticket = known ?? { holder, keys: census.scope.keys, places: new Map(), seq: 0, usedMs: 0 };
-    const offers = new Map(census.nodes.flatMap(({ name, offer }) => (offer ? [[name, offer]] : [])));
+    const ticket = known ?? {
+      holder,
+      keys: census.scope.keys,
+      places: new Map(),
+      seq: 0,
+      usedMs: 0,
+    };
+    const offers = new Map(
+      census.nodes.flatMap(({ name, offer }) => (offer ? [[name, offer]] : [])),
+    );
     const keepers = [...offers.keys()].sort().slice(0, keepersLimit);
     for (const node of [...keepers, ...census.ahead.slice(0, 1).map(({ node }) => node)]) {
       const offer = offers.get(node);

@@ -43,7 +43,12 @@ export class Rollout {
   #savedMs: number;
   #end: Progress['end'];
 
-  constructor(host: RolloutHost, store: SpecStore, spec: Spec, saved: Omit<SavedRollout, 'savedMs'>) {
+  constructor(
+    host: RolloutHost,
+    store: SpecStore,
+    spec: Spec,
+    saved: Omit<SavedRollout, 'savedMs'>,
+  ) {
     const { nodes, ...state } = saved;
     this.spec = spec;
     this.#host = host;
@@ -148,7 +153,8 @@ export class Rollout {
 
   /** Undoes the rollout, unless it has already been decided. */
   cancel(by: string): Acknowledgment {
-    if (this.#state.stage === 'committing') return rejected('finished', 'the rollout has succeeded');
+    if (this.#state.stage === 'committing')
+      return rejected('finished', 'the rollout has succeeded');
     this.#stopWith(new RolloutError('canceled', 'canceled', `canceled by ${by}`));
     return { status: 'ok' };
   }
@@ -169,7 +175,11 @@ export class Rollout {
     const isHopeless = roster.inState('queued', 'unchanged').length === 0;
     const [first] = 2 * skewed.length >= leased.length ? skewed : isHopeless ? rejecting : [];
     if (first !== undefined)
-      throw new RolloutError('failed', 'rejected', `${first.name} says: ${first.rejection?.message}`);
+      throw new RolloutError(
+        'failed',
+        'rejected',
+        `${first.name} says: ${first.rejection?.message}`,
+      );
     this.#state.isFirstRelease = roster.all.every((node) =>
       this.#state.services.every((service) =>
         [undefined, 'empty', 'gone'].includes(node.availability(service)),
@@ -223,8 +233,12 @@ export class Rollout {
       (name) => this.#host.ask(name, 'commit', { envelope, entry }),
       { needsQuorum: true },
     );
-    const reason = 'most targets have not confirmed the commit; they get it when they can be reached';
-    await this.#finish({ result: 'succeeded', ...(!isConfirmed && { code: 'unconfirmed', reason }) });
+    const reason =
+      'most targets have not confirmed the commit; they get it when they can be reached';
+    await this.#finish({
+      result: 'succeeded',
+      ...(!isConfirmed && { code: 'unconfirmed', reason }),
+    });
     return entry;
   }
 

@@ -41,7 +41,7 @@ export class Roster {
         token: offer,
         state: { target: 'queued', absent: absence, bystander: undefined }[role],
         reason: role === 'absent' ? (silence ?? 'it has failed') : undefined,
-        wasGone: role !== 'target' && offer === undefined || role === 'absent',
+        wasGone: (role !== 'target' && offer === undefined) || role === 'absent',
       });
     });
   }
@@ -135,8 +135,13 @@ export class Roster {
   async release(): Promise<void> {
     const { services } = this.#context.scope;
     const runsService = (node: Participant) =>
-      services.some((service) => ![undefined, 'empty', 'gone'].includes(node.availability(service)));
-    const peers = this.all.filter(runsService).map(({ name }) => name).slice(0, 9);
+      services.some(
+        (service) => ![undefined, 'empty', 'gone'].includes(node.availability(service)),
+      );
+    const peers = this.all
+      .filter(runsService)
+      .map(({ name }) => name)
+      .slice(0, 9);
     const reachable = this.all.filter((node) => !node.isGone);
     for (const node of this.all) node.stop();
     await Promise.all(reachable.map(({ lease }) => lease.release(peers)));

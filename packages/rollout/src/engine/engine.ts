@@ -65,7 +65,10 @@ export class Engine {
   /** The names of all resources that this node knows, sorted. */
   get resources(): readonly string[] {
     const { executors } = this.parts;
-    const names = [...this.specs.map(({ resource }) => resource), ...executors.all.map(({ name }) => name)];
+    const names = [
+      ...this.specs.map(({ resource }) => resource),
+      ...executors.all.map(({ name }) => name),
+    ];
     return [...new Set(names)].sort(byCodePoint);
   }
 

@@ -1,6 +1,7 @@
 import type { Rollout } from '../coordinator/rollout.js';
 import { rejected } from '../protocol/authorize.js';
 import type { Control } from '../protocol/control.js';
+import { fitting } from '../protocol/limits.js';
 import {
   type Acknowledgment,
   type MessageInput,
@@ -9,7 +10,6 @@ import {
   pageSizes,
 } from '../protocol/messages.js';
 import { progressPageSize } from '../protocol/progress.js';
-import { fitting } from '../protocol/limits.js';
 import type { Signed } from '../protocol/spec.js';
 import type { EngineParts } from './parts.js';
 import { localStatus } from './status.js';
@@ -65,7 +65,8 @@ export function messageHandlers(parts: EngineParts): MessageHandlers {
     unlock: ({ command }) => unlock(command),
 
     digest: ({ digest }, { from }) => ({ digest: antiEntropy.answer(from, digest) }),
-    specIds: ({ offset }) => store.all.slice(offset, offset + pageSizes.specIds).map(({ id }) => id),
+    specIds: ({ offset }) =>
+      store.all.slice(offset, offset + pageSizes.specIds).map(({ id }) => id),
     specs: ({ ids }) => store.all.flatMap(({ id, envelope }) => (ids.includes(id) ? envelope : [])),
     async find({ resource: name, version }) {
       const resource = host.resource(name);

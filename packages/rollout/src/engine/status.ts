@@ -22,11 +22,16 @@ export async function localStatus(
   { limit, ...selection }: MessageInput<'status'>,
 ): Promise<MessageReply<'status'>> {
   executors.openExpected();
-  const names = selected(executors.all.map(({ name }) => name), selection);
+  const names = selected(
+    executors.all.map(({ name }) => name),
+    selection,
+  );
   const states: ResourceState[] = [];
   let next = 0;
   for (; next < names.length && states.length < limit; next += limit) {
-    const page = await Promise.all(names.slice(next, next + limit).map((name) => executors.stateOf(name)));
+    const page = await Promise.all(
+      names.slice(next, next + limit).map((name) => executors.stateOf(name)),
+    );
     states.push(...page.flatMap((state) => state ?? []));
   }
   const sent = fitting(states.slice(0, limit));
@@ -46,7 +51,8 @@ export async function clusterStatus(
   const { host, store, antiEntropy } = parts;
   const members = host.members().toSorted((one, other) => byCodePoint(one.name, other.name));
   const limit = Math.max(1, Math.min(pageSizes.states, Math.floor(linesLimit / members.length)));
-  const ask = async (name: string) => [name, await host.ask(name, 'status', { ...selection, limit })] as const;
+  const ask = async (name: string) =>
+    [name, await host.ask(name, 'status', { ...selection, limit })] as const;
   const answers = new Map(await Promise.all(liveNames(host).map(ask)));
   const replies = [...answers].flatMap(([name, { reply }]) => (reply ? { name, ...reply } : []));
   await antiEntropy.syncWith(new Map(replies.map(({ name, digest }) => [name, digest])));
@@ -57,7 +63,9 @@ export async function clusterStatus(
   // Beyond the end of a member's page, nothing is known about that member.
   const ends = replies.flatMap(({ states, hasMore }) => (hasMore && states.at(-1)?.resource) || []);
   const [end] = ends.sort(byCodePoint);
-  const names = known.filter((name) => end === undefined || byCodePoint(name, end) <= 0).slice(0, limit);
+  const names = known
+    .filter((name) => end === undefined || byCodePoint(name, end) <= 0)
+    .slice(0, limit);
 
   const resources = names.map((resource) => {
     const nodes = members.flatMap(
@@ -69,7 +77,8 @@ export async function clusterStatus(
       nodes: nodes.map((node) => (shown.includes(node) ? node : { ...node, output: undefined })),
     };
   });
-  const hasMore = selection.resource === undefined && (end !== undefined || names.length < known.length);
+  const hasMore =
+    selection.resource === undefined && (end !== undefined || names.length < known.length);
   return {
     resources: resources.filter(({ nodes }) => nodes.length > 0),
     next: hasMore ? names.at(-1) : undefined,

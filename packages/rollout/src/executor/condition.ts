@@ -31,7 +31,9 @@ export class Condition {
   /** What the agent knows about the service, from all plugins. Undefined if there is no service. */
   get availability(): ServiceAvailability | undefined {
     const service = this.#resource?.service;
-    return service === undefined ? undefined : this.#host.leases.availability(service)?.availability;
+    return service === undefined
+      ? undefined
+      : this.#host.leases.availability(service)?.availability;
   }
 
   /** What this resource contributes to its service. See docs/protocol/rollouts.md, "Availability". */
@@ -107,7 +109,8 @@ export class Condition {
     const run = async () => {
       this.#problem = await this.#health?.check(this.#host.signal).then(() => undefined, reasonOf);
       this.#checking = undefined;
-      if (this.#problem === undefined && this.activity === 'idle') this.#changer.isUnhealthy = false;
+      if (this.#problem === undefined && this.activity === 'idle')
+        this.#changer.isUnhealthy = false;
     };
     this.#checking ??= run();
     return this.#checking;
@@ -123,7 +126,8 @@ export function mergeServices(parts: readonly LocalService[]): LocalService[] {
     const isNew = ({ watch }: ResourceHealth) => !known.checks.some((each) => each.watch === watch);
     byName.set(part.name, {
       name: part.name,
-      condition: (['changing', 'empty'] as const).find((each) => conditions.includes(each)) ?? 'ready',
+      condition:
+        (['changing', 'empty'] as const).find((each) => conditions.includes(each)) ?? 'ready',
       isDrained: known.isDrained || part.isDrained,
       checks: [...known.checks, ...part.checks.filter(isNew)],
     });

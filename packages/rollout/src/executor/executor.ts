@@ -53,7 +53,7 @@ export class Executor {
   /** Those of the desired spec and of the last rollout. */
   #failures: readonly Failure[] = [];
   /** The last task, including its cleanup. */
-  #last: Promise<unknown> = Promise.resolve();
+  #last: Promise<void> = Promise.resolve();
 
   constructor(name: string, parts: ExecutorParts) {
     this.name = name;
@@ -209,7 +209,7 @@ export class Executor {
     this.#task = task;
     if (!task.isPreparing) this.condition.activity = 'changing';
     // The next task waits for the cleanup, because a resource does one thing at a time.
-    this.#last = finished.then((isDone) => isDone && this.#prune());
+    this.#last = finished.then((isDone) => (isDone ? this.#prune() : undefined));
     return finished;
   }
 

@@ -281,6 +281,10 @@ export class ResourceChanger {
 
   get #record(): string {
     const pending = this.#pending && { ...this.#pending, spec: this.#pending.spec?.envelope };
-    return JSON.stringify({ actual: this.#actual?.envelope, before: this.#before?.envelope, pending });
+    return JSON.stringify({
+      actual: this.#actual?.envelope,
+      before: this.#before?.envelope,
+      pending,
+    });
   }
 }

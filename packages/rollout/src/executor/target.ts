@@ -41,7 +41,8 @@ export class Target {
   inspect({ resource: name }: MessageInput<'inspect'>): MessageReply<'inspect'> {
     const { host, store, history } = this.#parts;
     const resource = host.resource(name);
-    if (typeof resource === 'string') return { status: 'not-a-target', reason: clipReason(resource) };
+    if (typeof resource === 'string')
+      return { status: 'not-a-target', reason: clipReason(resource) };
     const { service } = resource;
     return { status: 'target', service, digest: store.digest, last: history.lastRollout(name) };
   }

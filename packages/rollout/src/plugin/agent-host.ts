@@ -2,11 +2,11 @@ import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { type HandlerContext, pause, problemText, reasonOf, writingTo } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
+import type { HistoryEntry } from '../protocol/history.js';
 import type { RolloutKind } from '../protocol/kind.js';
-import type { HistoryEntry } from '../protocol/messages.js';
+import { DeclaredServices } from './declared-services.js';
 import type { RolloutContext } from './definition.js';
-import type { Peers } from './peers.js';
-import type { ServiceHealth } from './service-health.js';
+import type { Network } from './network.js';
 import { StateFiles } from './state-files.js';
 
 /** Maximum length of the text of an event, which has little room. */
@@ -16,15 +16,14 @@ const eventTextLimit = 300;
 export async function openHost(
   context: RolloutContext,
   kind: RolloutKind,
-  peers: Peers,
-  health: ServiceHealth,
-  resources: Pick<RolloutHost, 'resource' | 'resources' | 'action'>,
+  network: Network,
+  resources: Pick<RolloutHost, 'resource' | 'resources' | 'action' | 'locate' | 'prefetch'>,
 ): Promise<RolloutHost> {
-  const { log, signal } = context;
+  const { log, signal, leases } = context;
+  if (leases === undefined) throw new Error("a rollout plugin cannot run with 'thread: true'");
   const dir = join(context.dir, 'rollouts');
   const state = await StateFiles.open(dir);
-  /** The resources that keep this node out of the load balancers. */
-  const draining = new Set<string>();
+  const services = new DeclaredServices(context.services);
 
   // A reload that removes the setting must not leave this node unprotected until the plugin has stopped.
   let operators = context.operators;
@@ -38,8 +37,10 @@ export async function openHost(
 
   return {
     ...resources,
+    kind,
     log,
     signal,
+    leases,
     saved: state.saved,
     get operators() {
       return currentOperators();
@@ -47,12 +48,13 @@ export async function openHost(
     get self() {
       return context.self;
     },
-    members: () => context.members(),
-    ask: (name, message) => peers.askOne(name, message),
-    tellAll: (digest) => peers.announce(digest),
-    ended: (entry) => announceResult(context, kind, entry),
+    members: () => network.members(),
+    member: (name) => network.member(name),
+    ask: network.ask,
+    askAgent: network.askAgent,
+    declare: (declared) => services.declare(declared),
+    announce: (entry) => announceResult(context, kind, entry),
     report: (problems) => context.problem(problemText(problems)),
-    failure: (name) => health.failure(name),
     clockMs: () => Date.now(),
     nowMs: () => performance.now(),
     async pause(ms) {
@@ -62,22 +64,20 @@ export async function openHost(
     random: () => Math.random(),
     newId: () => randomUUID(),
     write: (name, text) => writingTo(dir, state.write(name, text)),
-    drain(name, isDraining) {
-      if (isDraining) draining.add(name);
-      else draining.delete(name);
-      return context.setTag('drain', draining.size > 0 ? 'true' : undefined);
-    },
   };
 }
 
-/** Logs the result of a rollout, and sends the event `COMMAND-succeeded` or `COMMAND-failed`. */
+/** Logs the result of a rollout or reconciliation, and sends the event `COMMAND-succeeded` or `COMMAND-failed`. */
 function announceResult(context: HandlerContext, { command }: RolloutKind, entry: HistoryEntry) {
   const { log } = context;
   const { action, resource, version, result, reason, nodes, by } = entry;
-  const what =
-    action === 'rollback' ? `rollback of ${resource} to ${version}` : `${resource} ${version}`;
-  const count = nodes.length === 1 ? nodes[0] : `${nodes.length} nodes`;
-  const where = nodes.length === 0 ? '' : ` on ${count}`;
+  const what = {
+    update: `${resource} ${version}`,
+    rollback: `rollback of ${resource} to ${version}`,
+    reconcile: `reconciliation of ${resource} ${version}`,
+  }[action];
+  const count = nodes.count === 1 ? nodes.names[0] : `${nodes.count} nodes`;
+  const where = nodes.count === 0 ? '' : ` on ${count}`;
   const text = `${what} ${result}${where} (${by})${reason === undefined ? '' : `: ${reason}`}`;
   log[result === 'succeeded' ? 'info' : 'error'](text);
   const outcome = result === 'succeeded' ? 'succeeded' : 'failed';

@@ -8,11 +8,12 @@ import {
   z,
 } from '@tserf/agent/plugin';
 import type { MemberEvent, SerfMember } from '@tserf/core';
+import { readStatus } from '../client/requests.js';
 import { ContentStore } from '../content/content-store.js';
 import { FileTransfer } from '../content/file-transfer.js';
 import { Engine } from '../engine/engine.js';
 import type { Content, RolloutKind } from '../protocol/kind.js';
-import { type Spec, versionSha256 } from '../protocol/spec.js';
+import { fileOf, type Spec, versionSha256 } from '../protocol/spec.js';
 import { openHost } from './agent-host.js';
 import type {
   FileSettings,
@@ -22,11 +23,9 @@ import type {
   Rollouts,
 } from './definition.js';
 import { manageResource } from './manage-resource.js';
-import { Peers } from './peers.js';
+import { Network } from './network.js';
 import { queryFunctions, transferHost } from './queries.js';
 import { findContent, requestFunctions } from './requests.js';
-import { ServiceHealth } from './service-health.js';
-import { clusterStatus } from './status.js';
 import { withUnsigned } from './validate.js';
 
 /** A plugin without state has its functions beside `kind`; the others return them from `setup`. */
@@ -115,18 +114,26 @@ async function start(
   context: RolloutContext,
 ) {
   const { kind, files: { limitBytes, checkStart = () => {} } = noFiles } = definition;
-  const peers: Peers = new Peers(context, kind.protocol, (message) => engine.answer(message));
-  const health = new ServiceHealth(context.services);
-  const host = await openHost(context, kind, peers, health, {
+  const network = new Network(context, kind.protocol);
+  const host = await openHost(context, kind, network, {
     resource(name) {
       const resource = functions.resource(name, context);
       return typeof resource === 'string' ? resource : manageResource(resource, kind, files);
     },
     resources: () => functions.resourceNames?.(context) ?? [],
     action: (name) => functions.action?.(name) ?? kind.action,
+    async locate(version) {
+      const file = fileOf(version);
+      return file && transfer.locate(file);
+    },
+    async prefetch(version) {
+      const file = fileOf(version);
+      if (file === undefined || (await transfer.has(file))) return;
+      await files.fetch(file, { from: [], signal: context.signal });
+    },
   });
   const engine = await Engine.open(host);
-  const transfer = await FileTransfer.open(transferHost(context, kind), {
+  const transfer: FileTransfer = await FileTransfer.open(transferHost(context, kind), {
     dir: join(context.dir, 'files'),
     limitBytes,
     mayRead: (sha256, member) => isTargetOfFile(engine.specs, sha256, member),
@@ -139,31 +146,30 @@ async function start(
   const rollouts: Rollouts = {
     files,
     specs: () => engine.specs,
-    find: (resource, version) => findContent(peers, resource, version),
-    status: () => clusterStatus({ engine, peers, members: context.members }, undefined),
+    find: (resource, version) => findContent(host, resource, version),
+    status: () => readStatus(engine.requests.status),
     refresh: () => engine.refresh(),
   };
   const functions: RolloutFunctions & { readonly requests?: object; readonly queries?: object } =
     definition.setup === undefined ? definition : await definition.setup(context, rollouts);
-  engine.start();
-  health.start(() => engine.services);
+  await engine.start();
 
   return {
     requests: {
       ...functions.requests,
-      ...requestFunctions({ context, kind, engine, peers, files, functions }),
+      ...requestFunctions({ context, kind, engine, files, functions }),
     },
     queries: { ...functions.queries, ...queryFunctions(kind, engine, transfer) },
     onMembers(event: MemberEvent) {
-      if (event.type === 'member-join') engine.membersJoined();
+      network.membersChanged();
+      if (event.type === 'member-join') engine.membersJoined(event.members.map(({ name }) => name));
       functions.onMembers?.(event);
     },
     async reconfigure() {
       await functions.reconfigure?.(context);
-      engine.configured();
+      await engine.configured();
     },
     async stop() {
-      health.stop();
       await Promise.all([functions.stop?.(), engine.idle()]);
     },
   };
@@ -194,9 +200,9 @@ function filesOf(specs: readonly Spec[]): string[] {
   return versions.flatMap((version) => versionSha256(version) ?? []);
 }
 
-/** A member may read a file only if it is a target of a spec that references the file. */
+/** A member may read a file only if it is a target of a spec that references the file, as its version or as the previous one. */
 async function isTargetOfFile(specs: readonly Spec[], sha256: string, member: SerfMember) {
   for (const spec of specs)
-    if (versionSha256(spec) === sha256 && (await memberSelector(spec.to))(member)) return true;
+    if (filesOf([spec]).includes(sha256) && (await memberSelector(spec.to))(member)) return true;
   return false;
 }

@@ -3,8 +3,8 @@ import type { MemberEvent } from '@tserf/core';
 import type { FetchOptions } from '../content/fetch.js';
 import type { FileRef } from '../protocol/file-ref.js';
 import type { Content, RolloutKind } from '../protocol/kind.js';
-import type { Status } from '../protocol/requests.js';
 import type { Spec } from '../protocol/spec.js';
+import type { Status } from '../protocol/status.js';
 import type { Resource } from '../resource/resource.js';
 
 type MaybePromise<T> = T | Promise<T>;
@@ -38,7 +38,7 @@ export interface RolloutFiles {
   /**
    * Resolves to the path of the complete, verified file, after fetching it from other members if necessary. Do not modify it.
    *
-   * @throws {Error} If its content does not match, or no member has sent any of it for a minute.
+   * @throws {Error} If its content does not match, or no member can send it.
    */
   fetch(file: FileRef, options: FetchOptions): Promise<string>;
 }

@@ -1,8 +1,7 @@
 import type { ContentStore } from '../content/content-store.js';
 import type { EngineStep, ManagedResource } from '../host/managed-resource.js';
-import { fileRefSchema } from '../protocol/file-ref.js';
 import type { RolloutKind } from '../protocol/kind.js';
-import type { Spec } from '../protocol/spec.js';
+import { fileOf, type Spec } from '../protocol/spec.js';
 import type { AcceptedSpec, Resource, StepContext } from '../resource/resource.js';
 import { problemWith } from './validate.js';
 
@@ -18,7 +17,7 @@ export function manageResource(
   function stepFor(spec: Spec | undefined, step: EngineStep): StepContext {
     const { signal, sources, enter } = step;
     async function fetchFile(): Promise<string> {
-      const file = fileRefSchema.safeParse(spec?.content?.['file']).data;
+      const file = fileOf(spec);
       if (file === undefined) throw new Error('the spec has no file');
       const onProgress = (bytes: number) =>
         enter(`fetching ${Math.floor((100 * bytes) / Math.max(1, file.sizeBytes))} %`);
@@ -37,7 +36,7 @@ export function manageResource(
     async prepare(spec, engineStep) {
       const step = stepFor(spec, engineStep);
       if (resource.prepare !== undefined) await resource.prepare(accepted(spec), step);
-      else if (fileRefSchema.safeParse(spec.content?.['file']).success) await step.fetchFile();
+      else if (fileOf(spec) !== undefined) await step.fetchFile();
     },
     activate: async (spec, step) => resource.activate(spec && accepted(spec), stepFor(spec, step)),
     start: async (spec, step) => resource.start?.(spec && accepted(spec), stepFor(spec, step)),

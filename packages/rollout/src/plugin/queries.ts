@@ -1,9 +1,14 @@
-import { type CallFunctions, type HandlerContext, oneAtATime, reasonOf } from '@tserf/agent/plugin';
+import { type CallFunctions, type HandlerContext, reasonOf } from '@tserf/agent/plugin';
 import type { TransferHost } from '../content/fetch.js';
 import type { FileTransfer } from '../content/file-transfer.js';
 import type { Engine } from '../engine/engine.js';
+import type { FileState } from '../protocol/file-ref.js';
 import type { RolloutKind, RolloutProtocol } from '../protocol/kind.js';
+import { protocolVersion } from '../protocol/messages.js';
 import { viewOf } from './view.js';
+
+/** How long members have to say whether they have a file. Members that run Serf never do. */
+const locateLimitMs = 3_000;
 
 /** Answers other members. */
 export function queryFunctions(
@@ -11,19 +16,14 @@ export function queryFunctions(
   engine: Engine,
   transfer: FileTransfer,
 ): CallFunctions<RolloutProtocol['queries']> {
-  // A repeated message must not overtake the first one while its signature is checked and recorded.
-  const inTurn = oneAtATime();
   return {
-    message: (message) => inTurn(() => engine.answer(message)),
-    async digest(digest) {
-      await engine.answer(digest);
-    },
+    ...engine.messages,
+    locate: ({ file }, { from }) => transfer.stateFor(file, from),
     async chunk(request, call) {
       const chunk = await transfer.read(request, call.from);
       if (chunk.status === 'sent') call.attach(chunk.bytes, { transfer: true });
       return chunk.status;
     },
-    history: ({ sinceMs }) => engine.history(sinceMs),
     view: () => viewOf(engine, { command, noun }),
   };
 }
@@ -36,10 +36,19 @@ export function transferHost(context: HandlerContext, { protocol }: RolloutKind)
     },
     members: () => context.members(),
     count: (counter) => context.count(counter),
+    async askHolders(nodes, file) {
+      const message = { file, protocol: protocolVersion } as const;
+      const holders = new Map<string, FileState>();
+      const options = { nodes, timeoutMs: locateLimitMs, signal: context.signal };
+      for await (const reply of context.ask(protocol.queries.locate, message, options))
+        if (reply.status === 'ok') holders.set(reply.from, reply.output);
+      return holders;
+    },
     async askChunk(member, request, { timeoutMs, signal }) {
+      const message = { ...request, protocol: protocolVersion } as const;
       const options = { nodes: [member], timeoutMs, signal };
       try {
-        for await (const reply of context.ask(protocol.queries.chunk, request, options)) {
+        for await (const reply of context.ask(protocol.queries.chunk, message, options)) {
           if (reply.status !== 'ok') return undefined;
           const { output: status, bytes } = reply;
           return status === 'sent' ? { status, bytes } : { status };

@@ -1,77 +1,79 @@
-import { nodeCount } from '../coordinator/plan.js';
 import type { Engine } from '../engine/engine.js';
-import type { ResourceState } from '../protocol/messages.js';
-import type { Progress } from '../protocol/progress.js';
-import type { Spec } from '../protocol/spec.js';
-import type { View } from '../protocol/view.js';
+import { fitting } from '../protocol/limits.js';
+import type { NodeProgress, NodeState, Progress } from '../protocol/progress.js';
+import { batchSize, type Spec } from '../protocol/spec.js';
+import type { ResourceState } from '../protocol/status.js';
+import { type View, viewedNodesLimit, viewedResourcesLimit } from '../protocol/view.js';
 
 type ResourceView = View['resources'][number];
 
-/** An answer has limited room, and nodes mostly fail for the same reason. */
-const limits = { outputs: 3, reasonCharacters: 500 };
+/** In a large rollout, nodes in these states are only counted. */
+const ordinaryStates: ReadonlySet<NodeState> = new Set(['queued', 'waiting', 'done', 'unchanged']);
 
 /** What this node contributes to the dashboard of any agent. */
 export async function viewOf(engine: Engine, kind: View['kind']): Promise<View> {
-  const { resources: states = [] } = await engine.answer({ type: 'status' });
-  const resources = engine.overview.map(
-    async ({ resource, newest, progress }): Promise<ResourceView[]> => {
-      const isForgotten = newest !== undefined && newest.content === undefined;
-      if (isForgotten && (progress?.beganMs ?? 0) < newest.atMs) return [];
-      const state = states.find((each) => each.resource === resource);
-      const spec = newest && !isForgotten ? await specOf(newest, engine) : undefined;
-      const rollout = progress && rolloutOf(progress);
-      return [{ name: resource, here: state && hereOf(state), spec, rollout }];
-    },
-  );
+  const { store, executors, coordinator, history } = engine.parts;
+  const rollouts = coordinator.rollouts;
+  const names = engine.resources.slice(0, viewedResourcesLimit);
+  const resources = names.map(async (name): Promise<ResourceView[]> => {
+    const newest = store.newest(name);
+    const progress = rollouts.findLast(({ resource }) => resource === name);
+    const isForgotten = newest !== undefined && newest.content === undefined;
+    if (isForgotten && (progress?.spec.atMs ?? 0) < newest.atMs) return [];
+    const state = await executors.stateOf(name);
+    const spec = newest && !isForgotten ? await specOf(newest, engine) : undefined;
+    return [{ name, here: state && hereOf(state), spec, rollout: progress && rolloutOf(progress) }];
+  });
   return {
     kind,
-    resources: (await Promise.all(resources)).flat(),
-    lastEnded: engine.history(0).at(-1)?.id,
+    resources: fitting((await Promise.all(resources)).flat()),
+    lastEnded: history.latest?.id,
   };
 }
 
-function hereOf({
-  version,
-  desired,
-  isCurrent,
-  phase,
-  ...rest
-}: ResourceState): ResourceView['here'] {
+function hereOf(resourceState: ResourceState): ResourceView['here'] {
+  const { version, desired, isCurrent, phase, leasedTo, problem, output } = resourceState;
   if ((version ?? desired ?? phase) === undefined) return undefined;
   // During a rollout, the new version is not yet the desired one.
-  const isFine = isCurrent || rest.coordinator !== undefined;
+  const isFine = isCurrent || leasedTo !== undefined;
   const state = phase !== undefined ? 'changing' : isFine ? 'current' : 'behind';
-  return { version, desired, state, problem: rest.problem };
+  return { version, desired, state, problem, output };
 }
 
 /** `by` is only a claim; the signature proves who issued a spec. The dashboard polls, so each spec is verified once. */
 const signers = new WeakMap<Spec, string>();
 
-async function specOf(spec: Spec, { verifier }: Engine): Promise<ResourceView['spec']> {
-  const { id, number, version, before, to, atMs } = spec;
-  const by = signers.get(spec) ?? (await verifier.verify(spec)).signer ?? spec.by;
+async function specOf(spec: Spec, { parts }: Engine): Promise<ResourceView['spec']> {
+  const { id, version, before, to, atMs } = spec;
+  const by = signers.get(spec) ?? (await parts.verifier.signerOf(spec));
   signers.set(spec, by);
-  return { id, number, version, previous: before?.version, to, by, at: atMs };
+  return { id, version, previous: before?.version, to, by, at: atMs };
 }
 
-function rolloutOf({ spec, nodes, end, ...progress }: Progress): ResourceView['rollout'] {
-  const { id, action, version, by, beganMs: at, coordinator, away } = progress;
-  const withOutput = nodes.filter(({ output }) => output).slice(0, limits.outputs);
+function rolloutOf(progress: Progress): ResourceView['rollout'] {
+  const { id, action, version, by, coordinator, spec, nodes, end } = progress;
+  const counts: Partial<Record<NodeState, number>> = {};
+  for (const { state } of nodes) counts[state] = (counts[state] ?? 0) + 1;
+  const { canary, maxFailures } = spec.plan;
   return {
     id,
     action,
     version,
     by,
-    at,
+    at: progress.beganMs,
     coordinator,
-    to: spec?.to,
-    away: [...away],
-    plan: spec && { ...spec.plan, batch: nodeCount(spec.plan.batch, nodes.length) },
-    nodes: nodes.map((node) => ({
-      ...node,
-      reason: node.reason?.slice(0, limits.reasonCharacters),
-      output: withOutput.includes(node) ? node.output : undefined,
-    })),
-    end: end && { ...end, at: progress.endedMs ?? at },
+    to: spec.to,
+    plan: { canary, maxFailures, batch: batchSize(spec.plan, nodes.length) },
+    counts,
+    nodes: notable(nodes),
+    pausedUntil: progress.pausedUntilMs,
+    end: end && { at: end.atMs, result: end.result, reason: end.reason },
   };
+}
+
+function notable(nodes: readonly NodeProgress[]): NodeProgress[] {
+  const rank = ({ state, output }: NodeProgress) =>
+    output ? 0 : ordinaryStates.has(state) ? 2 : 1;
+  const kept = new Set(nodes.toSorted((a, b) => rank(a) - rank(b)).slice(0, viewedNodesLimit));
+  return nodes.filter((node) => kept.has(node));
 }

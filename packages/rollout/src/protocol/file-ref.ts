@@ -28,6 +28,11 @@ export const fileRefSchema = z.strictObject({
 
 export type FileRef = Readonly<z.output<typeof fileRefSchema>>;
 
+export const fileStateSchema = z.enum(['complete', 'missing']);
+
+/** Whether a member has a file. */
+export type FileState = z.output<typeof fileStateSchema>;
+
 /** The index of the chunk list, which is fetched before the first chunk. */
 export const listIndex = -1;
 

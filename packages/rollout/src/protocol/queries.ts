@@ -1,5 +1,9 @@
-import { z } from '@tserf/agent/plugin';
-import { chunkReplySchema, chunkRequestSchema, sha256Schema } from './file-ref.js';
+import {
+  chunkReplySchema,
+  chunkRequestSchema,
+  fileRefSchema,
+  fileStateSchema,
+} from './file-ref.js';
 import { engineMessages, message } from './messages.js';
 import { viewSchema } from './view.js';
 
@@ -7,7 +11,7 @@ import { viewSchema } from './view.js';
 export const rolloutQueries = {
   ...engineMessages,
   /** Asks whether a member has a file. It answers `missing` to members that may not read the file. */
-  locate: message({ sha256: sha256Schema }, z.enum(['complete', 'fetching', 'missing'])),
+  locate: message({ file: fileRefSchema }, fileStateSchema),
   /** Fetches a chunk of a file. The chunk travels as the bytes of the reply. */
   chunk: message(chunkRequestSchema.shape, chunkReplySchema),
   /** Not for readers: it has the output of failed steps. */

@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { readJson, z } from '@tserf/agent/plugin';
 import { signedTextLimit } from '@tserf/signing';
-import { sha256Of } from './file-ref.js';
+import { type FileRef, fileRefSchema, sha256Of } from './file-ref.js';
 import {
   envelopeLimitBytes,
   jsonBytes,
@@ -29,6 +29,11 @@ const withFileSchema = z.object({ content: z.object({ file: z.object({ sha256: z
 /** The SHA-256 of a version's `content.file`; undefined if it has none. */
 export function versionSha256(version: Version | undefined): string | undefined {
   return withFileSchema.safeParse(version).data?.content.file.sha256;
+}
+
+/** A version's `content.file`; undefined if it has none, or an invalid one. */
+export function fileOf(version: Version | undefined): FileRef | undefined {
+  return fileRefSchema.safeParse(version?.content?.['file']).data;
 }
 
 export const planSchema = z.object({

@@ -11,6 +11,9 @@ const patterns = z
   .describe('Selects nodes as `-to` does: a pattern for each tag, or for `name`. Empty: all.');
 const { result } = historyEntrySchema.shape;
 
+/** Maximum number of resources in a view. */
+export const viewedResourcesLimit = 1_000;
+
 /** Maximum number of nodes that the view of a rollout lists. */
 export const viewedNodesLimit = 200;
 
@@ -48,7 +51,9 @@ export const rolloutViewSchema = z.object({
   plan: z
     .object({ canary: z.int(), batch: z.int(), maxFailures: z.int() })
     .describe('Numbers of nodes.'),
-  counts: z.partialRecord(z.enum(nodeStates), z.int()).describe('How many targets are in each state.'),
+  counts: z
+    .partialRecord(z.enum(nodeStates), z.int())
+    .describe('How many targets are in each state.'),
   nodes: z
     .array(
       z.object({
@@ -60,7 +65,9 @@ export const rolloutViewSchema = z.object({
       }),
     )
     .max(viewedNodesLimit)
-    .describe('Up to 200 targets, by name. Those that are changing or have a problem are preferred.'),
+    .describe(
+      'Up to 200 targets, by name. Those that are changing or have a problem are preferred.',
+    ),
   pausedUntil: time.optional().describe('While it waits to be promoted: when it will be canceled.'),
   end: z
     .object({ at: time, result, reason: text.optional() })
@@ -82,7 +89,7 @@ export const viewSchema = z.object({
         rollout: rolloutViewSchema.optional(),
       }),
     )
-    .max(1_000),
+    .max(viewedResourcesLimit),
   /** The ID of the newest entry in this node's history. */
   lastEnded: z.string().max(64).optional(),
 });

@@ -1,0 +1,79 @@
+import {
+  CommandError,
+  countNodes,
+  type FlagTable,
+  type Result,
+  type RpcClient,
+  showText,
+  showValue,
+  text,
+} from '@tserf/command';
+import { readStatus } from '../client/requests.js';
+import type { ControlVerb } from '../protocol/control.js';
+import type { RolloutKind } from '../protocol/kind.js';
+import type { NodeSample } from '../protocol/limits.js';
+import type { RolloutRef } from '../protocol/status.js';
+import { shortId } from './progress-text.js';
+import { requestsVia } from './submit.js';
+
+export const rolloutFlag = {
+  rollout: text(
+    'ID',
+    'The rollout that you mean, as status shows it. Default: the one that is running.',
+  ),
+} satisfies FlagTable;
+
+export const controlTexts = {
+  promote: {
+    description:
+      'Continues a rollout that -pause-after-canary has paused, and follows it to its end. The canaries are checked once more first.',
+    example: 'Roll out to the remaining nodes.',
+    failure: 'Error promoting',
+  },
+  cancel: {
+    description:
+      'Stops a running or paused rollout, and returns its changed nodes to the version that they had. Exits with 0 when all of them are back.',
+    example: 'Undo the running rollout.',
+    failure: 'Error canceling',
+  },
+  unlock: {
+    description:
+      'Revokes the leases of a rollout without the help of its coordinator. Its nodes finish their current step, and then return to the desired state. Prefer cancel. The leases of a dead coordinator expire by themselves after 30 seconds.',
+    example: 'Free the nodes of a stuck rollout.',
+    failure: 'Error unlocking',
+  },
+} as const satisfies Record<ControlVerb, object>;
+
+/** The running rollout of a resource. `id` is the beginning of its ID. */
+export async function findRollout(
+  client: RpcClient,
+  kind: RolloutKind,
+  resource: string,
+  id = '',
+): Promise<RolloutRef> {
+  const status = await readStatus(requestsVia(client, kind).status, resource);
+  const leases = status.flatMap(({ nodes }) => nodes.flatMap(({ leasedTo }) => leasedTo ?? []));
+  const running = [...new Map(leases.map((each) => [each.rollout, each])).values()];
+  const [match, another] = running.filter(({ rollout }) => rollout.startsWith(id));
+  if (match !== undefined && another === undefined) return match;
+  if (running.length === 0) throw new CommandError(`no rollout of ${resource} is running`);
+  const ids = running.map(({ rollout, coordinator }) => `${shortId(rollout)} on ${coordinator}`);
+  throw new CommandError(
+    match === undefined
+      ? `the rollout ${id} is not running (running: ${ids.join(', ')})`
+      : `several rollouts of ${resource} are running: choose one with -rollout (${ids.join(', ')})`,
+  );
+}
+
+export function unlockResult(
+  resource: string,
+  { rollout, coordinator }: RolloutRef,
+  { nodes, refusal }: { readonly nodes: NodeSample; readonly refusal?: string | undefined },
+): Result {
+  const summary = `Unlocked the rollout ${shortId(rollout)} of ${showValue(resource)} on ${countNodes(nodes.count)}`;
+  return {
+    text: refusal === undefined ? summary : `${summary}, but not everywhere: ${showText(refusal)}`,
+    json: { resource, id: rollout, coordinator, node_count: nodes.count, refusal: refusal ?? null },
+    exitCode: refusal === undefined ? 0 : 1,
+  };
+}

@@ -1,0 +1,48 @@
+import { type CheckResult, checkResultOf, type Services } from '@tserf/agent/plugin';
+import type { LocalService } from '../host/host.js';
+import type { ResourceHealth } from '../resource/resource.js';
+
+/** A backstop only: each check has a time limit of its own. */
+const checkLimitMs = 3_600_000;
+
+/** Tells the agent about the services of this plugin's resources, and has it watch their health between rollouts. */
+export class DeclaredServices {
+  readonly #services: Services;
+  #watched: ReadonlySet<string> = new Set();
+  /** What has just been installed was healthy. After a start of the agent, the first check decides. */
+  #assumesUp = false;
+
+  constructor(services: Services) {
+    this.#services = services;
+  }
+
+  declare(services: readonly LocalService[]): Promise<void> {
+    const watched = new Set<string>();
+    for (const { name, checks } of services) {
+      const watch = checks[0]?.watch;
+      if (watch === undefined) continue;
+      watched.add(name);
+      this.#services.watch(name, (signal) => firstProblem(checks, signal), {
+        everyMs: watch.every,
+        timeoutMs: checkLimitMs,
+        failures: watch.failures,
+        recoveries: watch.recoveries,
+        assumeUp: this.#assumesUp,
+      });
+    }
+    for (const name of this.#watched) if (!watched.has(name)) this.#services.remove(name);
+    this.#watched = watched;
+    this.#assumesUp = true;
+    return this.#services.declare(
+      services.map(({ name, condition, isDrained }) => ({ name, condition, isDrained })),
+    );
+  }
+}
+
+async function firstProblem(
+  checks: readonly ResourceHealth[],
+  signal: AbortSignal,
+): Promise<CheckResult> {
+  const results = await Promise.all(checks.map((health) => checkResultOf(health.check(signal))));
+  return results.find(({ problem }) => problem !== undefined) ?? {};
+}

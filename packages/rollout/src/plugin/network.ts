@@ -1,0 +1,88 @@
+import {
+  type HandlerContext,
+  leaseProtocol,
+  type Protocol,
+  type Reply,
+  reasonOf,
+} from '@tserf/agent/plugin';
+import pLimit from 'p-limit';
+import type { Answer, Member, RolloutHost } from '../host/host.js';
+import type { RolloutProtocol } from '../protocol/kind.js';
+import { protocolVersion } from '../protocol/messages.js';
+
+/** How long a member has to reply. Members that run Serf never do. */
+const replyLimitMs = 3_000;
+
+/** How many members are asked at the same time: a thousand replies at once would get lost. */
+const parallelLimit = 100;
+
+/** The list of members is copied at most this often, because a rollout looks up each of its nodes many times. */
+const membersMaxAgeMs = 100;
+
+type Query = Protocol['queries'][string];
+
+/** Sends the engine's messages to single members. */
+export class Network {
+  readonly #context: HandlerContext;
+  readonly #queries: RolloutProtocol['queries'];
+  /** Separate limits, so that renewals of leases never wait behind polls. */
+  readonly #limits = { plugin: pLimit(parallelLimit), agent: pLimit(parallelLimit) };
+  #members: { atMs: number; list: readonly Member[]; byName: Map<string, Member> } | undefined;
+
+  constructor(context: HandlerContext, { queries }: RolloutProtocol) {
+    this.#context = context;
+    this.#queries = queries;
+  }
+
+  members(): readonly Member[] {
+    return this.#snapshot().list;
+  }
+
+  member(name: string): Member | undefined {
+    return this.#snapshot().byName.get(name);
+  }
+
+  membersChanged(): void {
+    this.#members = undefined;
+  }
+
+  readonly ask: RolloutHost['ask'] = (member, name, input) =>
+    this.#limits.plugin(() => this.#send(member, this.#queries[name], input));
+
+  readonly askAgent: RolloutHost['askAgent'] = (member, name, input) =>
+    this.#limits.agent(() => this.#send(member, leaseProtocol.queries[name], input));
+
+  async #send(member: string, query: Query, input: object): Promise<Answer<never>> {
+    const { ask, log, signal } = this.#context;
+    signal.throwIfAborted();
+    if (this.member(member)?.status !== 'alive') return { failure: 'silent' };
+    const message = { ...input, protocol: protocolVersion };
+    const options = { nodes: [member], timeoutMs: replyLimitMs, signal };
+    try {
+      for await (const reply of ask(query as never, message as never, options))
+        return this.#answerOf(query, reply as Reply<never>);
+    } catch (error) {
+      // A rollout must finish even if a message cannot be sent.
+      if (!signal.aborted) log.warn(`cannot ask ${member}: ${reasonOf(error)}`);
+    }
+    signal.throwIfAborted();
+    return { failure: 'silent' };
+  }
+
+  #answerOf({ name }: Query, reply: Reply<never>): Answer<never> {
+    if (reply.status === 'ok') return { reply: reply.output };
+    if (reply.code === 'NO_PLUGIN') return { failure: 'no-plugin' };
+    this.#context.log.debug(`${reply.from} could not answer '${name}': ${reply.message}`);
+    const isIncompatible = reply.code === 'INVALID_INPUT' || reply.code === 'INVALID_REPLY';
+    return { failure: isIncompatible ? 'incompatible' : 'silent' };
+  }
+
+  #snapshot() {
+    const atMs = performance.now();
+    if (this.#members === undefined || atMs - this.#members.atMs > membersMaxAgeMs) {
+      const list = this.#context.members();
+      this.#members = { atMs, list, byName: new Map(list.map((each) => [each.name, each])) };
+    }
+    return this.#members;
+  }
+}
