@@ -7,6 +7,7 @@ handlers:
   - use: tserf-example-feature-flags
     with:
       dir: /var/lib/shop/flags
+      service: shop
       # A stand-in for the app's health check, such as http://127.0.0.1:8000/health. This "app" breaks at 100%.
       health: { command: "! grep -s 100 /var/lib/shop/flags/new-checkout.json", every: 1s }
       health_timeout: 2s

@@ -1,4 +1,4 @@
-import { z } from '@tserf/agent/plugin';
+import { serviceNamePattern, z } from '@tserf/agent/plugin';
 import { defineRolloutPlugin, healthOf, serviceShape } from '@tserf/rollout';
 import { flagName, kind, protocol } from './protocol.js';
 import { FlagStore } from './store.js';
@@ -6,6 +6,8 @@ import { FlagStore } from './store.js';
 const options = z.strictObject({
   /** Where apps read the flags. */
   dir: z.string().min(1),
+  /** The app that reads them. Its rollouts and those of the flags queue up. */
+  service: z.string().regex(serviceNamePattern),
   // `health`, `healthy_for` and the like: how to tell that the app copes with a change.
   ...serviceShape,
 });
@@ -34,6 +36,7 @@ export default defineRolloutPlugin({
         if (!flagName.safeParse(name).success) return `'${name}' is not a valid name for a flag`;
         return {
           activate: (spec) => set(name, spec?.content.percent),
+          service: context.options.service,
           health: healthOf(context.options),
           drainMs: context.options.drain,
           async difference({ content }) {

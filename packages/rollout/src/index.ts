@@ -24,4 +24,4 @@ export {
   type StepContext,
   StepError,
 } from './resource/resource.js';
-export { healthOf, serviceShape, stepError } from './resource/service.js';
+export { healthOf, serviceLog, serviceShape, stepError } from './resource/service.js';

@@ -1,8 +1,8 @@
 import { readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { fromDisk, type HandlerContext, runCommand } from '@tserf/agent/plugin';
-import type { Resource, RolloutFiles, Spec, StepContext } from '@tserf/rollout';
-import { healthOf, sha256Of } from '@tserf/rollout';
+import { fromDisk, type HandlerContext, runCommand, type Services } from '@tserf/agent/plugin';
+import type { Resource, ResourceHealth, RolloutFiles, Spec, StepContext } from '@tserf/rollout';
+import { healthOf, StepError, serviceLog, sha256Of } from '@tserf/rollout';
 import { type FileContent, fileContentSchema, pathProblem, problemsOf } from './file-content.js';
 import { ManagedFile } from './managed-file.js';
 import { type Options, type Rule, ruleFor, ruleSchema } from './options.js';
@@ -17,7 +17,7 @@ export interface FileResourceHost {
   readonly context: Pick<
     HandlerContext<Options>,
     'dir' | 'operators' | 'options' | 'self' | 'signal'
-  >;
+  > & { readonly services: Pick<Services, 'check'> };
   readonly files: Pick<RolloutFiles, 'fetch'>;
   readonly members: Pick<TemplateMembers, 'current' | 'ready'>;
   key(): Promise<NodeKey>;
@@ -48,20 +48,27 @@ export function fileResource(path: string, host: FileResourceHost): FileResource
  * there can be several objects for one file.
  */
 class FileResource implements Resource {
-  readonly health: Resource['health'];
+  readonly service: Resource['service'];
   readonly drainMs: Resource['drainMs'];
   readonly #rule: Rule;
   readonly #host: FileResourceHost;
   readonly #file: ManagedFile;
+  /** Whether the last `start` has found no check for the service, so that there is nothing to wait for. */
+  #isUnchecked = false;
 
   constructor(path: string, rule: Rule, host: FileResourceHost) {
     const { context } = host;
     this.#rule = rule;
     this.#host = host;
     this.#file = new ManagedFile(join(context.options.root, path), context);
-    const health = healthOf(rule, async () => ({ file: this.#file.path }));
-    this.health = health && hideOutput(health, () => this.#seesSecrets);
+    this.service = rule.service;
     this.drainMs = rule.drain;
+  }
+
+  get health(): ResourceHealth | undefined {
+    const health =
+      healthOf(this.#rule, async () => ({ file: this.#file.path })) ?? this.#serviceHealth;
+    return health && hideOutput(health, () => this.#seesSecrets);
   }
 
   async refuses({ resource, content }: Spec): Promise<string | undefined> {
@@ -81,7 +88,7 @@ class FileResource implements Resource {
   }
 
   async prepare(spec: Spec, context: StepContext): Promise<void> {
-    await this.#protect(spec);
+    await this.#protect(spec, context);
     const change = await this.#change(spec, context);
     if (trustFileAt(spec.resource, this.#host.context))
       await refuseOlder(spec, this.#file.path, change.content);
@@ -94,6 +101,7 @@ class FileResource implements Resource {
     const wouldChange = spec === undefined ? before !== undefined : current !== keyOf(spec);
     if (context.isRollingBack && wouldChange && trustFileAt(this.#rule.path, this.#host.context))
       throw new Error('this file is never rolled back automatically (push the one that you want)');
+    if (context.isRollingBack && context.isReconciling) await this.#protect(spec, context);
     if (spec === undefined) return this.#file.putBack();
     if (context.isRollingBack) {
       // A template may have another result by now.
@@ -101,11 +109,14 @@ class FileResource implements Resource {
       if (current === keyOf(spec)) return;
     }
     await this.#file.begin();
-    await this.#protect(spec);
+    await this.#protect(spec, context);
     await this.#file.replace(await this.#change(spec, context));
   }
 
   async start(spec: Spec | undefined, { enter, isRollingBack }: StepContext): Promise<void> {
+    const { service, health } = this.#rule;
+    if (service !== undefined && health === undefined)
+      this.#isUnchecked = (await this.#host.context.services.check(service)) === undefined;
     const { before } = this.#file.memory;
     // Nothing was put back.
     if ((spec === undefined || isRollingBack) && before === undefined) return;
@@ -154,9 +165,25 @@ class FileResource implements Resource {
     );
   }
 
-  /** Rejects if the file has changes that would be lost. */
-  async #protect(spec: Spec): Promise<void> {
-    if (contentOf(spec).overwrites || (await this.#file.difference()) !== 'changed by hand') return;
+  /** The checks that other rules and plugins have for the service. Their owners watch them, so there is no `watch`. */
+  get #serviceHealth(): ResourceHealth | undefined {
+    const { service, health_timeout, healthy_for } = this.#rule;
+    if (service === undefined || this.#isUnchecked) return undefined;
+    return {
+      timeoutMs: health_timeout,
+      healthyForMs: healthy_for,
+      check: async () => {
+        const { problem } = (await this.#host.context.services.check(service)) ?? {};
+        if (problem !== undefined) throw new StepError(`${service}: ${problem}`);
+      },
+      output: (signal) => serviceLog(this.#rule, { file: this.#file.path, signal }),
+    };
+  }
+
+  /** Rejects if the file has changes that would be lost. `-overwrite` covers only those that exist during its rollout. */
+  async #protect(spec: Spec | undefined, { isReconciling }: StepContext): Promise<void> {
+    const mayOverwrite = spec !== undefined && contentOf(spec).overwrites && !isReconciling;
+    if (mayOverwrite || (await this.#file.difference()) !== 'changed by hand') return;
     throw new Error('the file was changed by hand (to replace it, push with -overwrite)');
   }
 

@@ -1,17 +1,30 @@
-import { duration, z } from '@tserf/agent/plugin';
+import { duration, serviceNamePattern, z } from '@tserf/agent/plugin';
 import { serviceShape } from '@tserf/rollout';
 
-export const ruleSchema = z.strictObject({
-  /** An absolute path. `*` stands for any characters except a slash. */
-  path: z.string().startsWith('/', 'must be an absolute path'),
-  /** Must succeed before the file is replaced. `{}` is the path of the new file. */
-  validate: z.string().min(1).optional(),
-  /** Runs after the file was replaced. */
-  reload: z.string().min(1).optional(),
-  /** Whether the sender of a file may bring other commands: it can then do everything that the user of this agent can do. */
-  allow_commands: z.boolean().default(false),
-  ...serviceShape,
-});
+export const ruleSchema = z
+  .strictObject({
+    /** An absolute path. `*` stands for any characters except a slash. */
+    path: z.string().startsWith('/', 'must be an absolute path'),
+    /** Must succeed before the file is replaced. `{}` is the path of the new file. */
+    validate: z.string().min(1).optional(),
+    /** Runs after the file was replaced. */
+    reload: z.string().min(1).optional(),
+    /** Whether the sender of a file may bring other commands: it can then do everything that the user of this agent can do. */
+    allow_commands: z.boolean().default(false),
+    /** The service that reads the file. Without it, a change drains nothing, and `health` is not watched between rollouts. */
+    service: z
+      .string()
+      .regex(
+        serviceNamePattern,
+        "must have 1 to 64 letters, digits, dots, dashes or underscores, and be neither 'true' nor 'false'",
+      )
+      .optional(),
+    ...serviceShape,
+  })
+  .refine(({ drain, service }) => drain === undefined || service !== undefined, {
+    path: ['drain'],
+    error: "needs to know which service to drain: add 'service: NAME' to this entry",
+  });
 
 export type Rule = z.output<typeof ruleSchema>;
 

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { HandlerContext } from '@tserf/agent/plugin';
-import type { Spec } from '@tserf/rollout';
+import { type Spec, signedText } from '@tserf/rollout';
 import { parseTrust, readTrustFiles, type TrustFiles, verifyCommand } from '@tserf/signing';
 import type { Options } from './options.js';
 
@@ -20,7 +20,7 @@ export async function checkTrustFile(spec: Spec, draft: string, context: Context
   const files = context.operators?.policy.files;
   if (name === undefined || files === undefined) return;
   const trust = parseTrust(await readTrustFiles({ ...files, [name]: draft }), files);
-  const { refusal } = verifyCommand(spec.text, trust);
+  const { refusal } = verifyCommand(signedText(spec.envelope.spec), trust);
   if (refusal !== undefined) throw new Error(`the new file would lock you out: ${refusal}`);
 }
 

@@ -34,20 +34,29 @@ const noSignal = new AbortController().signal;
 /** Docker restarts a container that exits. One in a crash loop never gets this old. */
 const startedMs = 3_000;
 
+/** Between changes, Docker is asked this often whether the container still exists. */
+const lookupEveryMs = 30_000;
+
+/** The agent does not join its cluster before it knows whether there is a container. */
+const lookupLimitMs = 5_000;
+
 /**
  * An app that runs in a container with the name of the app. Its versions are the tags of its image. Docker keeps the state, except for a list
  * of the images that were downloaded.
  */
 export class ContainerResource implements Resource {
+  readonly service: string;
   readonly #app: string;
   readonly #options: ContainerOptions;
   readonly #list: ReleaseList;
   /** The name of the next container until it replaces the current one. */
   readonly #next: string;
   #isGone = false;
+  #emptiness: { readonly atMs: number; readonly isEmpty: Promise<boolean> } | undefined;
 
   /** @param path the file in which the images are listed */
   constructor(app: string, options: ContainerOptions, path: string) {
+    this.service = app;
     this.#app = app;
     this.#options = options;
     this.#list = new ReleaseList({
@@ -107,12 +116,11 @@ export class ContainerResource implements Resource {
     const { enter, signal } = context;
     enter('replacing the container');
     this.#isGone = spec === undefined;
-    const hasNext = (await this.#imageIn(this.#next, signal)) !== undefined;
-    if ((hasNext || this.#isGone) && (await this.#imageIn(this.#app, signal))) {
-      await this.#run(`docker stop ${this.#app}`, signal);
-      await this.#run(`docker rm ${this.#app}`, signal);
+    try {
+      await this.#replaceContainer(signal);
+    } finally {
+      this.#emptiness = undefined;
     }
-    if (hasNext) await this.#run(`docker rename ${this.#next} ${this.#app}`, signal);
     if (spec === undefined) return;
     await this.#run(`docker start ${this.#app}`, signal);
     await this.#runHook('after', spec, context);
@@ -132,8 +140,12 @@ export class ContainerResource implements Resource {
     };
   }
 
-  async isEmpty(): Promise<boolean> {
-    return (await this.#list.read()).releases.length === 0;
+  /** There is no container with the name of the app. One that has stopped is down, not empty. */
+  isEmpty(): Promise<boolean> {
+    const atMs = performance.now();
+    if (this.#emptiness === undefined || atMs - this.#emptiness.atMs > lookupEveryMs)
+      this.#emptiness = { atMs, isEmpty: this.#lacksContainer() };
+    return this.#emptiness.isEmpty;
   }
 
   get drainMs(): number | undefined {
@@ -147,6 +159,24 @@ export class ContainerResource implements Resource {
   /** Without a digest: what the tag leads to on each node. */
   async find(): Promise<Version['content']> {
     return {};
+  }
+
+  async #replaceContainer(signal: AbortSignal): Promise<void> {
+    const hasNext = (await this.#imageIn(this.#next, signal)) !== undefined;
+    if ((hasNext || this.#isGone) && (await this.#imageIn(this.#app, signal))) {
+      await this.#run(`docker stop ${this.#app}`, signal);
+      await this.#run(`docker rm ${this.#app}`, signal);
+    }
+    if (hasNext) await this.#run(`docker rename ${this.#next} ${this.#app}`, signal);
+  }
+
+  async #lacksContainer(): Promise<boolean> {
+    try {
+      return (await this.#imageIn(this.#app, AbortSignal.timeout(lookupLimitMs))) === undefined;
+    } catch {
+      // Docker may start after the agent. Until it answers, the list tells whether a release has ever run here.
+      return !(await this.#list.read()).releases.some(({ state }) => state === 'good');
+    }
   }
 
   #imageOf({ version, content }: Version): string {

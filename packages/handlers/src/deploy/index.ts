@@ -11,7 +11,7 @@ import {
 } from '@tserf/rollout';
 import { ContainerResource } from './container-resource.js';
 import { checkArchiveStart, download } from './download.js';
-import { nameSchema, optionsSchema } from './options.js';
+import { appNameSchema, nameSchema, optionsSchema } from './options.js';
 import { kind, paramsSchema } from './protocol.js';
 import { ReleaseResource, type Unpack } from './release-resource.js';
 import type { unpack } from './unpack.js';
@@ -45,7 +45,7 @@ export default defineRolloutPlugin({
   },
 });
 
-const updateSchema = paramsSchema.extend({ app: nameSchema, version: nameSchema });
+const updateSchema = paramsSchema.extend({ app: appNameSchema, version: nameSchema });
 
 /** Runs in another thread, because archives are large. */
 const unpackModule = new URL('./unpack.js', import.meta.url);

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import { duration, z } from '@tserf/agent/plugin';
+import { duration, serviceNamePattern, z } from '@tserf/agent/plugin';
 import { serviceShape } from '@tserf/rollout';
 
 /** Names of apps and versions are names of directories, too. */
@@ -8,6 +8,14 @@ export const nameSchema = z
   .regex(
     /^[A-Za-z0-9][A-Za-z0-9._+-]{0,63}$/,
     'must have 1 to 64 letters, digits, dots, dashes, plus signs or underscores, and begin with a letter or digit',
+  );
+
+/** An app is a service, so its name appears in the tags `down` and `drain`. */
+export const appNameSchema = z
+  .string()
+  .refine(
+    (name) => serviceNamePattern.test(name) && nameSchema.safeParse(name).success,
+    "must have 1 to 64 letters, digits, dots, dashes or underscores, begin with a letter or digit, and be neither 'true' nor 'false'",
   );
 
 /** Why a spec cannot have this version. It becomes part of paths and commands. */
@@ -71,7 +79,7 @@ export const optionsSchema = z
       })
       .prefault({}),
     /** The apps that may be deployed to this node. */
-    apps: z.record(nameSchema, appSchema).default({}),
+    apps: z.record(appNameSchema, appSchema).default({}),
   })
   .refine(
     ({ apps }) => {

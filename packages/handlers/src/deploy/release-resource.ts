@@ -39,6 +39,7 @@ interface Running {
  * `releases.json`, which lists the releases. Directories that are not in the list are never deleted.
  */
 export class ReleaseResource implements Resource {
+  readonly service: string;
   readonly #app: string;
   readonly #options: AppOptions;
   readonly #unpack: Unpack;
@@ -53,6 +54,7 @@ export class ReleaseResource implements Resource {
   #isGone = false;
 
   constructor(app: string, options: AppOptions, unpack: Unpack) {
+    this.service = app;
     this.#app = app;
     this.#options = options;
     this.#unpack = unpack;
@@ -97,6 +99,8 @@ export class ReleaseResource implements Resource {
       return;
     await this.#createDir();
     await this.#deleteDrafts();
+    // The running release was deleted. Unpacking it again must not put it into service without its commands.
+    if (running === version && !(await this.#exists(releaseDir))) await this.#link(null);
     // Before the directory exists: one that is not in the list would not be ours.
     await this.#list.add({ version, content }, running);
     enter('fetching');
@@ -128,7 +132,7 @@ export class ReleaseResource implements Resource {
     await this.#link(join('releases', version));
   }
 
-  async start(_order: Spec | undefined, context: StepContext): Promise<void> {
+  async start(_spec: Spec | undefined, context: StepContext): Promise<void> {
     const running = await this.#running();
     this.#isGone = running === undefined;
     if (running !== undefined) await this.#run('after', running, context);
@@ -143,8 +147,15 @@ export class ReleaseResource implements Resource {
     return healthOf(this.#options, where, this.#printed);
   }
 
+  /** `current` is missing, or leads nowhere. What other tools have installed there counts as a release. */
   async isEmpty(): Promise<boolean> {
-    return (await this.#target()) === undefined;
+    try {
+      await fromDisk(this.#options.dir, () => access(this.#current));
+      return false;
+    } catch (error) {
+      if (['ENOENT', 'ENOTDIR'].includes(errorCode(error) ?? '')) return true;
+      throw error;
+    }
   }
 
   get drainMs(): number | undefined {

@@ -63,15 +63,19 @@ export function healthOf(
     },
     /** What the service printed. */
     async output(signal) {
-      if (settings.log === undefined)
-        return lastLines(printed) || "To see here what the service printed, set its option 'log'.";
-      const options = await where?.();
-      const timeoutMs = settings.command_timeout;
-      return lastLines(
-        await runCommand(settings.log, { ...options, signal, timeoutMs }).catch(reasonOf),
-      );
+      if (settings.log === undefined && lastLines(printed) !== '') return lastLines(printed);
+      return serviceLog(settings, { ...(await where?.()), signal });
     },
   };
+}
+
+/** The last lines that the command in the option `log` prints, or a hint to set that option. Never rejects. */
+export async function serviceLog(
+  { log, command_timeout: timeoutMs }: Pick<ServiceSettings, 'log' | 'command_timeout'>,
+  options: Pick<CommandOptions, 'file' | 'dir' | 'environment' | 'signal'>,
+): Promise<string> {
+  if (log === undefined) return "To see here what the service printed, set its option 'log'.";
+  return lastLines(await runCommand(log, { ...options, timeoutMs }).catch(reasonOf));
 }
 
 /** Keeps the end of what a failed command printed. */

@@ -2,7 +2,7 @@ import { memberSelector } from '@tserf/agent/plugin';
 import type { RpcClient } from '@tserf/command';
 import { askAllOperators } from '@tserf/command/signing';
 import type { Progress } from '@tserf/rollout/protocol';
-import { parseCommand, splitSignedText } from '@tserf/signing';
+import { parseCommand } from '@tserf/signing';
 import { adminAction } from '../protocol.js';
 
 /**
@@ -11,34 +11,30 @@ import { adminAction } from '../protocol.js';
  */
 export async function withMissedNodes(progress: Progress, client: RpcClient): Promise<Progress> {
   const { spec, end, resource } = progress;
-  const signed = parseCommand(splitSignedText(spec?.text ?? '').json);
+  const signed = parseCommand(spec.envelope.spec.command);
   if (signed?.action !== adminAction || end?.result !== 'succeeded') return progress;
   const isSelected = await memberSelector(signed.to);
   const members = (await client.members()).filter(isSelected);
   const nodes = new Map(progress.nodes.map((node) => [node.name, node]));
-  let { isRefused } = progress;
   const isDone = (name: string) => ['done', 'unchanged'].includes(nodes.get(name)?.state ?? '');
   const reports = await askAllOperators(client);
   const pushed = reports.find(({ node, report }) => isDone(node) && report?.texts)?.report;
   const file = pushed?.files.revokedKeys?.endsWith(resource) ? 'revokedKeys' : 'operators';
   for (const { node: name, report, problem } of reports) {
     const member = members.find((each) => each.name === name);
-    const known = nodes.get(name);
     const hasIt =
       pushed && report?.texts && rulesOf(report.texts[file]) === rulesOf(pushed.texts?.[file]);
-    if (!member || isDone(name) || hasIt || progress.away.includes(name) || !(report ?? problem))
-      continue;
-    if (member.status === 'alive') isRefused = true;
-    const reason =
-      member.status === 'alive'
-        ? (problem ?? whyMissed(resource, Object.values(report?.files ?? {})))
-        : away;
-    nodes.set(name, known ?? { name, state: 'absent', phase: '', reason, output: undefined });
+    if (!member || nodes.has(name) || hasIt || !(report ?? problem)) continue;
+    if (member.status === 'alive') {
+      const reason = problem ?? whyMissed(resource, Object.values(report?.files ?? {}));
+      nodes.set(name, { name, state: 'rejected', reason });
+    } else if (!progress.unknown.names.includes(name))
+      nodes.set(name, { name, state: 'skipped', reason: away });
   }
-  return { ...progress, nodes: [...nodes.values()], ...(isRefused && { isRefused }) };
+  return { ...progress, nodes: [...nodes.values()], nodeCount: nodes.size };
 }
 
-const away = 'it is away (see "tserf operators" when it has returned)';
+const away = 'it is down (see "tserf operators" when it has returned)';
 
 /** Without comments: each push adds one with its time. */
 const rulesOf = (text = '') => text.replace(/^#.*\n?/gm, '').trim();
