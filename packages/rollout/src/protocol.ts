@@ -8,6 +8,12 @@ export {
   type SubmitOptions,
 } from './client/operator.js';
 export { readProgress, readStatus, requestsOf } from './client/requests.js';
+export {
+  type AskForHistory,
+  type DistinctLog,
+  distinctLogs,
+  fetchEntries,
+} from './history/fetch-entries.js';
 export type { ControlVerb } from './protocol/control.js';
 export { type FileRef, fileRefSchema, sha256Schema } from './protocol/file-ref.js';
 export { type HistoryEntry, historyEntrySchema } from './protocol/history.js';

@@ -10,6 +10,7 @@ import {
   z,
 } from '@tserf/agent/plugin';
 import {
+  historyEntrySchema,
   kindNamesSchema,
   localViewSchema,
   rolloutViewSchema,
@@ -50,7 +51,11 @@ export const nodeSchema = z.object({
 
 export const serviceSchema = serviceStatusSchema;
 
-export const rolloutSchema = rolloutViewSchema;
+export const rolloutSchema = rolloutViewSchema
+  .partial({ to: true, plan: true })
+  .describe(
+    'If its coordinator no longer knows it, `to` and `plan` are missing, and only the nodes that succeeded or failed are counted.',
+  );
 
 export const specSchema = specViewSchema;
 
@@ -107,6 +112,7 @@ export const entrySchema = z.object({
     'down',
     'up',
     'succeeded',
+    'canceled',
     'interrupted',
     'sent',
     'received',
@@ -116,8 +122,9 @@ export const entrySchema = z.object({
   name: name.optional().describe('The service, resource, event, query or handler.'),
   title: name.optional().describe('What a plugin says has happened.'),
   version: name.optional(),
-  action: rolloutSchema.shape.action.optional(),
+  action: historyEntrySchema.shape.action.optional(),
   nodes: names,
+  nodeCount: z.int().optional().describe('Of a release, whose `nodes` are only the first ten.'),
   by: name.optional(),
   facts: z.record(z.string(), text).describe('Details for people, by their heading.'),
   output: text.optional().describe('The beginning of the payload of an event or query.'),
@@ -130,7 +137,7 @@ export const stateSchema = z.object({
     .boolean()
     .describe('False until the first replies arrive: resources and loads may be missing.'),
   refusals: z
-    .partialRecord(z.enum(['ping', 'query', 'event', 'rollouts', 'stop', 'log']), z.string())
+    .partialRecord(z.enum(['ping', 'query', 'event', 'rollouts', 'log']), z.string())
     .describe('What this client may not do, with the reason.'),
   nodes: z.array(nodeSchema),
   kinds: z.array(kindSchema),

@@ -25,10 +25,6 @@ export class HistoryStore {
     this.#entries = readJson(z.array(historyEntrySchema), host.saved.get(fileName) ?? '[]') ?? [];
   }
 
-  get latest(): HistoryEntry | undefined {
-    return this.#entries.at(-1);
-  }
-
   lastRollout(resource: string): HistoryEntry | undefined {
     return this.#entries.findLast(
       (entry) => entry.resource === resource && logOf(entry) === 'rollouts',

@@ -1,4 +1,5 @@
 import type { Engine } from '../engine/engine.js';
+import type { Executor } from '../executor/executor.js';
 import { fitting } from '../protocol/limits.js';
 import type { NodeProgress, NodeState, Progress } from '../protocol/progress.js';
 import { batchSize, type Spec } from '../protocol/spec.js';
@@ -22,22 +23,32 @@ export async function viewOf(engine: Engine, kind: View['kind']): Promise<View> 
     if (isForgotten && (progress?.spec.atMs ?? 0) < newest.atMs) return [];
     const state = await executors.stateOf(name);
     const spec = newest && !isForgotten ? await specOf(newest, engine) : undefined;
-    return [{ name, here: state && hereOf(state), spec, rollout: progress && rolloutOf(progress) }];
+    const here = state && hereOf(state, executors.find(name));
+    return [{ name, here, spec, rollout: progress && rolloutOf(progress) }];
   });
   return {
     kind,
     resources: fitting((await Promise.all(resources)).flat()),
-    lastEnded: history.latest?.id,
+    history: history.digests(0),
   };
 }
 
-function hereOf(resourceState: ResourceState): ResourceView['here'] {
+function hereOf(
+  resourceState: ResourceState,
+  executor: Executor | undefined,
+): ResourceView['here'] {
   const { version, desired, isCurrent, phase, leasedTo, problem, output } = resourceState;
   if ((version ?? desired ?? phase) === undefined) return undefined;
   // During a rollout, the new version is not yet the desired one.
   const isFine = isCurrent || leasedTo !== undefined;
   const state = phase !== undefined ? 'changing' : isFine ? 'current' : 'behind';
-  return { version, desired, state, problem, output };
+  const reconciliation = isCurrent ? undefined : reconciliationOf(executor);
+  return { version, desired, state, reconciliation, problem, output };
+}
+
+function reconciliationOf(executor: Executor | undefined): 'failed' | 'waiting' | undefined {
+  if (executor?.failure !== undefined) return 'failed';
+  return executor?.waitingFor === undefined ? undefined : 'waiting';
 }
 
 /** `by` is only a claim; the signature proves who issued a spec. The dashboard polls, so each spec is verified once. */

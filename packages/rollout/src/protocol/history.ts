@@ -34,6 +34,11 @@ export const historyLogSchema = z.enum(['rollouts', 'reconciliations']);
 
 export type HistoryLog = z.output<typeof historyLogSchema>;
 
+/** A digest of each log that has entries. It is equal on members that store the same ones. */
+export const historyDigestsSchema = z.partialRecord(historyLogSchema, z.string().max(64));
+
+export type HistoryDigests = Readonly<z.output<typeof historyDigestsSchema>>;
+
 export function logOf({ action }: HistoryEntry): HistoryLog {
   return action === 'reconcile' ? 'reconciliations' : 'rollouts';
 }

@@ -13,7 +13,7 @@
  */
 
 import { serviceNamePattern, z } from '@tserf/agent/plugin';
-import { historyEntrySchema, historyLogSchema } from './history.js';
+import { historyDigestsSchema, historyEntrySchema, historyLogSchema } from './history.js';
 import {
   idSchema,
   nameSchema,
@@ -201,7 +201,7 @@ export const engineMessages = {
     }),
   ),
   /** Asks for a digest of each history log that has entries since `sinceMs`. */
-  historyDigests: message({ sinceMs: z.number() }, z.partialRecord(historyLogSchema, digestSchema)),
+  historyDigests: message({ sinceMs: z.number() }, historyDigestsSchema),
   historyIds: message({ sinceMs: z.number(), log: historyLogSchema }, z.array(idSchema).max(1_000)),
   historyEntries: message(
     { ids: z.array(idSchema).max(pageSizes.entries) },

@@ -1,5 +1,5 @@
 import { z } from '@tserf/agent/plugin';
-import { historyEntrySchema } from './history.js';
+import { historyDigestsSchema, historyEntrySchema } from './history.js';
 import { nodeStates } from './progress.js';
 
 // The descriptions become part of the dashboard's OpenAPI document.
@@ -25,6 +25,10 @@ export const localViewSchema = z.object({
   version: name.optional(),
   desired: name.optional(),
   state: z.enum(['current', 'changing', 'behind']),
+  reconciliation: z
+    .enum(['waiting', 'failed'])
+    .optional()
+    .describe('What keeps the node from getting the desired version. `problem` says why.'),
   problem: text.optional(),
   output: text.optional().describe('What was printed when the desired version failed here.'),
 });
@@ -90,8 +94,8 @@ export const viewSchema = z.object({
       }),
     )
     .max(viewedResourcesLimit),
-  /** The ID of the newest entry in this node's history. */
-  lastEnded: z.string().max(64).optional(),
+  /** Of the whole history of this node. */
+  history: historyDigestsSchema,
 });
 
 export type View = z.output<typeof viewSchema>;

@@ -40,13 +40,17 @@ function pluginStory({ type, name, title, nodes }: Entry): Story {
   return nodes.length > 0 ? [mark, `${text} (`, nodes, ')'] : [mark, text];
 }
 
-function releaseStory({ type, name = '', version, action = 'update', nodes }: Entry): Story {
+function releaseStory(entry: Entry): Story {
+  const { type, name = '', version, action = 'update', nodes, nodeCount = nodes.length } = entry;
   const actions = { update: 'Rollout of', rollback: 'Rollback to', reconcile: 'Reconciliation to' };
   const what = `${actions[action]} ${releaseName(name, version)}`;
   if (type === 'started') return ['updating', `${what} started`];
   if (type === 'interrupted') return ['problem', `${what} was interrupted`];
+  if (type === 'canceled') return ['hollow', `${what} was canceled`];
+  if (action === 'reconcile')
+    return [type === 'failed' ? 'problem' : 'done', `${what} ${type} on `, nodes];
   if (type === 'failed') return ['problem', `${what} failed`];
-  return ['done', `${what} succeeded`, nodes.length > 0 ? ` on ${count(nodes.length)}` : ''];
+  return ['done', `${what} succeeded`, nodeCount > 0 ? ` on ${count(nodeCount)}` : ''];
 }
 
 export const markOf = (entry: Entry) => storyOf(entry)[0];

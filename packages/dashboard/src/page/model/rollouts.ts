@@ -3,6 +3,8 @@ import { count, figure } from '../format/words.js';
 
 export type RolloutNode = Rollout['nodes'][number];
 
+export type NodeState = RolloutNode['state'];
+
 /** `shop 2.8.0`. Of a file's path, only the name is left. */
 export const releaseName = (name: string, version = '') =>
   `${name.slice(name.lastIndexOf('/') + 1)} ${version}`.trim();
@@ -17,26 +19,37 @@ export const brokenRollout = ({ rollout }: Resource) =>
   rollout?.end && rollout.end.result !== 'succeeded' ? { ...rollout, end: rollout.end } : undefined;
 
 export const failuresOf = ({ nodes }: Rollout) =>
-  nodes.filter(({ state }) => state === 'failed' || state === 'undo failed');
+  nodes.filter(({ state }) => state === 'failed' || state === 'undo-failed');
 
-export const participants = ({ nodes }: Rollout) => nodes.filter(({ state }) => state !== 'absent');
+/** How many targets are in these states. A large rollout does not list all of them. */
+export const countOf = ({ counts }: Rollout, ...states: readonly NodeState[]) =>
+  states.reduce((sum, state) => sum + (counts[state] ?? 0), 0);
+
+export const failureCount = (rollout: Rollout) => countOf(rollout, 'failed', 'undo-failed');
+
+/** How many targets take part. */
+export function participantCount(rollout: Rollout): number {
+  const all = Object.values(rollout.counts).reduce((sum, each) => sum + each, 0);
+  return all - countOf(rollout, 'skipped', 'unreachable', 'rejected');
+}
 
 /** What happens with the version of a rollout that runs. */
-export const activityText = ({ nodes }: Rollout) =>
-  nodes.some(({ state }) => state.startsWith('undo'))
-    ? 'is being rolled back'
-    : 'is being installed';
+export function activityText(rollout: Rollout): string {
+  if (countOf(rollout, 'undoing', 'undone', 'undo-failed') > 0) return 'is being rolled back';
+  return rollout.pausedUntil === undefined ? 'is being installed' : 'is waiting to be promoted';
+}
 
 /** `4 of 7 nodes have it` */
 export function progressText(rollout: Rollout): string {
-  const all = participants(rollout);
-  const have = all.filter(({ state }) => ['done', 'checking', 'unchanged'].includes(state)).length;
-  if (all.length === 0) return 'no node has started';
-  return `${figure(have)} of ${count(all.length)} ${have === 1 ? 'has' : 'have'} it`;
+  const all = participantCount(rollout);
+  const have = countOf(rollout, 'done', 'checking', 'unchanged');
+  if (all === 0) return 'no node has started';
+  return `${figure(have)} of ${count(all)} ${have === 1 ? 'has' : 'have'} it`;
 }
 
 export const resultWords = {
   succeeded: 'succeeded',
   failed: 'failed',
+  canceled: 'was canceled',
   interrupted: 'was interrupted',
 };

@@ -66,7 +66,7 @@ function Dialog({ title, text, command, action }: Content) {
       <Failure reason={failure} />
       {command && <Command>{command}</Command>}
       <div class="buttons">
-        <Button onClick={close}>{isOffered && !isBusy ? 'Cancel' : 'Close'}</Button>
+        <Button onClick={close}>Close</Button>
         {isOffered && (
           <Button look="button primary" disabled={isBusy} onClick={confirm}>
             {action.label}

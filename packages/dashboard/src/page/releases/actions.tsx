@@ -8,7 +8,13 @@ import type {
 import { request } from '../agent/request.js';
 import { kindCommand, toFlags } from '../format/commands.js';
 import { count } from '../format/words.js';
-import { brokenRollout, participants, releaseName, runningRollout } from '../model/rollouts.js';
+import {
+  brokenRollout,
+  countOf,
+  participantCount,
+  releaseName,
+  runningRollout,
+} from '../model/rollouts.js';
 import { Button } from '../parts/controls.js';
 import { openDialog } from '../parts/dialog.js';
 
@@ -19,7 +25,12 @@ export function Actions({ resource }: { resource: Resource }) {
   const broken = brokenRollout(resource);
   return (
     <div class="buttons">
-      {running && <Button onClick={() => askToStop(resource, running)}>Stop the rollout…</Button>}
+      {running?.pausedUntil !== undefined && (
+        <Button onClick={() => askToPromote(resource, running)}>Promote…</Button>
+      )}
+      {running && (
+        <Button onClick={() => askToCancel(resource, running)}>Cancel the rollout…</Button>
+      )}
       {broken?.action === 'update' && broken.plan && (
         <Button onClick={() => askToRestart(resource, broken)}>Try {broken.version} again…</Button>
       )}
@@ -33,27 +44,45 @@ export function Actions({ resource }: { resource: Resource }) {
 /** The request names the spec or rollout that the user has seen, so it cannot hit a newer one. */
 const action = (label: string, path: string, body: RollbackRequest | RolloutRequest) =>
   ({
-    needs: path === 'stop' ? path : 'rollouts',
+    needs: 'rollouts',
     label,
     run: () => request(path, { body }),
   }) as const;
 
-function askToStop(resource: Resource, { id, version }: Rollout): void {
-  const { name, spec } = resource;
-  const goesBack = spec !== undefined && spec.version !== version;
+/** Like the request, the command names its rollout. */
+const controlCommand = (verb: string, { kind, name }: Resource, { id }: Rollout) =>
+  kindCommand(kind.command, [verb, `-rollout=${id.slice(0, 8)}`], name);
+
+function askToPromote(resource: Resource, rollout: Rollout): void {
+  const { name, kind } = resource;
+  const nodes = count(countOf(rollout, 'queued', 'preparing', 'waiting'));
   openDialog({
-    title: `Stop the rollout of ${releaseName(name, version)}?`,
-    text: `Nodes finish their current step.${goesBack ? ` Those that have ${version} then return to ${spec.version}, which may restart services.` : ''}`,
-    command: kindCommand(resource.kind.command, ['unlock'], name),
-    action: action(goesBack ? 'Stop and roll back' : 'Stop the rollout', 'stop', {
-      kind: resource.kind.plugin,
+    title: `Promote ${releaseName(name, rollout.version)}?`,
+    text: `The canaries are checked once more. Then it is rolled out to the remaining ${nodes}, a few at a time, which may restart services.`,
+    command: controlCommand('promote', resource, rollout),
+    action: action(`Roll out to ${nodes}`, 'promote', {
+      kind: kind.plugin,
       resource: name,
-      rollout: id,
+      rollout: rollout.id,
     }),
   });
 }
 
-function askToRollBack(resource: Resource, { id, version, previous }: Spec): void {
+function askToCancel(resource: Resource, rollout: Rollout): void {
+  const { name, kind } = resource;
+  openDialog({
+    title: `Cancel the rollout of ${releaseName(name, rollout.version)}?`,
+    text: 'Nodes finish their current step. Those that it has changed then return to the version that they had, which may restart services.',
+    command: controlCommand('cancel', resource, rollout),
+    action: action('Cancel and roll back', 'cancel', {
+      kind: kind.plugin,
+      resource: name,
+      rollout: rollout.id,
+    }),
+  });
+}
+
+function askToRollBack(resource: Resource, { id, version, previous = '' }: Spec): void {
   const changing = resource.nodes.filter(
     (node) => node.state !== 'unknown' && node.desired === version && node.version !== previous,
   );
@@ -61,7 +90,7 @@ function askToRollBack(resource: Resource, { id, version, previous }: Spec): voi
   openDialog({
     title: `Roll ${resource.name} back to ${previous}?`,
     text: `This replaces ${version}, the last version whose rollout succeeded. It changes ${nodes}, a few at a time, and may restart services.`,
-    command: kindCommand(resource.kind.command, ['rollback'], resource.name),
+    command: kindCommand(resource.kind.command, ['rollback'], resource.name, previous),
     action: action(`Roll back on ${nodes}`, 'rollback', {
       kind: resource.kind.plugin,
       resource: resource.name,
@@ -72,7 +101,7 @@ function askToRollBack(resource: Resource, { id, version, previous }: Spec): voi
 
 function askToRestart({ name, kind }: Resource, rollout: Rollout): void {
   const { id, version, to = {}, plan } = rollout;
-  const nodes = count(participants(rollout).length);
+  const nodes = count(participantCount(rollout));
   const limits = plan
     ? [`-canary=${plan.canary}`, `-batch=${plan.batch}`, `-max-failures=${plan.maxFailures}`]
     : [];

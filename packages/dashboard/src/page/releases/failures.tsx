@@ -1,8 +1,8 @@
 import type { ComponentChildren } from 'preact';
-import type { Resource } from '../../api/schemas.js';
+import type { Resource, ResourceNode, Rollout } from '../../api/schemas.js';
 import { sentence } from '../format/words.js';
 import { namesOf } from '../model/members.js';
-import { brokenRollout, failuresOf, resultWords } from '../model/rollouts.js';
+import { type NodeState, type RolloutNode, resultWords } from '../model/rollouts.js';
 import { Marked } from '../parts/marks.js';
 import { NodeLinks, Output } from '../parts/text.js';
 
@@ -11,38 +11,65 @@ export const troubledNodes = ({ nodes }: Resource) =>
 
 /** What went wrong with a resource, and what it printed. Nodes with the same reason share one report. */
 export function Failures({ resource }: { resource: Resource }) {
-  const { rollout } = resource;
-  const failures = rollout ? failuresOf(rollout) : [];
-  const end = brokenRollout(resource)?.end;
-  const troubled = Map.groupBy(troubledNodes(resource), ({ state, version, desired, problem }) =>
-    [
-      state === 'behind' &&
-        `has ${version ?? 'nothing'} instead of ${desired ?? 'the desired version'}`,
-      problem,
-    ]
-      .filter(Boolean)
-      .join(': '),
-  );
+  const troubled = Map.groupBy(troubledNodes(resource), (node) => titleOf(node) + reasonOf(node));
   return (
     <div class="failures">
-      {end && failures.length === 0 && (
-        <Report reason={end.reason}>
-          The rollout of {rollout?.version} {resultWords[end.result]}
-        </Report>
-      )}
-      {[...Map.groupBy(failures, ({ reason }) => reason)].map(([reason, nodes]) => (
-        <Report key={reason} reason={reason} output={nodes.find(({ output }) => output)?.output}>
-          {rollout?.version} failed on <NodeLinks names={namesOf(nodes)} />
-        </Report>
-      ))}
-      {[...troubled].map(([reason, nodes]) => (
-        <Report key={reason} reason={reason}>
-          Out of sync on <NodeLinks names={namesOf(nodes)} />
-        </Report>
-      ))}
+      {resource.rollout && <RolloutFailures rollout={resource.rollout} />}
+      {[...troubled].map(([key, nodes]) => {
+        const first = nodes[0] as ResourceNode;
+        return (
+          <Report key={key} reason={reasonOf(first)} output={outputOf(nodes)}>
+            {titleOf(first)} <NodeLinks names={namesOf(nodes)} />
+          </Report>
+        );
+      })}
     </div>
   );
 }
+
+const failureTitles: Partial<Record<NodeState, string>> = {
+  failed: 'failed on',
+  'undo-failed': 'could not be rolled back on',
+  'still-down': 'has not fixed the service on',
+  rejected: 'was rejected by',
+};
+
+function RolloutFailures({ rollout: { version, nodes, end } }: { rollout: Rollout }) {
+  const failures = nodes.filter(({ state }) => state in failureTitles);
+  const isExplained = failures.some(({ reason = '' }) => end?.reason?.includes(reason) ?? true);
+  const groups = Map.groupBy(failures, ({ state, reason }) => `${state} ${reason}`);
+  return (
+    <>
+      {end && end.result !== 'succeeded' && !isExplained && (
+        <Report reason={end.reason}>
+          The rollout of {version} {resultWords[end.result]}
+        </Report>
+      )}
+      {[...groups].map(([key, same]) => {
+        const { state, reason } = same[0] as RolloutNode;
+        return (
+          <Report key={key} reason={reason} output={outputOf(same)}>
+            {version} {failureTitles[state]} <NodeLinks names={namesOf(same)} />
+          </Report>
+        );
+      })}
+    </>
+  );
+}
+
+function titleOf({ reconciliation, desired }: ResourceNode): string {
+  if (reconciliation === undefined) return 'Out of sync on';
+  return `Reconciliation to ${desired} ${reconciliation === 'failed' ? 'failed' : 'is waiting'} on`;
+}
+
+function reasonOf({ state, version, desired, reconciliation, problem }: ResourceNode): string {
+  if (state !== 'behind' || reconciliation !== undefined) return problem ?? '';
+  const difference = `has ${version ?? 'nothing'} instead of ${desired ?? 'the desired version'}`;
+  return problem === undefined ? difference : `${difference}: ${problem}`;
+}
+
+const outputOf = (nodes: readonly (ResourceNode | RolloutNode)[]) =>
+  nodes.find(({ output }) => output)?.output;
 
 function Report(props: {
   reason: string | undefined;

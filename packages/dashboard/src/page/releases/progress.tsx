@@ -1,25 +1,33 @@
 import type { Rollout } from '../../api/schemas.js';
-import { count } from '../format/words.js';
+import { capital, count, exactTime, figure } from '../format/words.js';
 import type { MarkName } from '../model/marks.js';
-import { namesOf } from '../model/members.js';
-import { participants, type RolloutNode } from '../model/rollouts.js';
+import { countOf, type NodeState, participantCount, type RolloutNode } from '../model/rollouts.js';
 import { Cells } from '../parts/cells.js';
 import { Marked } from '../parts/marks.js';
-import { Ago, NodeLink, NodeLinks } from '../parts/text.js';
+import { Ago, NodeLink } from '../parts/text.js';
 
-const looks: Record<RolloutNode['state'], { mark: MarkName; text: string }> = {
-  new: { mark: 'hollow', text: 'waiting' },
-  preparing: { mark: 'hollow', text: 'fetching' },
-  waiting: { mark: 'hollow', text: 'waiting' },
-  working: { mark: 'updating', text: 'installing' },
-  checking: { mark: 'updating', text: 'checking' },
+interface Look {
+  readonly mark: MarkName;
+  readonly text: string;
+}
+
+/** In the order of the columns. States with the same text share one. */
+const looks: Record<NodeState, Look> = {
   done: { mark: 'done', text: 'done' },
   unchanged: { mark: 'done', text: 'had it' },
-  failed: { mark: 'problem', text: 'failed' },
+  checking: { mark: 'updating', text: 'checking' },
+  applying: { mark: 'updating', text: 'installing' },
   undoing: { mark: 'updating', text: 'rolling back' },
+  failed: { mark: 'problem', text: 'failed' },
+  'still-down': { mark: 'problem', text: 'still down' },
+  'undo-failed': { mark: 'failed', text: 'rollback failed' },
   undone: { mark: 'hollow', text: 'rolled back' },
-  'undo failed': { mark: 'failed', text: 'rollback failed' },
-  absent: { mark: 'hollow', text: 'absent' },
+  preparing: { mark: 'hollow', text: 'fetching' },
+  waiting: { mark: 'hollow', text: 'waiting' },
+  queued: { mark: 'hollow', text: 'waiting' },
+  skipped: { mark: 'hollow', text: 'skipped' },
+  unreachable: { mark: 'problem', text: 'unreachable' },
+  rejected: { mark: 'problem', text: 'rejected it' },
 };
 
 /** Above this number, nodes are cells without a name. */
@@ -27,45 +35,33 @@ const namesLimit = 40;
 
 /** Where each node stands in a rollout. */
 export function Progress({ rollout }: { rollout: Rollout }) {
-  const { version, at, by, plan, away, end } = rollout;
-  const all = participants(rollout);
-  const absent = namesOf(rollout.nodes.filter(({ state }) => state === 'absent'));
-  const isCrowded = all.length > namesLimit;
-  const lookOf = ({ name, state, phase }: RolloutNode) => {
-    const { mark, text } = looks[state];
-    if (end && (text === 'waiting' || text === 'fetching'))
-      return { name, mark, text: 'not changed' };
-    if (end && mark === 'updating') return { name, mark, text: `was ${text}` };
-    const hasPhase = !isCrowded && (state === 'preparing' || state === 'working');
-    return { name, mark, text: (hasPhase && phase) || text };
-  };
-  const counts = [...Map.groupBy(all.map(lookOf), ({ text }) => text)].map(
-    ([text, same]) => `${same.length} ${text}`,
-  );
+  const { version, at, by, plan, pausedUntil, end } = rollout;
+  const isCrowded = rollout.nodes.length > namesLimit;
+  const away = countOf(rollout, 'skipped', 'unreachable');
   return (
     <div class="progress">
-      {isCrowded && (
+      {pausedUntil !== undefined && (
         <p>
-          <b>{counts.join(', ')}</b>
+          <b>Paused after the canaries.</b> Unless it is promoted by {exactTime(pausedUntil)}, it is
+          canceled.
         </p>
       )}
-      <div class={isCrowded ? 'batches crowded' : 'batches'}>
-        {batchesOf(rollout).map(([title, nodes]) => (
-          <div key={title}>
-            <h3>{title}</h3>
+      <div class={isCrowded ? 'stages crowded' : 'stages'}>
+        {stagesOf(rollout).map(({ mark, text, size, nodes }) => (
+          <div key={text}>
+            <h3>
+              {capital(text)} <span class="quiet">{figure(size)}</span>
+            </h3>
             {isCrowded ? (
-              <Cells isTiny maxPixels={120} cells={nodes.map(lookOf)} />
+              <Cells
+                isTiny
+                maxPixels={120}
+                cells={nodes.map(({ name }) => ({ name, mark, text }))}
+              />
             ) : (
-              <ul>
-                {nodes.map(lookOf).map(({ name, mark, text }) => (
-                  <li key={name}>
-                    <Marked mark={mark}>
-                      <NodeLink name={name} /> <small class="hint">{text}</small>
-                    </Marked>
-                  </li>
-                ))}
-              </ul>
+              <NodeList mark={mark} nodes={nodes} hasEnded={end !== undefined} />
             )}
+            {size > nodes.length && <p class="quiet">{figure(size - nodes.length)} not listed</p>}
           </div>
         ))}
       </div>
@@ -75,35 +71,47 @@ export function Progress({ rollout }: { rollout: Rollout }) {
         {plan && `, ${count(plan.batch)} at a time`}.
         {!end &&
           plan &&
-          plan.maxFailures < all.length &&
+          plan.maxFailures < participantCount(rollout) &&
           ` After ${count(plan.maxFailures + 1, 'failure')}, it is rolled back.`}
-        {!end && away.length > 0 && (
-          <>
-            {' '}
-            <NodeLinks names={away} /> will get it after coming back.
-          </>
-        )}
-        {absent.length > 0 && (
-          <>
-            {' '}
-            Left out: <NodeLinks names={absent} />.
-          </>
-        )}
+        {!end && away > 0 && ` If it succeeds, ${count(away)} will get it after coming back.`}
       </p>
     </div>
   );
 }
 
-/** The nodes in the order in which they change. Batches overlap in time: a node begins as soon as another one is done. */
-function batchesOf(rollout: Rollout) {
-  const { canary, batch } = rollout.plan ?? { canary: 0, batch: Infinity };
-  let changing = 0;
-  const titleOf = ({ state }: RolloutNode) => {
-    if (state === 'unchanged') return 'Unchanged';
-    changing += 1;
-    return changing <= canary
-      ? 'Canary'
-      : `Batch ${Math.floor((changing - canary - 1) / batch) + 1}`;
+function NodeList(props: { mark: MarkName; nodes: readonly RolloutNode[]; hasEnded: boolean }) {
+  const noteOf = ({ state, phase, reason }: RolloutNode) => {
+    // The reasons of failures are long, and have reports of their own.
+    if (state === 'skipped' || state === 'unreachable') return reason;
+    return props.hasEnded ? undefined : phase;
   };
-  return [...Map.groupBy(participants(rollout), titleOf)];
+  return (
+    <ul>
+      {props.nodes.map((node) => (
+        <li key={node.name}>
+          <Marked mark={props.mark}>
+            <NodeLink name={node.name} /> <small class="hint">{noteOf(node)}</small>
+          </Marked>
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+/** The targets, grouped by where they stand. `size` also counts those that are not listed. */
+function stagesOf(rollout: Rollout) {
+  const present = (Object.keys(looks) as NodeState[]).filter((state) => rollout.counts[state]);
+  const byText = Map.groupBy(present, (state) => textOf(looks[state], rollout));
+  return [...byText].map(([text, states]) => ({
+    text,
+    mark: looks[states[0] as NodeState].mark,
+    size: countOf(rollout, ...states),
+    nodes: rollout.nodes.filter(({ state }) => states.includes(state)),
+  }));
+}
+
+function textOf({ mark, text }: Look, { end }: Rollout): string {
+  if (end === undefined) return text;
+  if (text === 'waiting' || text === 'fetching') return 'not changed';
+  return mark === 'updating' ? `was ${text}` : text;
 }

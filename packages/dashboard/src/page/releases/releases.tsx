@@ -8,7 +8,7 @@ import { count, pairs } from '../format/words.js';
 import {
   activityText,
   brokenRollout,
-  failuresOf,
+  failureCount,
   keyOf,
   progressText,
   releaseName,
@@ -48,7 +48,7 @@ function Summary({ resource }: { resource: Resource }) {
   const release = releaseName(resource.name, resource.rollout?.version);
   const running = runningRollout(resource);
   if (running) {
-    const failures = failuresOf(running).length;
+    const failures = failureCount(running);
     return (
       <>
         {release} {activityText(running)}: <span class="phrase">{progressText(running)}.</span>{' '}

@@ -1,7 +1,7 @@
 import type { Entry } from '../../api/schemas.js';
 import { entries, useHistory } from '../agent/history.js';
 import { now } from '../agent/state.js';
-import { clock, date, exactTime } from '../format/words.js';
+import { clock, date, exactTime, figure } from '../format/words.js';
 import { storyOf } from '../model/entries.js';
 import { Marked } from '../parts/marks.js';
 import { Ago, Fact, NodeLinks, Output } from '../parts/text.js';
@@ -18,7 +18,8 @@ export function Story({ entry }: { entry: Entry }) {
   );
 }
 
-export function Details({ entry: { at, by, nodes, facts, output } }: { entry: Entry }) {
+export function Details({ entry }: { entry: Entry }) {
+  const { at, by, nodes, nodeCount = nodes.length, facts, output } = entry;
   return (
     <div class="stack details">
       <dl>
@@ -29,6 +30,7 @@ export function Details({ entry: { at, by, nodes, facts, output } }: { entry: En
         {nodes.length > 0 && (
           <Fact name={nodes.length === 1 ? 'Node' : 'Nodes'}>
             <NodeLinks names={nodes} />
+            {nodeCount > nodes.length && ` (the first ${nodes.length} of ${figure(nodeCount)})`}
           </Fact>
         )}
         {Object.entries(facts).map(([name, text]) => (

@@ -60,15 +60,15 @@ export const readRoutes = {
     output: historySchema,
     async run({ viewers, recorder, client }, request) {
       const kinds = request.kind?.split(',');
-      const needsView =
-        !request.kind || kinds?.some((kind) => kind === 'release' || kind === 'plugin');
-      const fetched = needsView ? (await viewers.completeView()).entries : [];
+      const needsView = !request.kind || kinds?.some((kind) => kind !== 'node' && kind !== 'query');
+      const view = needsView ? await viewers.completeView() : undefined;
       // Reading a full history takes a fifth of a second.
       return client.withinBudget(async () => {
         const recorded = (await recorder.lines()).flatMap(
           (line) => readJson(entrySchema, line) ?? [],
         );
-        return searchHistory(visible([...recorded, ...fetched], client), request);
+        const all = view ? [...view.withoutAnnouncements(recorded), ...view.entries] : recorded;
+        return searchHistory(visible(all, client), request);
       });
     },
   }),
@@ -98,12 +98,17 @@ function stateFor({ viewers, client }: Call, refusals: State['refusals']): State
 
 /** A failed step may quote a file that the client cannot read. */
 function visibleResource(resource: Resource, client: HttpClient): Resource {
-  const { rollout, kind } = resource;
-  if (!rollout || client.hasPermission('monitor') || client.hasPermission(`plugin:${kind.plugin}`))
+  const { rollout, kind, nodes } = resource;
+  if (client.hasPermission('monitor') || client.hasPermission(`plugin:${kind.plugin}`))
     return resource;
   const hidden = `The output is hidden: ${client.name} lacks the permission 'monitor'.`;
-  const nodes = rollout.nodes.map((node) => (node.output ? { ...node, output: hidden } : node));
-  return { ...resource, rollout: { ...rollout, nodes } };
+  const hide = <Node extends { output?: string | undefined }>(node: Node) =>
+    node.output ? { ...node, output: hidden } : node;
+  return {
+    ...resource,
+    nodes: nodes.map(hide),
+    rollout: rollout && { ...rollout, nodes: rollout.nodes.map(hide) },
+  };
 }
 
 /** Payloads can be secrets. */

@@ -8,7 +8,6 @@ const needs = {
   query: 'query',
   event: 'event',
   rollouts: 'plugin',
-  stop: 'plugin',
   log: 'monitor',
 } as const;
 
@@ -33,9 +32,7 @@ async function rolloutRefusals(host: HttpHost): Promise<State['refusals']> {
     return host.call(rolloutProtocol(plugin).requests.signing, { resource: 'any' }, { handler });
   });
   const replies = (await Promise.allSettled(rules)).filter((each) => each.status === 'fulfilled');
-  const noPlugin = 'This agent runs no rollout plugin';
-  if (replies.length === 0) return { rollouts: noPlugin, stop: noPlugin };
-  // Stopping a rollout needs no signature.
+  if (replies.length === 0) return { rollouts: 'This agent runs no rollout plugin' };
   return replies.every(({ value }) => value?.signatures === 'require')
     ? { rollouts: 'This needs the signature of an operator' }
     : {};

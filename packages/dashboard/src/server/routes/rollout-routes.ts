@@ -1,10 +1,17 @@
 import { HttpError } from '@tserf/agent/http';
 import { errorCode, errorText } from '@tserf/core/internal';
-import { type RolloutProtocol, rollbackPlan, rolloutProtocol } from '@tserf/rollout/protocol';
+import {
+  type EngineRequests,
+  Operator,
+  requestsOf,
+  rollbackPlan,
+  rolloutProtocol,
+} from '@tserf/rollout/protocol';
 import {
   type Outcome,
   outcomeSchema,
   type Resource,
+  type Rollout,
   type RolloutRequest,
   rollbackRequestSchema,
   rolloutRequestSchema,
@@ -13,8 +20,11 @@ import { type Call, defineRoute } from './route.js';
 
 const action = { method: 'POST', output: outcomeSchema } as const;
 
-/** Sends a request to the rollout plugin of this agent. */
-type PluginCall = (requests: RolloutProtocol['requests']) => Promise<unknown>;
+/** Issues a command, unsigned, through the rollout plugin of this agent. Resolves to whether that has changed anything. */
+type Command = (operator: Operator, requests: EngineRequests) => Promise<boolean>;
+
+/** A request cannot stay open until other rollouts have finished. */
+const noWait = { waits: false };
 
 /** Each request names what the client has seen. That makes it idempotent, and an outdated one is rejected. */
 export const rolloutRoutes = {
@@ -24,57 +34,93 @@ export const rolloutRoutes = {
     summary: 'Starts a rollback to the version before a spec.',
     input: rollbackRequestSchema,
     run: (call, request) =>
-      change(call, request, ({ name, spec, rollout }) => {
+      change(call, request, ({ name: resource, spec, rollout }) => {
         const isUndone =
           rollout?.action === 'rollback' && (rollout.end?.result ?? 'succeeded') === 'succeeded';
         if (isUndone) return undefined;
-        if (spec?.id !== request.spec) throw outdated(name);
-        return ({ rollback }) =>
-          call.host.call(rollback, { resource: name, by: call.by, plan: rollbackPlan() });
+        if (spec?.id !== request.spec) throw outdated(resource);
+        const back = { type: 'rollback', resource, version: spec.previous } as const;
+        return async (operator) =>
+          !(await operator.submit(back, rollbackPlan(), noWait)).isAttached;
       }),
   }),
 
   restart: defineRoute({
     ...action,
     path: '/api/restart',
-    summary: 'Restarts a failed or interrupted rollout.',
+    summary: 'Repeats a rollout that has not succeeded, with the same content, targets and plan.',
     input: rolloutRequestSchema,
     run: (call, request) =>
-      change(call, request, ({ name, rollout }) => {
-        if (rollout?.id !== request.rollout) throw outdated(name);
+      change(call, request, (resource) => {
+        const rollout = seenRollout(resource, request);
         if (rollout.end === undefined || rollout.end.result === 'succeeded') return undefined;
-        const input = {
-          resource: name,
-          by: call.by,
-          rollout: rollout.id,
-          coordinator: rollout.coordinator,
-        };
-        return ({ restart }) => call.host.call(restart, input);
+        return repeat(resource.name, rollout);
       }),
   }),
 
-  stop: defineRoute({
+  promote: defineRoute({
     ...action,
-    path: '/api/stop',
-    summary: 'Stops a rollout. Its nodes then return to the desired version.',
+    path: '/api/promote',
+    summary: 'Continues a rollout that is paused after its canaries.',
     input: rolloutRequestSchema,
     run: (call, request) =>
-      change(call, request, ({ name, rollout }) => {
-        if (rollout?.id !== request.rollout) throw outdated(name);
-        if (rollout.end !== undefined) return undefined;
-        return ({ unlock }) => call.host.call(unlock, { resource: name });
+      change(call, request, (resource) => {
+        const { id, coordinator, pausedUntil, end } = seenRollout(resource, request);
+        if (end?.result === 'succeeded') return undefined;
+        if (end !== undefined) throw outdated(resource.name);
+        // Only the coordinator can tell a rollout that has been promoted from one that has not paused yet.
+        return async (operator) => {
+          await operator.control('promote', resource.name, { rollout: id, coordinator });
+          return pausedUntil !== undefined;
+        };
+      }),
+  }),
+
+  cancel: defineRoute({
+    ...action,
+    path: '/api/cancel',
+    summary: 'Cancels a running or paused rollout. Its nodes return to the version that they had.',
+    input: rolloutRequestSchema,
+    run: (call, request) =>
+      change(call, request, (resource) => {
+        const { id, coordinator, counts, end } = seenRollout(resource, request);
+        if (end?.result === 'succeeded') throw outdated(resource.name);
+        if (end !== undefined || counts.undoing || counts.undone) return undefined;
+        return async (operator) => {
+          await operator.control('cancel', resource.name, { rollout: id, coordinator });
+          return true;
+        };
       }),
   }),
 };
 
+function seenRollout({ name, rollout }: Resource, request: RolloutRequest): Rollout {
+  if (rollout?.id !== request.rollout) throw outdated(name);
+  return rollout;
+}
+
+/** Only the coordinator has the spec of a rollout that has not succeeded. */
+function repeat(resource: string, { id, coordinator, version }: Rollout): Command {
+  return async (operator, requests) => {
+    const progress = await requests.progress({ rollout: id, coordinator, offset: 0 });
+    if (progress?.spec.content === undefined)
+      throw new Error(`${coordinator} no longer knows this rollout: use the command line`);
+    const { content, to, plan, isRollback } = progress.spec;
+    const again = isRollback
+      ? ({ type: 'rollback', resource, version } as const)
+      : ({ type: 'update', resource, version, content, to } as const);
+    return !(await operator.submit(again, plan, noWait)).isAttached;
+  };
+}
+
 const outdated = (resource: string) =>
   new HttpError(409, `${resource} has changed in the meantime: look at its new state first`);
 
-/** Refreshes a resource, and sends the request that `decide` returns for it. Without a request, nothing has to change. */
+/** Refreshes a resource, and issues the command that `decide` returns for it. Without a command, nothing has to change. */
 async function change(
-  { viewers, client, inTurn, response }: Call,
+  { host, viewers, client, by, inTurn, response }: Call,
   target: Pick<RolloutRequest, 'kind' | 'resource'>,
-  decide: (resource: Resource) => PluginCall | undefined,
+  decide: (resource: Resource) => Command | undefined,
 ): Promise<Outcome> {
   client.requirePermission('read');
   return inTurn(async () => {
@@ -94,13 +140,16 @@ async function change(
     const { plugin } = current().kind;
     client.requirePermission(`plugin:${plugin}`);
     await view.refresh(current());
-    const send = decide(current());
-    if (send === undefined) return { hasChanged: false };
-    await send(rolloutProtocol(plugin).requests).catch((error) => {
+    const command = decide(current());
+    if (command === undefined) return { hasChanged: false };
+    const requests = requestsOf(rolloutProtocol(plugin), (request, input) =>
+      host.call(request, input),
+    );
+    const hasChanged = await command(new Operator({ requests, by }), requests).catch((error) => {
       const remedy = errorCode(error) === 'NO_PLUGIN' ? ': use an agent that has this plugin' : '';
       throw new HttpError(409, errorText(error) + remedy);
     });
     await view.refresh(current());
-    return { hasChanged: true };
+    return { hasChanged };
   });
 }

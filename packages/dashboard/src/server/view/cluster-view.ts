@@ -79,6 +79,12 @@ export class ClusterView {
     return [...ofRollouts, ...this.#pluginEntries.entries];
   }
 
+  /** Leaves out the events that only announce the result of a rollout or reconciliation, so that each result appears once. */
+  withoutAnnouncements(recorded: readonly Entry[]): Entry[] {
+    const views = [...this.#kindViews.values()];
+    return recorded.filter((entry) => !views.some((view) => view.isAnnouncement(entry)));
+  }
+
   get nodes(): Node[] {
     const problems = new Map<string, ResourceProblem[]>();
     for (const resource of this.resources)

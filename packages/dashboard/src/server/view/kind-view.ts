@@ -7,25 +7,24 @@ import {
 } from '@tserf/core/internal';
 import {
   type HistoryEntry,
+  protocolVersion,
   type RolloutProtocol,
   rolloutProtocol,
   type View,
 } from '@tserf/rollout/protocol';
 import type { Entry, Kind, Resource, ResourceNode, Rollout, Spec } from '../../api/schemas.js';
 import { endEntry, startEntry } from './release-entries.js';
-import { askNode, type QueryHost, Survey } from './survey.js';
+import { ReleaseHistory } from './release-history.js';
+import { type QueryHost, Survey } from './survey.js';
 
 /** A resource as one node reports it. */
 type ReportedResource = View['resources'][number];
 
 /** Any member can report anything. `patternCost` is the total `compileCost` of all specs. */
-const limits = {
-  resources: 1_000,
-  finished: 2_000,
-  finishedCharacters: 4_000_000,
-  concurrentHistories: 8,
-  patternCost: 10_000,
-};
+const limits = { resources: 1_000, patternCost: 10_000 };
+
+/** How far apart a result and its event may be, given delays and the clocks of two nodes. */
+const announcementMs = 60_000;
 
 /** The resources of one rollout kind in the whole cluster, merged from what each node reports. */
 export class KindView {
@@ -36,10 +35,7 @@ export class KindView {
   readonly #host: QueryHost;
   readonly #selfName: string;
   readonly #protocol: RolloutProtocol;
-  /** The oldest comes first. */
-  #finished: readonly HistoryEntry[] = [];
-  /** The IDs of the newest entries of the histories that were fetched, or are being fetched. */
-  #fetched = new Set<string>();
+  readonly #history: ReleaseHistory;
   /** By the ID of the spec. */
   #selectors = new Map<string, MemberSelector>();
 
@@ -47,7 +43,8 @@ export class KindView {
     this.#host = host;
     this.#selfName = selfName;
     this.#protocol = rolloutProtocol(plugin);
-    this.reports = new Survey(host, this.#protocol.queries.view, {});
+    this.reports = new Survey(host, this.#protocol.queries.view, { protocol: protocolVersion });
+    this.#history = new ReleaseHistory(host, this.#protocol);
   }
 
   /** The starts and results of all known rollouts. */
@@ -56,10 +53,12 @@ export class KindView {
     const running = this.resources.flatMap(({ name: resource, rollout }) =>
       rollout && !rollout.end ? [{ ...rollout, resource, beganMs: rollout.at }] : [],
     );
-    const started = [...this.#finished, ...running].filter(({ action }) => action !== 'reconcile');
+    const started = [...this.#history.entries, ...running].filter(
+      ({ action }) => action !== 'reconcile',
+    );
     return [
       ...started.map((rollout) => startEntry(rollout, plugin)),
-      ...this.#finished.map((rollout) => endEntry(rollout, plugin)),
+      ...this.#history.entries.map((rollout) => endEntry(rollout, plugin)),
     ];
   }
 
@@ -71,26 +70,18 @@ export class KindView {
     return this.reports.ask([...new Set(running.map(({ coordinator }) => coordinator))]);
   }
 
-  /** Fetches the histories that have changed. Nodes with the same newest entry usually have the same history, so one of them is asked. */
-  async fetchHistories(): Promise<void> {
-    const holders = new Map<string, string>();
-    for (const [node, { lastEnded }] of this.reports.live())
-      if (lastEnded) holders.set(lastEnded, node);
-    this.#fetched = new Set([...this.#fetched].filter((id) => holders.has(id)));
-    const missing = [...holders].filter(([id]) => !this.#fetched.has(id));
-    const fetching = missing.slice(0, limits.concurrentHistories).map(async ([id, node]) => {
-      this.#fetched.add(id);
-      const history = await askNode(
-        this.#host,
-        this.#protocol.queries.history,
-        { sinceMs: 0 },
-        node,
-      );
-      if (history === undefined) return void this.#fetched.delete(id);
-      const byId = new Map([...history, ...this.#finished].map((each) => [each.id, each]));
-      this.#finished = newest([...byId.values()]);
-    });
-    await Promise.all(fetching);
+  fetchHistories(): Promise<void> {
+    return this.#history.fetch([...this.reports.live()]);
+  }
+
+  /** Whether an entry is the event about a result that has an entry of its own, or is about to get one. */
+  isAnnouncement({ kind, type, name, at }: Entry): boolean {
+    const isSuccess = name === `${this.kind?.command}-succeeded`;
+    const isResult = isSuccess || name === `${this.kind?.command}-failed`;
+    if (kind !== 'event' || type !== 'received' || !isResult) return false;
+    const isSame = ({ result, endedMs }: HistoryEntry) =>
+      (result === 'succeeded') === isSuccess && Math.abs(endedMs - at) < announcementMs;
+    return Date.now() - at < announcementMs || this.#history.entries.some(isSame);
   }
 
   /** Computes `kind` and `resources` from the replies so far. */
@@ -113,7 +104,7 @@ export class KindView {
     let cost = 0;
     for (const [name, byNode] of [...byName].slice(0, limits.resources)) {
       const specs = [...byNode.values()].flatMap(({ spec }) => spec ?? []);
-      const spec = specs.sort((a, b) => a.number - b.number || a.at - b.at).at(-1);
+      const spec = specs.sort((a, b) => a.at - b.at || byCodePoint(a.id, b.id)).at(-1);
       for (const pattern of Object.values(spec?.to ?? {})) cost += 1 + compileCost(pattern);
       if (spec && cost <= limits.patternCost)
         selectors.set(spec.id, this.#selectors.get(spec.id) ?? (await selectorOf(spec)));
@@ -129,25 +120,14 @@ export class KindView {
 
   /** The coordinator has the details. If it is gone or has restarted, the history still has the result. */
   #rolloutOf(name: string, byNode: ReadonlyMap<string, ReportedResource>): Rollout | undefined {
-    const all = [...byNode.values()].flatMap(({ rollout }) => rollout ?? []);
-    const last = this.#finished.findLast(
+    const all: Rollout[] = [...byNode.values()].flatMap(({ rollout }) => rollout ?? []);
+    const last = this.#history.entries.findLast(
       ({ resource, action }) => resource === name && action !== 'reconcile',
     );
     if (last !== undefined && !all.some(({ id }) => id === last.id)) all.push(fromHistory(last));
     const endOf = ({ end }: Rollout) => end?.at ?? Number.MAX_VALUE;
     return all.sort((a, b) => endOf(a) - endOf(b)).at(-1);
   }
-}
-
-/** As many of the newest as the limits allow, oldest first. */
-function newest(finished: HistoryEntry[]): HistoryEntry[] {
-  const sorted = finished.sort((a, b) => a.endedMs - b.endedMs).slice(-limits.finished);
-  let characters = 0;
-  const tooOld = sorted.findLastIndex((each) => {
-    characters += JSON.stringify(each).length;
-    return characters > limits.finishedCharacters;
-  });
-  return sorted.slice(tooOld + 1);
 }
 
 /** A spec without patterns selects no silent member, because nobody knows which of them have the plugin. */
@@ -168,18 +148,17 @@ function resourceNode(
 }
 
 function fromHistory(finished: HistoryEntry): Rollout {
-  const { id, action, version, by, coordinator, result, reason } = finished;
-  const node =
-    result === 'succeeded' ? { state: 'done' as const } : { state: 'failed' as const, reason };
+  const { id, version, by, coordinator, result, reason, nodes } = finished;
+  const state = result === 'succeeded' ? 'done' : 'failed';
   return {
     id,
-    action,
+    action: finished.action === 'rollback' ? 'rollback' : 'update',
     version,
     by,
     coordinator,
     at: finished.beganMs,
-    away: [],
-    nodes: finished.nodes.map((name) => ({ name, phase: '', ...node })),
+    counts: nodes.count === 0 ? {} : { [state]: nodes.count },
+    nodes: nodes.names.map((name) => ({ name, state, reason })),
     end: { at: finished.endedMs, result, reason },
   };
 }

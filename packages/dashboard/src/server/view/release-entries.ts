@@ -25,5 +25,13 @@ export function endEntry(rollout: HistoryEntry, plugin: string): Entry {
   const start = startEntry(rollout, plugin);
   const took = `${Math.round((at - beganMs) / 1_000)} s`;
   const facts = { ...(reason && { Reason: reason }), Took: took, ...start.facts };
-  return { ...start, id: entryId(at, `${id}-end`), at, type, nodes, facts };
+  return {
+    ...start,
+    id: entryId(at, `${id}-end`),
+    at,
+    type,
+    nodes: nodes.names,
+    nodeCount: nodes.count,
+    facts,
+  };
 }

@@ -93,7 +93,8 @@ export class Viewers {
 
   #publish(): void {
     const { at, isComplete, nodes, kinds, resources, runs } = this.state();
-    const fetched = this.#view().entries;
+    const view = this.#view();
+    const fetched = view.entries;
     const old = this.#sent;
     const now = {
       nodes: new Map(nodes.map((node) => [node.name, JSON.stringify(node)])),
@@ -105,7 +106,10 @@ export class Viewers {
       atMs: performance.now(),
       isComplete,
     };
-    const entries = [...old.entries, ...fetched.filter(({ id }) => !old.fetched.has(id))];
+    const entries = [
+      ...view.withoutAnnouncements(old.entries),
+      ...fetched.filter(({ id }) => !old.fetched.has(id)),
+    ];
     const parts = {
       nodes: ifAny(nodes.filter(({ name }) => old.nodes.get(name) !== now.nodes.get(name))),
       removed: ifAny([...old.nodes.keys()].filter((name) => !now.nodes.has(name))),

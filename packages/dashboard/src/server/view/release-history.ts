@@ -1,0 +1,77 @@
+import {
+  type AskForHistory,
+  type DistinctLog,
+  distinctLogs,
+  fetchEntries,
+  type HistoryEntry,
+  protocolVersion,
+  type RolloutProtocol,
+  type View,
+} from '@tserf/rollout/protocol';
+import { askNode, type QueryHost } from './survey.js';
+
+/** Any member can report anything. */
+const limits = { entries: 2_000, characters: 4_000_000, logsPerFetch: 16 };
+
+/** How long a log that nobody has sent is left alone, so that it cannot starve the others. */
+const retryMs = 15_000;
+
+/** The finished rollouts and reconciliations of one kind in the whole cluster. Each entry is fetched once. */
+export class ReleaseHistory {
+  /** The oldest comes first. */
+  entries: readonly HistoryEntry[] = [];
+  readonly #ask: AskForHistory;
+  /** For each log that some member still reports: when it is due again, by the monotonic clock. */
+  readonly #dueMs = new Map<string, number>();
+  /** Older entries have been dropped for lack of room, and are not fetched again. */
+  #sinceMs = 0;
+  #isFetching = false;
+
+  constructor(host: QueryHost, { queries }: RolloutProtocol) {
+    this.#ask = (member, name, input) => {
+      const message = { ...input, protocol: protocolVersion };
+      // The compiler cannot tell that the name, the input and the reply belong together.
+      return askNode(host, queries[name], message as never, member) as Promise<never>;
+    };
+  }
+
+  /** Fetches what is new in some of the logs that have changed. It does nothing while an earlier call is running. */
+  async fetch(reports: readonly [node: string, view: View][]): Promise<void> {
+    if (this.#isFetching) return;
+    const logs = this.#dueLogs(reports);
+    if (logs.length === 0) return;
+    this.#isFetching = true;
+    const known = this.entries.map(({ id }) => id);
+    const fetched = await fetchEntries(this.#ask, logs, { sinceMs: this.#sinceMs, known });
+    this.#isFetching = false;
+    for (const log of logs) this.#dueMs.set(keyOf(log), Number.POSITIVE_INFINITY);
+    for (const log of fetched.failed) this.#dueMs.set(keyOf(log), performance.now() + retryMs);
+    this.#add(fetched.entries);
+  }
+
+  #dueLogs(reports: readonly [node: string, view: View][]): DistinctLog[] {
+    const logs = distinctLogs(reports.map(([node, { history }]) => [node, history]));
+    const reported = new Set(logs.map(keyOf));
+    for (const key of this.#dueMs.keys()) if (!reported.has(key)) this.#dueMs.delete(key);
+    const dueMs = (log: DistinctLog) => this.#dueMs.get(keyOf(log)) ?? 0;
+    return logs
+      .filter((log) => dueMs(log) <= performance.now())
+      .sort((a, b) => dueMs(a) - dueMs(b))
+      .slice(0, limits.logsPerFetch);
+  }
+
+  /** Keeps as many of the newest as the limits allow. */
+  #add(added: readonly HistoryEntry[]): void {
+    const all = [...this.entries, ...added].sort((a, b) => a.endedMs - b.endedMs);
+    let characters = 0;
+    const dropped = all.findLastIndex((entry, index) => {
+      characters += JSON.stringify(entry).length;
+      return characters > limits.characters || all.length - index > limits.entries;
+    });
+    this.entries = all.slice(dropped + 1);
+    const newestDropped = all[dropped];
+    if (newestDropped) this.#sinceMs = Math.min(Date.now(), newestDropped.endedMs + 1);
+  }
+}
+
+const keyOf = ({ log, digest }: DistinctLog) => `${log} ${digest}`;
