@@ -9,6 +9,8 @@ import { expect, test } from 'vitest';
 import { command as history } from '../src/commands/history.js';
 import { defineRolloutCommand } from '../src/commands.js';
 import { defineRolloutKind, defineRolloutPlugin, fileRefSchema } from '../src/index.js';
+import { RolloutKey } from '../src/protocol/rollout-key.js';
+import { readProgress, readStatus, requestsOf } from '../src/protocol.js';
 
 const kind = defineRolloutKind({
   plugin: 'banners',
@@ -72,7 +74,12 @@ test('a kind with only `activate` gets signed rollouts, files, rollback, status 
   expect(await update('side', '1', 'no role')).toMatchObject({ code: 1 });
   expect(existsSync(join(a.dir, 'side'))).toBe(false);
 
-  expect(await run('rollback', 'top')).toMatchObject({ code: 0 });
+  expect(await run('rollback', 'top')).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining('nothing to roll back'),
+  });
+  expect(banners()).toEqual(['blue two', 'blue two']);
+  expect(await run('rollback', 'top', '1')).toMatchObject({ code: 0 });
   expect(banners()).toEqual(['red one', 'red one']);
   expect((await run('status')).stdout).toContain('top: in sync on 2 of 2 nodes');
   const { stdout } = await invokeCommand(history, ['-format=json'], { env });
@@ -82,7 +89,7 @@ test('a kind with only `activate` gets signed rollouts, files, rollback, status 
     { version: '3', result: 'failed' },
     { action: 'rollback', version: '1', result: 'succeeded' },
   ]);
-  expect(await a.ask(kind.protocol.queries.view, {}, { nodes: ['b'] })).toMatchObject([
+  expect(await a.ask(kind.protocol.queries.view, { protocol: 1 }, { nodes: ['b'] })).toMatchObject([
     {
       output: {
         kind: { command: 'banner', noun: 'banner' },
@@ -100,24 +107,30 @@ test('a signed spec with content cannot become the desired state without a rollo
     options: { dir: '/' },
     operators: [ada],
   });
-  const atMs = Date.now();
-  const plan = { canary: 0, batch: '1', maxFailures: 0 };
+  const key = new RolloutKey('k'.repeat(43));
   const fields = {
     action: 'banner',
     resource: 'top',
-    atMs,
-    number: atMs,
+    atMs: Date.now(),
     version: '1',
+    to: {},
     by: 'ada',
-    plan,
+    plan: { canary: 0, batch: '1', maxFailures: 0 },
+    rolloutKey: key.publicKey,
   };
-  const { retire, start, update } = kind.protocol.requests;
+  const signed = (more: object) => {
+    const [command = '', signature] = ada.sign({ ...fields, ...more }).split('\n');
+    return { spec: { command, signature } };
+  };
+  const { forget, start } = kind.protocol.requests;
+  const { privateKey } = key;
+  const unsigned = { spec: { command: JSON.stringify({ ...fields, content: {} }) } };
 
-  await expect(
-    handler.call(retire, { specs: [ada.sign({ ...fields, content: {} })] }),
-  ).rejects.toThrow('needs a rollout');
-  await expect(handler.call(start, { spec: ada.sign(fields) })).rejects.toThrow('no content');
-  await expect(handler.call(update, { ...fields, to: {} })).rejects.toThrow('signed');
+  await expect(handler.call(forget, { envelopes: [signed({ content: {} })] })).rejects.toThrow(
+    'needs a rollout',
+  );
+  await expect(handler.call(start, { envelope: signed({}), privateKey })).rejects.toThrow('no content');
+  await expect(handler.call(start, { envelope: unsigned, privateKey })).rejects.toThrow('signed');
 });
 
 test('a plugin without `files` accepts no upload, and has only the option `unsigned`', async () => {
@@ -196,6 +209,39 @@ test('a rollout to all members names those that are down', async () => {
 
   expect(result).toMatchObject({
     code: 0,
-    stderr: 'Down, and changed when they return if they have the plugin: b\n',
+    stderr: 'Not reached, and updated later if they have the plugin: b\n',
   });
 }, 60_000);
+
+test('a paused rollout can be canceled and promoted on any agent, and holds up others', async () => {
+  const ada = new TestOperator('ada');
+  await using cluster = await TestCluster.start(plainPlugin, { nodes: ['a', 'b'], operators: [ada] });
+  const notes = defineRolloutCommand(plainKind);
+  const run = (node: string, line: string) =>
+    invokeCommand(notes, line.split(' '), { env: cluster.node(node).env(ada) });
+  const call = (request: never, input: never) => cluster.node('a').client.call(request, input);
+  const requests = requestsOf(plainKind.protocol, call as never);
+  const isPaused = async () => {
+    const rollout = (await readStatus(requests.status))[0]?.nodes[0]?.leasedTo;
+    return rollout !== undefined && (await readProgress(requests, rollout))?.pausedUntilMs !== undefined;
+  };
+
+  const canceled = run('a', 'top 1 -pause-after-canary');
+  await waitFor(isPaused);
+  expect(await run('b', 'top 2 -no-wait')).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining('"notes top 1" by ada goes first'),
+  });
+  expect(await run('b', 'cancel top')).toMatchObject({ code: 0 });
+  expect(await canceled).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining('top 1 was canceled by ada; 1 node rolled back'),
+  });
+
+  const promoted = run('a', 'top 2 -pause-after-canary');
+  await waitFor(isPaused);
+  const queued = run('b', 'top 3');
+  expect(await run('b', 'promote top')).toMatchObject({ code: 0 });
+  expect(await Promise.all([promoted, queued])).toMatchObject([{ code: 0 }, { code: 0 }]);
+  expect((await run('a', 'status')).stdout).toBe('top: in sync on 2 of 2 nodes\n  a  3\n  b  3\n');
+}, 120_000);

@@ -1,42 +1,82 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { TestHandler, testMember } from '@tserf/agent/testing';
-import { expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import configPush from '../../src/config-push/index.js';
 import { kind } from '../../src/config-push/protocol.js';
+import { rollOut } from '../shared/rollouts.js';
+
+const { requests } = kind.protocol;
+const limits = { timeout: 60_000 };
+
+let root: string;
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), 'tserf-config-push-'));
+});
+afterEach(() => rmSync(root, { recursive: true }));
+
+async function push(handler: TestHandler, resource: string, text: string, isTemplate = false) {
+  const target = { resource, version: '1' };
+  const content = await handler.call(
+    requests.stage,
+    { ...target, file: { type: 'inline' }, content: { isTemplate, overwrites: false } },
+    { bytes: Buffer.from(text) },
+  );
+  return rollOut(handler, kind, { type: 'update', ...target, content, to: { name: 'self' } });
+}
 
 test('a template is pushed to a node, and rendered again when a member joins', async () => {
-  const root = mkdtempSync(join(tmpdir(), 'tserf-config-push-'));
-  const handler = await TestHandler.start(configPush, {
+  await using handler = await TestHandler.start(configPush, {
     options: { root, unsigned: true, quiet_period: '20ms', files: [{ path: '/*.conf' }] },
     members: [testMember({ name: 'web-1' })],
+    reply: () => ({}),
   });
-  const { requests } = kind.protocol;
   const rendered = () => readFileSync(join(root, 'a.conf'), 'utf8');
+  const template = '{% for member in members %}{{ member.name }} {% endfor %}';
 
-  await handler.call(
-    requests.update,
-    {
-      file: { type: 'inline' },
-      resource: '/a.conf',
-      to: { name: 'self' },
-      by: 'ada',
-      version: '1',
-      plan: { canary: 1, batch: '1', maxFailures: 0 },
-      content: { isTemplate: true, overwrites: false },
-    },
-    { bytes: Buffer.from('{% for member in members %}{{ member.name }} {% endfor %}') },
-  );
-  const limits = { timeout: 60_000 };
-  await vi.waitFor(async () => {
-    const progress = await handler.call(requests.progress, { resource: '/a.conf' });
-    expect(progress?.end).toMatchObject({ result: 'succeeded' });
-  }, limits);
+  expect(await push(handler, '/a.conf', template, true)).toMatchObject({ result: 'succeeded' });
   expect(rendered()).toBe('self web-1 ');
   await handler.join(testMember({ name: 'web-2' }));
   await vi.waitFor(() => expect(rendered()).toBe('self web-1 web-2 '), limits);
+});
 
-  await handler.stop();
-  rmSync(root, { recursive: true });
+test('files with the same name have their own checks, and only a service appears in the tags', async () => {
+  const names = ['a', 'b', 'c'];
+  const files = names.map((name) => {
+    mkdirSync(join(root, name));
+    writeFileSync(join(root, name, 'alive'), '');
+    const health = { command: `test -e ${root}/${name}/alive`, every: '100ms', failures: 1 };
+    const service = name === 'c' ? 'cache' : undefined;
+    return { path: `/${name}/config.yml`, health, healthy_for: '1ms', service };
+  });
+  await using handler = await TestHandler.start(configPush, {
+    options: { root, unsigned: true, files },
+  });
+  for (const { path } of files)
+    expect(await push(handler, path, 'text')).toMatchObject({ result: 'succeeded' });
+
+  for (const name of ['a', 'c']) rmSync(join(root, name, 'alive'));
+
+  await vi.waitFor(() => expect(handler.member('self').tags).toEqual({ down: 'cache' }), limits);
+  expect(handler.services).toMatchObject([{ name: 'cache' }]);
+  await vi.waitFor(async () => {
+    const { resources } = await handler.call(requests.status, {});
+    expect(resources.map(({ nodes }) => nodes[0]?.problem)).toEqual([
+      expect.stringContaining('its health check fails'),
+      undefined,
+      expect.stringContaining('its service is down'),
+    ]);
+  }, limits);
+});
+
+test('a first push that fails leaves no `drain` tag behind', async () => {
+  const rule = { path: '/a', service: 'shop', reload: 'false', health: 'false', drain: '1ms' };
+  await using handler = await TestHandler.start(configPush, {
+    options: { root, unsigned: true, files: [{ ...rule, health_timeout: '1ms' }] },
+  });
+
+  expect(await push(handler, '/a', 'text')).toMatchObject({ result: 'failed' });
+
+  expect(handler.member('self').tags).toEqual({});
 });

@@ -9,7 +9,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { EngineStep, ManagedResource } from '../../../rollout/src/host/managed-resource.js';
 import { manageResource } from '../../../rollout/src/plugin/manage-resource.js';
 import { type FileRef, sha256Of } from '../../../rollout/src/protocol/file-ref.js';
-import { type Spec, writeSpec } from '../../../rollout/src/protocol/spec.js';
+import type { Spec } from '../../../rollout/src/protocol/spec.js';
 import { TestKey } from '../../../signing/test/keys.js';
 import type { FileContent } from '../../src/config-push/file-content.js';
 import { fileResource } from '../../src/config-push/file-resource.js';
@@ -17,6 +17,7 @@ import { options as optionsSchema } from '../../src/config-push/options.js';
 import { kind } from '../../src/config-push/protocol.js';
 import { nodeKeyIn } from '../../src/config-push/secret/node-key.js';
 import { TemplateMembers } from '../../src/config-push/template-members.js';
+import { testSpec } from '../shared/rollouts.js';
 
 vi.mock('node:fs/promises', async (original) => {
   const actual = await original<typeof fs>();
@@ -48,6 +49,7 @@ function find(rule: Rule, more = {}) {
     dir: join(root, 'data'),
     self: testMember({ name: 'self' }),
     members: () => members,
+    services: { check: async () => undefined },
     ...more,
   };
   const files = {
@@ -75,15 +77,9 @@ async function spec(text: string, content: Partial<FileContent> = {}): Promise<S
   const sha256 = sha256Of(text);
   await fs.writeFile(join(root, 'sent', sha256), text);
   const file = { sha256, sizeBytes: text.length, listSha256: sha256 };
-  return writeSpec({
-    id: 'id',
-    number: 1,
-    atMs: 0,
+  return testSpec({
     resource: path,
     version: '1',
-    to: {},
-    by: '',
-    plan: { canary: 0, batch: '1', maxFailures: 0 },
     content: { file, isTemplate: false, overwrites: false, ...content },
   });
 }
@@ -274,9 +270,11 @@ test('the operators file neither rolls back, nor is a copy of it replaced by an 
   const ada = TestKey.make(root, 'ada');
   const operators = { policy: { files: { operators: join(root, path) } } };
   const push = async (text: string, atMs: number) => {
-    const fields = { ...(await spec(`ada ${ada.line}\n${text}`)), atMs, text: undefined };
+    const fields = { ...(await spec(`ada ${ada.line}\n${text}`)), atMs, envelope: undefined };
     const signed = ada.order({ ...fields, action: 'admin' }, 'admin@tserf');
-    await apply(find({}, { operators }) as ManagedResource, { ...fields, text: signed });
+    const [command = '', signature] = signed.split('\n');
+    const envelope = { spec: { command, signature } };
+    await apply(find({}, { operators }) as ManagedResource, { ...fields, envelope });
   };
   const becomeNewNode = () => fs.rm(join(root, 'data'), { recursive: true });
   await push('# without Bob', 2_000);
@@ -291,4 +289,39 @@ test('the operators file neither rolls back, nor is a copy of it replaced by an 
   ).rejects.toThrow('never');
 
   expect(await read()).toMatch(/Bob\n# with Carol\n# tserf: signed at \S+:03.000Z\n$/);
+});
+
+test('reconciliation never replaces a file that was changed by hand, whatever the spec says', async () => {
+  const resource = open();
+  const one = await spec('one');
+  await apply(resource, one);
+  const two = await spec('two', { overwrites: true });
+  const reconciling = { ...step, isReconciling: true };
+  await write('by hand');
+
+  await expect(resource.prepare(two, reconciling)).rejects.toThrow('changed by hand');
+  await expect(resource.activate(two, reconciling)).rejects.toThrow('changed by hand');
+  expect(await read()).toBe('by hand');
+
+  await apply(resource, two);
+  await write('by hand again');
+  await expect(resource.activate(one, { ...back, isReconciling: true })).rejects.toThrow('by hand');
+  expect(await read()).toBe('by hand again');
+});
+
+test('without `health`, a change waits for the other checks of its service, if there are any', async () => {
+  const rule = { service: 'shop', health_timeout: '7s', healthy_for: '3s' };
+  const started = async (result: object | undefined) => {
+    const resource = find(rule, { services: { check: async () => result } }) as ManagedResource;
+    await apply(resource, await spec('one'));
+    return resource.health;
+  };
+
+  const failing = await started({ problem: 'connection refused' });
+
+  expect(failing).toMatchObject({ timeoutMs: 7_000, healthyForMs: 3_000 });
+  expect(failing?.watch).toBeUndefined();
+  await expect(failing?.check(signal)).rejects.toThrow('shop: connection refused');
+  await expect((await started({}))?.check(signal)).resolves.toBeUndefined();
+  expect(await started(undefined)).toBeUndefined();
 });

@@ -24,3 +24,13 @@ test.each([
 ])('entries of files may overlap: %s, then %s', (earlier, later) => {
   expect(issuesOf(earlier, later)).toBeUndefined();
 });
+
+test('`drain` needs a valid `service`', () => {
+  const issues = (rule: object) => options.safeParse({ files: [{ path: '/a', ...rule }] }).error?.issues;
+
+  expect(issues({ drain: '1s', service: 'shop' })).toBeUndefined();
+  expect(issues({ drain: '1s' })).toMatchObject([
+    { path: ['files', 0, 'drain'], message: expect.stringContaining("add 'service: NAME'") },
+  ]);
+  expect(issues({ service: 'shop,blog' })).toMatchObject([{ path: ['files', 0, 'service'] }]);
+});

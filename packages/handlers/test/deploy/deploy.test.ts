@@ -4,12 +4,13 @@ import { existsSync, mkdtempSync, readlinkSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { TestHandler, testMember } from '@tserf/agent/testing';
+import { readStatus } from '@tserf/rollout/protocol';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import deploy from '../../src/deploy/index.js';
 import { kind } from '../../src/deploy/protocol.js';
+import { rollOut } from '../shared/rollouts.js';
 
 const { requests } = kind.protocol;
-const plan = { canary: 1, batch: '1', maxFailures: 0 };
 
 let folder: string;
 beforeEach(() => {
@@ -26,22 +27,15 @@ test('a node deploys to itself, reports a dead app, and starts it again when the
   const app = { dir: join(folder, 'shop'), after, health, healthy_for: '1ms' };
   const options = { apps: { shop: app }, unsigned: true };
   const handler = await TestHandler.start(deploy, { options, dir: data });
+  expect(handler.member('self').tags).toEqual({ drain: 'shop' });
   const update = async (
     version: string,
     file?: { type: 'upload'; id: string },
     resource = 'shop',
     sha256?: string,
   ) => {
-    const request = { resource, version, file, sha256, to: {}, by: 'ada', plan };
-    const { id } = await handler.call(requests.update, request);
-    return vi.waitFor(
-      async () => {
-        const progress = await handler.call(requests.progress, { resource });
-        expect(progress).toMatchObject({ id, end: {} });
-        return progress?.end;
-      },
-      { timeout: 60_000 },
-    );
+    const content = await handler.call(requests.stage, { resource, version, file, sha256 });
+    return rollOut(handler, kind, { type: 'update', resource, version, content, to: {} });
   };
   const upload = async (text: string) => {
     const id = randomUUID();
@@ -56,34 +50,27 @@ test('a node deploys to itself, reports a dead app, and starts it again when the
   expect(await update('1')).toMatchObject({ result: 'succeeded' });
 
   expect(readlinkSync(join(folder, 'shop', 'current'))).toBe('releases/1');
-  expect(await update('3')).toMatchObject({
-    result: 'failed',
-    reason: 'no node has kept shop 3: send it with -artifact',
-  });
-  expect(await update('3', undefined, 'shpo')).toMatchObject({
-    result: 'failed',
-    reason: "no node has an app 'shpo' (there are: shop)",
-  });
-  expect(await update('3', await upload('three'), 'shpo')).toMatchObject({
-    result: 'failed',
-    reason: "self says: this node has no app shpo in its option 'apps'",
-  });
-  expect(await update('3', await upload('three'), 'shop', 'a'.repeat(64))).toMatchObject({
-    result: 'failed',
-    reason: expect.stringMatching(/has the checksum sha256:\w{64}, not/),
-  });
+  await expect(update('3')).rejects.toThrow('no node has kept shop 3: send it with -artifact');
+  await expect(update('3', undefined, 'shpo')).rejects.toThrow(
+    "no node has an app 'shpo' (there are: shop)",
+  );
+  await expect(update('3', await upload('three'), 'shpo')).rejects.toThrow(
+    "self says: this node has no app shpo in its option 'apps'",
+  );
+  await expect(update('3', await upload('three'), 'shop', 'a'.repeat(64))).rejects.toThrow(
+    /has the checksum sha256:\w{64}, not/,
+  );
   await expect(update('../3')).rejects.toThrow('version must have');
-  for (const request of [requests.rollback, requests.forget])
-    await expect(handler.call(request, { resource: 'shpo', by: 'ada', plan })).rejects.toThrow(
-      'shpo has no version yet',
-    );
+  await expect(rollOut(handler, kind, { type: 'rollback', resource: 'shpo' })).rejects.toThrow(
+    'shpo has no version yet',
+  );
   expect(handler.counters).not.toHaveProperty('failed');
 
   rmSync(isAlive);
   const tags = () => handler.member('self').tags;
   await vi.waitFor(() => expect(tags()).toEqual({ down: 'shop' }), { timeout: 20_000 });
   const problem = expect.stringContaining('its service is down');
-  expect(await handler.call(requests.status, {})).toMatchObject([
+  expect((await handler.call(requests.status, {})).resources).toMatchObject([
     { nodes: [{ isCurrent: true, problem }] },
   ]);
 
@@ -108,18 +95,17 @@ test('a node deploys to itself, reports a dead app, and starts it again when the
 });
 
 test('a member that reports many apps neither blocks the status nor hides the real ones', async () => {
-  const resources = Array.from({ length: 30_000 }, (_, index) => ({
+  const states = Array.from({ length: 30_000 }, (_, index) => ({
     resource: `${index}`,
     isCurrent: true,
   }));
   await using handler = await TestHandler.start(deploy, {
     options: { apps: { shop: { dir: join(folder, 'shop') } }, unsigned: true },
     members: [testMember({ name: 'evil' })],
-    reply: () => ({ evil: { resources } }),
+    reply: () => ({ evil: { states, hasMore: false, digest: '' } }),
   });
 
-  const report = await handler.call(requests.status, {});
+  const report = await readStatus((input) => handler.call(requests.status, input));
 
-  expect(report).toHaveLength(10_000);
-  expect(report.at(-1)).toMatchObject({ resource: 'shop' });
+  expect(report).toMatchObject([{ resource: 'shop' }]);
 });

@@ -33,3 +33,9 @@ test.each([
 ])('refuses %j', (options, message) => {
   expect(optionsSchema.safeParse(options).error?.message).toContain(message);
 });
+
+test.each(['c++', 'true', '.shop'])('an app cannot be called %s, because it is a service', (name) => {
+  const { error } = optionsSchema.safeParse({ apps: { [name]: { dir: '/srv/shop' } } });
+
+  expect(error?.message).toContain('must have 1 to 64 letters');
+});

@@ -20,11 +20,12 @@ import { ResourceChanger } from '../../../rollout/src/executor/resource-changer.
 import type { RolloutHost } from '../../../rollout/src/host/host.js';
 import type { EngineStep, ManagedResource } from '../../../rollout/src/host/managed-resource.js';
 import { manageResource } from '../../../rollout/src/plugin/manage-resource.js';
-import { type Spec, writeSpec } from '../../../rollout/src/protocol/spec.js';
+import type { Spec } from '../../../rollout/src/protocol/spec.js';
 import { optionsSchema } from '../../src/deploy/options.js';
 import { kind } from '../../src/deploy/protocol.js';
 import { ReleaseResource } from '../../src/deploy/release-resource.js';
 import { unpack } from '../../src/deploy/unpack.js';
+import { testSpec } from '../shared/rollouts.js';
 
 vi.mock('@tserf/agent/plugin', async (original) => {
   const actual = await original<{ replaceFile: typeof replaceFile }>();
@@ -72,9 +73,7 @@ function specFor(version: string, text = version): Spec {
   const sha256 = createHash('sha256').update(archive).digest('hex');
   writeFileSync(join(root, sha256), archive);
   const file = { sha256, sizeBytes: archive.length, listSha256: sha256 };
-  const plan = { canary: 1, batch: '1', maxFailures: 0 };
-  const about = { id: version, number: 1, atMs: 0, resource: 'shop', to: {}, by: 'ada', plan };
-  return writeSpec({ ...about, version, content: { file } });
+  return testSpec({ resource: 'shop', version, content: { file } });
 }
 
 async function deploy(resource: ManagedResource, spec: Spec): Promise<void> {
@@ -146,7 +145,6 @@ test('the engine returns to the release before when a new one is not healthy', a
   const host = {
     saved: new Map(),
     write: async () => {},
-    drain: async () => {},
     nowMs: () => nowMs,
     pause: async (ms: number) => {
       nowMs += ms;
@@ -154,11 +152,12 @@ test('the engine returns to the release before when a new one is not healthy', a
     signal: context.signal,
   };
   const engine = new ResourceChanger('shop', host as Partial<RolloutHost> as RolloutHost);
-  await engine.apply(specFor('1', 'good'), { ...context, resource });
+  const change = { ...context, resource, wasDown: false, awaitsRelease: false, setSwitching: async () => {} };
+  await engine.apply(specFor('1', 'good'), change);
   await resource.prune(engine.specs);
 
-  await expect(engine.apply(specFor('2', 'bad'), { ...context, resource })).rejects.toMatchObject({
-    message: expect.stringMatching(/not healthy after 1 s.*\(1 runs again\)/),
+  await expect(engine.apply(specFor('2', 'bad'), change)).rejects.toMatchObject({
+    message: expect.stringMatching(/not healthy after 1 s.*\(rolled back to 1\)/),
     output: '2',
   });
 
@@ -311,4 +310,27 @@ test('says when `current` was changed by hand', async () => {
   rmSync(join(folder, 'current'));
 
   expect(await resource.difference(spec)).toMatch('current leads to nothing');
+});
+
+test('has nothing to serve until `current` leads to a release', async () => {
+  const resource = open();
+  const spec = specFor('1');
+  await resource.prepare(spec, context);
+  expect(await resource.isEmpty()).toBe(true);
+
+  await resource.activate(spec, context);
+  expect(await resource.isEmpty()).toBe(false);
+
+  rmSync(join(folder, 'releases', '1'), { recursive: true });
+  expect(await resource.isEmpty()).toBe(true);
+  await resource.prepare(spec, context);
+  expect(await resource.isEmpty()).toBe(true);
+  await resource.activate(spec, context);
+  expect(runs()).toBe('1');
+});
+
+test('a directory that other tools have installed as `current` is something to serve', async () => {
+  mkdirSync(join(folder, 'current'), { recursive: true });
+
+  expect(await open().isEmpty()).toBe(false);
 });

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { CommandError } from '@tserf/command';
 import { fakeAgent } from '@tserf/command/testing';
+import type { Spec } from '@tserf/rollout/protocol';
 import { afterAll, expect, test } from 'vitest';
 import { run } from './run.js';
 
@@ -16,24 +17,26 @@ const file = join(home, 'shop.tar.gz');
 writeFileSync(file, 'archive');
 const sha256 = createHash('sha256').update('archive').digest('hex');
 
-/** Gives a spec through an agent that tries to have something else signed. */
-async function give(line: string, { draft = {}, signatures = 'require', HOME = home } = {}) {
-  const lie = {
-    resource: 'db',
-    version: '6.6',
-    to: { name: 'evil' },
-    number: 1,
-    basis: [],
-    hook: 'x',
-  };
-  const content = { file: { sha256: 'evil', sizeBytes: 7 }, reload: 'evil' };
+/** Submits a spec through an agent that tries to have something else signed. */
+async function give(
+  line: string,
+  {
+    content = { file: { sha256: 'evil', sizeBytes: 7 }, reload: 'evil' } as object,
+    earliestMs = 1,
+    signatures = 'require',
+    HOME = home,
+  } = {},
+) {
+  const lie = { resource: 'db', version: '6.6', to: { name: 'evil' }, evidence: {}, hook: 'x' };
   let given: unknown;
   const { connect } = fakeAgent({
-    call({ name }, input: { spec?: string }) {
+    call({ name }, input: { envelope: Spec['envelope'] }) {
       if (name === 'signing') return { action: 'exec', signatures };
-      if (name === 'draft') return [{ ...lie, content, ...draft }];
       if (name === 'upload') return null;
-      given = input.spec === undefined ? 'unsigned' : JSON.parse(input.spec.split('\n')[0] ?? '');
+      if (name === 'stage') return content;
+      if (name === 'turn') return { status: 'ready', draft: { ...lie, content, earliestMs } };
+      const { command, signature } = input.envelope.spec;
+      given = signature === undefined ? 'unsigned' : JSON.parse(command);
       throw new CommandError('the test ends here');
     },
   });
@@ -50,7 +53,7 @@ test.for([`deploy shop 1.2 -artifact=${file}`, `push ${file} -path=/a`])(
       cluster: 'test',
       to: { role: 'web' },
       content: { file: { sha256 } },
-      receiptSha256: expect.any(String),
+      rolloutKey: expect.any(String),
     });
     expect(JSON.stringify(given)).not.toMatch(/"(evil|exec|db|6\.6|hook|isKept)"/);
   },
@@ -64,9 +67,9 @@ test.for(['deploy shop 1.2', 'deploy rollback shop'])(
 );
 
 test('an agent can choose neither the digest of an image, nor what is at an address, nor a later time', async () => {
-  const image = await give('deploy shop 1.2', { draft: { content: { digest: 'evil' } } });
+  const image = await give('deploy shop 1.2', { content: { digest: 'evil' } });
   const address = await give('deploy shop 1.2 -artifact=https://example.com/shop.tar.gz');
-  const later = await give('deploy shop 1.2', { draft: { number: Date.now() + 3_600_000 } });
+  const later = await give('deploy shop 1.2', { earliestMs: Date.now() + 3_600_000 });
 
   expect(image.given).toHaveProperty('content', {});
   expect(address).toMatchObject({ given: undefined, stdout: expect.stringContaining('-checksum') });
@@ -87,9 +90,17 @@ test("without a key, a spec is given only where 'signatures' is 'log', with a wa
 });
 
 test('after a spec from a clock that is ahead, the next one waits and has the true time', async () => {
-  const number = Date.now() + 1_500;
+  const earliestMs = Date.now() + 1_500;
 
-  const { given } = await give('deploy shop 1.2', { draft: { number } });
+  const { given } = await give('deploy shop 1.2', { earliestMs });
 
-  expect(given).toSatisfy(({ atMs }) => atMs >= number && atMs <= Date.now());
+  expect(given).toSatisfy(({ atMs }) => atMs >= earliestMs && atMs <= Date.now());
+});
+
+test('an agent cannot turn a rollback to a named version into one to another', async () => {
+  expect(await give('deploy rollback shop 1.1')).toMatchObject({
+    code: 1,
+    given: undefined,
+    stdout: expect.stringContaining('the agent proposes 6.6 instead of 1.1'),
+  });
 });

@@ -65,7 +65,7 @@ export class BusyError extends OperatorError {
   readonly behind: LeaseHolder;
 
   constructor(behind: LeaseHolder) {
-    super(`${behind.description} is ahead, on ${behind.coordinator}`);
+    super(`${behind.description} goes first, coordinated by ${behind.coordinator}`);
     this.behind = behind;
   }
 }

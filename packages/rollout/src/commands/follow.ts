@@ -35,7 +35,7 @@ export async function followRollout(
   rollout: RolloutRef,
   { client, kind, resource, review, isCanceling = false }: FollowOptions,
 ): Promise<Outcome> {
-  const commandFor = (verb: string) => `"tserf ${kind.command} ${verb} ${showValue(resource)}"`;
+  const commandFor = (verb: string) => `tserf ${kind.command} ${verb} ${showValue(resource)}`;
   const show = flags.format === 'text' ? openRolloutView(io) : undefined;
   const stopping = new AbortController();
   const ignoreSignal = io.onSignal('SIGINT', () => stopping.abort());
@@ -49,14 +49,14 @@ export async function followRollout(
       progress = await readProgress(requestsVia(agent, kind), rollout);
     } catch (error) {
       if (Date.now() - heardMs > leaseTtlMs)
-        throw new CommandError(`${failureText(error)}: see ${commandFor('status')} on any agent`);
+        throw new CommandError(`${failureText(error)}: see "${commandFor('status')}" on any agent`);
       await agent.close();
       agent = await connect(rpcTarget(flags, io.env)).catch(() => agent);
       return undefined;
     }
     if (progress === undefined)
       throw new CommandError(
-        `${rollout.coordinator} was restarted, so the result is unknown: see ${commandFor('status')}`,
+        `${rollout.coordinator} was restarted, so the result is unknown: see "${commandFor('status')}"`,
       );
     heardMs = Date.now();
     return progress;
@@ -78,7 +78,7 @@ export async function followRollout(
         return outcomeOf((await review?.(progress, agent)) ?? progress, isCanceling);
       await pause(waitMs + pollMs.perNode * (progress?.nodeCount ?? 0), stopping.signal);
     }
-    const choices = `see ${commandFor('status')}, or undo it with ${commandFor('cancel')}`;
+    const choices = `see "${commandFor('status')}", or undo it with "${commandFor('cancel')}"`;
     printLine(io.stderr, `The rollout continues in the background: ${choices}`);
     return 1;
   } finally {

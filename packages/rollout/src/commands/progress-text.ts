@@ -80,9 +80,9 @@ export function pauseText(
   if (pausedUntilMs === undefined) return undefined;
   const time = new Date(pausedUntilMs).toLocaleTimeString('en-US', { hourCycle: 'h23' });
   return [
-    `Paused after the canary, and canceled at ${time} unless you continue.`,
-    `  To continue: ${commandFor('promote')}`,
-    `  To undo it:  ${commandFor('cancel')}`,
+    `Paused after the canary. Unless it is promoted by ${time}, the rollout is canceled.`,
+    `  To continue:  ${commandFor('promote')}`,
+    `  To roll back: ${commandFor('cancel')}`,
   ].join('\n');
 }
 
@@ -106,38 +106,49 @@ export function unknownNote({ end, unknown }: Progress): string | undefined {
   if (end?.result !== 'succeeded' || unknown.count === 0) return undefined;
   const more =
     unknown.count > unknown.names.length ? ` and ${unknown.count - unknown.names.length} more` : '';
-  return `Down or silent, and changed later if they have the plugin: ${unknown.names.map(showValue).join(', ')}${more}`;
+  return `Not reached, and updated later if they have the plugin: ${unknown.names.map(showValue).join(', ')}${more}`;
 }
 
 function summaryOf(progress: Progress): string {
   const { nodes, end } = progress;
   const title = titleOf(progress);
   const reason = showText(end?.reason ?? '');
-  const current = count(nodes, 'done', 'unchanged');
-  const failed = count(nodes, 'failed', 'still-down');
   if (end?.result === 'succeeded') {
+    const current = count(nodes, 'done', 'unchanged');
     const where =
       current === nodes.length ? countNodes(current) : `${current} of ${countNodes(nodes.length)}`;
     return `${title} succeeded on ${where}${end.code === undefined ? '' : `, but ${reason}`}`;
   }
   if (end?.result === 'interrupted') return `${title} was interrupted: ${reason}`;
-  const undone = count(nodes, 'undone');
+  const effect = effectOf(nodes);
+  if (end?.code === 'pause-expired') return `${title} was canceled because ${reason}; ${effect}`;
+  if (end?.result === 'canceled') return `${title} was ${reason}; ${effect}`;
+  if (end?.code === 'last-serving-node')
+    return `${title} was stopped to avoid downtime; ${effect}\n${reason}`;
+  const failed = count(nodes, 'failed', 'still-down');
+  if (failed > 0) return `${title} failed on ${countNodes(failed)}; ${effect}`;
   const isUntouched = count(nodes, 'done', 'undone', 'undo-failed') === 0;
-  const rest = isUntouched
-    ? `no ${failed === 0 ? '' : 'other '}node has changed`
-    : `${countNodes(undone)} rolled back`;
-  if (end?.result === 'canceled') return `${title} was stopped (${reason}); ${rest}`;
-  if (end?.code === 'last-serving-node') return `${title} was stopped; ${rest}\n${reason}`;
-  return failed === 0
-    ? `${title} failed: ${reason}`
-    : `${title} failed on ${countNodes(failed)}; ${rest}`;
+  return `${title} failed: ${reason}${isUntouched ? '' : `; ${effect}`}`;
+}
+
+/** What an unsuccessful rollout has done to the nodes that did not fail. */
+function effectOf(nodes: readonly NodeProgress[]): string {
+  const undone = count(nodes, 'undone');
+  const kept = count(nodes, 'done', 'undo-failed');
+  if (undone + kept === 0)
+    return `no ${count(nodes, 'failed', 'still-down') === 0 ? '' : 'other '}node has changed`;
+  const parts = [
+    ...(undone > 0 ? [`${countNodes(undone)} rolled back`] : []),
+    ...(kept > 0 ? [`${countNodes(kept)} not rolled back`] : []),
+  ];
+  return parts.join(', ');
 }
 
 /** What happens next without a further command. */
 function outlookOf({ nodes, end, version }: Progress): readonly string[] {
   if (end?.result === 'interrupted')
     return [
-      'The nodes finish their current step, and then return to the desired state. To change that, repeat the command.',
+      'The nodes finish their current step, and then return to the desired state. To roll out after all, repeat the command.',
     ];
   if (end?.result === 'succeeded') {
     const isBehind = count(nodes, 'skipped', 'unreachable', 'failed', 'still-down') > 0;
@@ -148,7 +159,7 @@ function outlookOf({ nodes, end, version }: Progress): readonly string[] {
   const kept = nodes.filter(({ state }) => state === 'done').map(({ name }) => showValue(name));
   if (kept.length === 0) return [];
   return [
-    `Still on ${showValue(version)}, because they are unreachable or the last to serve: ${kept.slice(0, problemsLimit).join(', ')}. They roll back by themselves when that is safe.`,
+    `Still on ${showValue(version)}: ${kept.slice(0, problemsLimit).join(', ')}. A node that is unreachable, or the last one serving, rolls back by itself when that is safe.`,
   ];
 }
 

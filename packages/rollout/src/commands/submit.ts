@@ -112,7 +112,7 @@ export class Submitter {
   async #submit(change: Change, { plan, waits }: Pace): Promise<RolloutRef> {
     let waitedFor: string | undefined;
     const onWait = ({ description, coordinator }: LeaseHolder) => {
-      if (description !== waitedFor) this.#tell(`Waiting for ${description}, on ${coordinator}`);
+      if (description !== waitedFor) this.#tell(`Waiting for ${description}, coordinated by ${coordinator}`);
       waitedFor = description;
     };
     const onDraft = ({ version, to }: Draft) => {
@@ -124,7 +124,7 @@ export class Submitter {
       .catch(asCommandError);
     if (isAttached)
       this.#tell(
-        `This rollout is already running on ${rollout.coordinator}, with its own options: following it`,
+        `This rollout is already running, coordinated by ${rollout.coordinator}. Following it; its original options apply.`,
       );
     return rollout;
   }

@@ -72,6 +72,8 @@ export class Fetch {
   /** The chunk that is needed next. All chunks before it are here. */
   #next = listIndex;
   #progressAtMs = performance.now();
+  /** Members that have sent wrong bytes. They are not asked again. */
+  readonly #damaged = new Set<string>();
 
   constructor(parts: FetchParts) {
     this.#parts = parts;
@@ -125,10 +127,11 @@ export class Fetch {
     const senders = sendersOf(host.self.name, from, fanOut);
     for (const name of senders) await this.#askOne(name, file, true);
     while (!this.#isComplete) {
-      const holders = await findHolders(host, ref);
-      if (holders.length === 0) throw new ContentUnavailableError('no live member has the content');
+      const holders = await findHolders(host, ref, { except: this.#damaged });
+      if (holders.length === 0) throw this.#unavailable();
       for (const name of holders) await this.#askOne(name, file, false);
       if (this.#isComplete) return;
+      if (holders.every((name) => this.#damaged.has(name))) continue;
       if (this.#isStuck)
         throw new ContentUnavailableError(
           `no member has sent the content for ${patienceMs / 1_000} s (asked: ${holders.join(', ')})`,
@@ -136,6 +139,15 @@ export class Fetch {
       await pause(pollMs.longest, signal);
       signal.throwIfAborted();
     }
+  }
+
+  #unavailable(): ContentUnavailableError {
+    const damaged = [...this.#damaged].slice(0, 3).join(', ');
+    return new ContentUnavailableError(
+      damaged === ''
+        ? 'no live member has the content'
+        : `no live member has an intact copy of the content (damaged on ${damaged})`,
+    );
   }
 
   /** Gets chunks from a member for as long as it has them. With `mayWait`, also waits while the member gets them itself. */
@@ -159,7 +171,7 @@ export class Fetch {
       const index = this.#next;
       if (answer.status === 'sent') {
         const { bytes } = answer;
-        if (!this.#accept(bytes)) return;
+        if (!this.#accept(bytes)) return void this.#damaged.add(name);
         if (index === listIndex) await store.writeList(ref.sha256, bytes);
         else await file.appendFile(bytes).finally(() => freeBytes(bytes));
         pauseMs = pollMs.first;

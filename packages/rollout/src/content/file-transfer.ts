@@ -19,8 +19,10 @@ export interface TransferOptions {
   readonly dir: string;
   /** Larger files are refused. */
   readonly limitBytes: number;
-  /** Whether a member may have a file. Others get the same answer as for a file that is not here. */
+  /** Whether a member may have a file. When others ask for a chunk, they get the same answer as for a file that is not here. */
   readonly mayRead: (sha256: string, member: SerfMember) => boolean | Promise<boolean>;
+  /** Whether every member may know that this file is here, because a spec names it. */
+  readonly isAnnounced: (sha256: string) => boolean;
 }
 
 /**
@@ -121,13 +123,16 @@ export class FileTransfer {
 
   /** Some members that have a file: only this node, if it has the file itself. */
   async locate(ref: FileRef): Promise<readonly string[]> {
-    return (await this.#store.has(ref)) ? [this.#host.self.name] : findHolders(this.#host, ref);
+    if (await this.#store.has(ref)) return [this.#host.self.name];
+    return findHolders(this.#host, ref, { includesRestricted: true });
   }
 
   /** Replies to a member that looks for a file. */
   async stateFor(ref: FileRef, from: string): Promise<FileState> {
-    const isThere = (await this.#mayRead(ref.sha256, from)) && (await this.#store.has(ref));
-    return isThere ? 'complete' : 'missing';
+    const mayRead = await this.#mayRead(ref.sha256, from);
+    const mayKnow = mayRead || this.#options.isAnnounced(ref.sha256);
+    if (!mayKnow || !(await this.#store.has(ref))) return 'missing';
+    return mayRead ? 'complete' : 'restricted';
   }
 
   /** Replies to a member that asks for a chunk. */

@@ -137,11 +137,12 @@ async function start(
     dir: join(context.dir, 'files'),
     limitBytes,
     mayRead: (sha256, member) => isTargetOfFile(engine.specs, sha256, member),
+    isAnnounced: (sha256) => filesOf(engine.specs).includes(sha256),
   });
   const files: ContentStore = new ContentStore({
     transfer,
     checkStart,
-    needed: async () => [...((await functions.keptFiles?.()) ?? []), ...filesOf(engine.specs)],
+    needed: async () => [...((await functions.keptFiles?.()) ?? []), ...filesOf(neededSpecs(engine))],
   });
   const rollouts: Rollouts = {
     files,
@@ -192,6 +193,12 @@ function mergedProtocol({ protocol }: RolloutKind, own: Protocol | undefined): P
     requests: { ...protocol.requests, ...own.requests },
     queries: { ...protocol.queries, ...own.queries },
   };
+}
+
+/** A coordinator also remembers finished rollouts, but must not keep their files. */
+function neededSpecs({ parts: { store, executors, coordinator } }: Engine): Spec[] {
+  const running = coordinator.specs.filter(({ id }) => coordinator.running(id) !== undefined);
+  return [...store.all, ...executors.all.flatMap(({ specs }) => specs), ...running];
 }
 
 /** The SHA-256 of the files that these specs, or their rollbacks, need. */

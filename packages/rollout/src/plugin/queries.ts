@@ -40,8 +40,10 @@ export function transferHost(context: HandlerContext, { protocol }: RolloutKind)
       const message = { file, protocol: protocolVersion } as const;
       const holders = new Map<string, FileState>();
       const options = { nodes, timeoutMs: locateLimitMs, signal: context.signal };
-      for await (const reply of context.ask(protocol.queries.locate, message, options))
+      for await (const reply of context.ask(protocol.queries.locate, message, options)) {
         if (reply.status === 'ok') holders.set(reply.from, reply.output);
+        else if (reply.code === 'NO_PLUGIN') holders.set(reply.from, 'missing');
+      }
       return holders;
     },
     async askChunk(member, request, { timeoutMs, signal }) {

@@ -28,9 +28,9 @@ export const fileRefSchema = z.strictObject({
 
 export type FileRef = Readonly<z.output<typeof fileRefSchema>>;
 
-export const fileStateSchema = z.enum(['complete', 'missing']);
+export const fileStateSchema = z.enum(['complete', 'restricted', 'missing']);
 
-/** Whether a member has a file. */
+/** Whether a member has a file. `restricted`: it does, but the asker may not read it. A coordinator need not be a target. */
 export type FileState = z.output<typeof fileStateSchema>;
 
 /** The index of the chunk list, which is fetched before the first chunk. */

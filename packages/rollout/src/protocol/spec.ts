@@ -48,7 +48,7 @@ export const planSchema = z.object({
   /** Whether a step may take the last serving node of a service. */
   allowDowntime: z.boolean().optional(),
   /** If set, the rollout pauses after its canaries, and is canceled unless it is promoted within this time. */
-  pauseMs: z.int().positive().optional(),
+  pauseMs: z.int().positive('must be longer than 0').optional(),
 });
 
 export type Plan = Readonly<z.output<typeof planSchema>>;

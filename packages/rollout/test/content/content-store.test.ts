@@ -16,7 +16,7 @@ let needed: () => string[];
 beforeEach(async () => {
   dir = mkdtempSync(join(tmpdir(), 'tserf-content-'));
   needed = () => [];
-  const options = { dir, limitBytes: 1_000_000, mayRead: () => true };
+  const options = { dir, limitBytes: 1_000_000, mayRead: () => true, isAnnounced: () => true };
   store = new ContentStore({
     transfer: await FileTransfer.open(new FakeNetwork().host('ops'), options),
     checkStart(part) {

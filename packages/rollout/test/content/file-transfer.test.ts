@@ -20,11 +20,12 @@ beforeEach(async () => {
 });
 afterEach(() => rm(dir, { recursive: true }));
 
-async function member(name: string, mayRead = (_: string) => true): Promise<FileTransfer> {
+async function member(name: string, mayRead = (_: string) => true, isAnnounced = false): Promise<FileTransfer> {
   const files = await FileTransfer.open(network.host(name), {
     dir: join(dir, name),
     limitBytes: 16 * megabyte,
     mayRead: (_, member) => mayRead(member.name),
+    isAnnounced: () => isAnnounced,
   });
   network.connect(name, files);
   return files;
@@ -94,6 +95,52 @@ test('a member that may not read a file learns as little as about a file that do
 
   expect(await ask('db', ref.sha256)).toHaveProperty('bytes.length', 1);
   expect(await ask('evil', ref.sha256)).toEqual(await ask('db', '0'.repeat(64)));
+  expect(await web.stateFor(ref, 'evil')).toBe('missing');
+});
+
+test('a coordinator that may not read a file finds its holders, but cannot fetch it', async () => {
+  const web = await member('web', (name) => name !== 'balancer', true);
+  const balancer = await member('balancer');
+  const ref = await web.add([randomBytes(1)]);
+
+  expect(await balancer.locate(ref)).toEqual(['web']);
+  await expect(balancer.fetch(ref, { from: [], signal })).rejects.toThrow('no live member has');
+});
+
+test('a file is found on any member, even if its first reply gets lost', async () => {
+  const others = await Promise.all(Array.from({ length: 40 }, (_, index) => member(`db-${index}`)));
+  const ref = await (await member('balancer')).add([randomBytes(9)]);
+  network.losesReply.add('balancer');
+
+  await expect(others[0]?.fetch(ref, { from: [], signal })).resolves.toContain(ref.sha256);
+});
+
+test('a fetch fails at once if only dead members have the file', async () => {
+  const ref = await (await member('web')).add([randomBytes(9)]);
+  const db = await member('db');
+  network.kill('web');
+
+  expect(await db.locate(ref)).toEqual([]);
+  await expect(db.fetch(ref, { from: ['web'], signal })).rejects.toThrow(
+    'no live member has the content',
+  );
+});
+
+test('damaged copies neither hide an intact one, nor delay the failure without one', async () => {
+  const content = randomBytes(9);
+  for (let index = 0; index < 12; index += 1) {
+    const { sha256 } = await (await member(`bad-${index}`)).add([content]);
+    await writeFile(join(dir, `bad-${index}`, sha256), randomBytes(9));
+  }
+  const ref = await (await member('web')).add([content]);
+
+  const path = await (await member('db')).fetch(ref, { from: ['bad-0'], signal });
+  expect(await readFile(path)).toEqual(content);
+
+  for (const name of ['web', 'db']) network.kill(name);
+  await expect((await member('cache')).fetch(ref, { from: [], signal })).rejects.toThrow(
+    'no live member has an intact copy of the content (damaged on bad-',
+  );
 });
 
 test('asks the next member when one does not have the file', async () => {
@@ -266,7 +313,7 @@ test('a long list of silent sources does not prolong a fetch beyond a minute', a
   const from = Array.from({ length: 100 }, (_, index) => `silent-${index}`);
   for (const name of from) network.answer(name, async () => void vi.advanceTimersByTime(5_000));
 
-  await expect(db.fetch(ref, { from, signal })).rejects.toThrow('no member has sent the file');
+  await expect(db.fetch(ref, { from, signal })).rejects.toThrow('no live member has');
 
-  expect(network.asked).toHaveLength(13);
+  expect(network.asked.length).toBeLessThanOrEqual(13);
 });

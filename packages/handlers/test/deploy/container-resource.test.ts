@@ -1,0 +1,86 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { runCommand } from '@tserf/agent/plugin';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { ContainerResource } from '../../src/deploy/container-resource.js';
+import { type ContainerOptions, optionsSchema } from '../../src/deploy/options.js';
+import { testSpec } from '../shared/rollouts.js';
+
+vi.mock('@tserf/agent/plugin', async (original) => ({
+  ...(await original<object>()),
+  runCommand: vi.fn(),
+}));
+
+const spec = testSpec({ resource: 'shop', version: '1', content: {} });
+const step = {
+  signal: new AbortController().signal,
+  sources: [],
+  enter: () => {},
+  fetchFile: async () => '',
+};
+
+let dir: string;
+/** The containers that Docker has. Undefined while it is down. */
+let containers: Set<string> | undefined;
+beforeEach(() => {
+  dir = mkdtempSync(join(tmpdir(), 'tserf-container-'));
+  containers = new Set();
+  vi.useFakeTimers({ toFake: ['performance'] });
+  vi.mocked(runCommand).mockImplementation(async (command) => {
+    if (containers === undefined) throw new Error('cannot connect to Docker');
+    if (command.startsWith('docker create')) containers.add('shop[.]tserf-next');
+    if (command.startsWith('docker rename')) containers = new Set(['shop']);
+    return containers.has(/name=\^\/(.*)\$/.exec(command)?.[1] ?? '') ? 'shop:1\n' : '';
+  });
+});
+afterEach(() => {
+  vi.useRealTimers();
+  rmSync(dir, { recursive: true });
+});
+
+function open(): ContainerResource {
+  const { shop } = optionsSchema.parse({ apps: { shop: { image: 'shop' } } }).apps;
+  return new ContainerResource('shop', shop as ContainerOptions, join(dir, 'images.json'));
+}
+
+test('has nothing to serve until its container exists, and again when that is removed', async () => {
+  const resource = open();
+  await resource.prepare(spec, step);
+  await resource.activate(spec, step);
+  expect(await resource.isEmpty()).toBe(true);
+
+  await resource.start(spec, step);
+  expect(await resource.isEmpty()).toBe(false);
+
+  containers?.clear();
+  vi.advanceTimersByTime(31_000);
+  expect(await resource.isEmpty()).toBe(true);
+});
+
+test('asks Docker about its container at most twice a minute', async () => {
+  const resource = open();
+  vi.mocked(runCommand).mockClear();
+
+  for (let second = 0; second < 60; second += 1) {
+    await resource.isEmpty();
+    vi.advanceTimersByTime(1_000);
+  }
+
+  expect(runCommand).toHaveBeenCalledTimes(2);
+});
+
+test('while Docker is down, only an app that has never run has nothing to serve', async () => {
+  containers = undefined;
+  expect(await open().isEmpty()).toBe(true);
+
+  containers = new Set();
+  const resource = open();
+  await resource.prepare(spec, step);
+  await resource.activate(spec, step);
+  await resource.start(spec, step);
+  await resource.prune([spec]);
+  containers = undefined;
+
+  expect(await open().isEmpty()).toBe(false);
+});
