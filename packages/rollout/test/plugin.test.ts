@@ -129,7 +129,9 @@ test('a signed spec with content cannot become the desired state without a rollo
   await expect(handler.call(forget, { envelopes: [signed({ content: {} })] })).rejects.toThrow(
     'needs a rollout',
   );
-  await expect(handler.call(start, { envelope: signed({}), privateKey })).rejects.toThrow('no content');
+  await expect(handler.call(start, { envelope: signed({}), privateKey })).rejects.toThrow(
+    'no content',
+  );
   await expect(handler.call(start, { envelope: unsigned, privateKey })).rejects.toThrow('signed');
 });
 
@@ -215,7 +217,10 @@ test('a rollout to all members names those that are down', async () => {
 
 test('a paused rollout can be canceled and promoted on any agent, and holds up others', async () => {
   const ada = new TestOperator('ada');
-  await using cluster = await TestCluster.start(plainPlugin, { nodes: ['a', 'b'], operators: [ada] });
+  await using cluster = await TestCluster.start(plainPlugin, {
+    nodes: ['a', 'b'],
+    operators: [ada],
+  });
   const notes = defineRolloutCommand(plainKind);
   const run = (node: string, line: string) =>
     invokeCommand(notes, line.split(' '), { env: cluster.node(node).env(ada) });
@@ -223,7 +228,9 @@ test('a paused rollout can be canceled and promoted on any agent, and holds up o
   const requests = requestsOf(plainKind.protocol, call as never);
   const isPaused = async () => {
     const rollout = (await readStatus(requests.status))[0]?.nodes[0]?.leasedTo;
-    return rollout !== undefined && (await readProgress(requests, rollout))?.pausedUntilMs !== undefined;
+    return (
+      rollout !== undefined && (await readProgress(requests, rollout))?.pausedUntilMs !== undefined
+    );
   };
 
   const canceled = run('a', 'top 1 -pause-after-canary');

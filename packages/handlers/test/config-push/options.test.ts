@@ -26,7 +26,8 @@ test.each([
 });
 
 test('`drain` needs a valid `service`', () => {
-  const issues = (rule: object) => options.safeParse({ files: [{ path: '/a', ...rule }] }).error?.issues;
+  const issues = (rule: object) =>
+    options.safeParse({ files: [{ path: '/a', ...rule }] }).error?.issues;
 
   expect(issues({ drain: '1s', service: 'shop' })).toBeUndefined();
   expect(issues({ drain: '1s' })).toMatchObject([

@@ -34,8 +34,11 @@ test.each([
   expect(optionsSchema.safeParse(options).error?.message).toContain(message);
 });
 
-test.each(['c++', 'true', '.shop'])('an app cannot be called %s, because it is a service', (name) => {
-  const { error } = optionsSchema.safeParse({ apps: { [name]: { dir: '/srv/shop' } } });
+test.each(['c++', 'true', '.shop'])(
+  'an app cannot be called %s, because it is a service',
+  (name) => {
+    const { error } = optionsSchema.safeParse({ apps: { [name]: { dir: '/srv/shop' } } });
 
-  expect(error?.message).toContain('must have 1 to 64 letters');
-});
+    expect(error?.message).toContain('must have 1 to 64 letters');
+  },
+);

@@ -52,7 +52,7 @@ afterEach(() => rmSync(root, { recursive: true, force: true }));
 
 type AppInput = Partial<z.input<typeof optionsSchema>['apps'] & object>[string];
 
-function open(options: Partial<AppInput> = {}): Required<ManagedResource> {
+function open(options: Partial<AppInput> = {}): ReturnType<typeof manageResource> {
   const { shop: app } = optionsSchema.parse({ apps: { shop: { dir: folder, ...options } } }).apps;
   if (app === undefined) throw new Error('no options');
   const resource = new ReleaseResource('shop', { ...app, dir: folder }, async (archive, to) => {
@@ -152,7 +152,13 @@ test('the engine returns to the release before when a new one is not healthy', a
     signal: context.signal,
   };
   const engine = new ResourceChanger('shop', host as Partial<RolloutHost> as RolloutHost);
-  const change = { ...context, resource, wasDown: false, awaitsRelease: false, setSwitching: async () => {} };
+  const change = {
+    ...context,
+    resource,
+    wasDown: false,
+    awaitsRelease: false,
+    setSwitching: async () => {},
+  };
   await engine.apply(specFor('1', 'good'), change);
   await resource.prune(engine.specs);
 
@@ -316,15 +322,15 @@ test('has nothing to serve until `current` leads to a release', async () => {
   const resource = open();
   const spec = specFor('1');
   await resource.prepare(spec, context);
-  expect(await resource.isEmpty()).toBe(true);
+  expect(await resource.isEmpty?.()).toBe(true);
 
   await resource.activate(spec, context);
-  expect(await resource.isEmpty()).toBe(false);
+  expect(await resource.isEmpty?.()).toBe(false);
 
   rmSync(join(folder, 'releases', '1'), { recursive: true });
-  expect(await resource.isEmpty()).toBe(true);
+  expect(await resource.isEmpty?.()).toBe(true);
   await resource.prepare(spec, context);
-  expect(await resource.isEmpty()).toBe(true);
+  expect(await resource.isEmpty?.()).toBe(true);
   await resource.activate(spec, context);
   expect(runs()).toBe('1');
 });
@@ -332,5 +338,5 @@ test('has nothing to serve until `current` leads to a release', async () => {
 test('a directory that other tools have installed as `current` is something to serve', async () => {
   mkdirSync(join(folder, 'current'), { recursive: true });
 
-  expect(await open().isEmpty()).toBe(false);
+  expect(await open().isEmpty?.()).toBe(false);
 });

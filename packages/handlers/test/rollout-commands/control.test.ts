@@ -3,11 +3,20 @@ import { agentWith, node, progress, rollout, succeeded } from './fake-coordinato
 import { run } from './run.js';
 
 const other = { rollout: '99999999aaaa', coordinator: 'web-9' };
-const canceled = { result: 'canceled', code: 'canceled', reason: 'canceled by ada', atMs: 0 } as const;
+const canceled = {
+  result: 'canceled',
+  code: 'canceled',
+  reason: 'canceled by ada',
+  atMs: 0,
+} as const;
 
 /** The answers to `status` while these rollouts hold one node each. */
 function leasedTo(...rollouts: readonly object[]) {
-  const nodes = rollouts.map((each, index) => ({ name: `web-${index}`, isCurrent: true, leasedTo: each }));
+  const nodes = rollouts.map((each, index) => ({
+    name: `web-${index}`,
+    isCurrent: true,
+    leasedTo: each,
+  }));
   return [{ resources: [{ resource: 'shop', nodes }] }];
 }
 
@@ -15,10 +24,15 @@ test.each([
   [[], 30 * 60_000],
   [['-pause-timeout=2h'], 2 * 3_600_000],
 ])('a rollout with -pause-after-canary %j says once how to go on', async (flags, pauseMs) => {
-  const paused = progress([node('web-1', 'done')], { pausedUntilMs: new Date(2026, 0, 1, 3, 30).getTime() });
+  const paused = progress([node('web-1', 'done')], {
+    pausedUntilMs: new Date(2026, 0, 1, 3, 30).getTime(),
+  });
   const agent = agentWith({ progress: [paused, paused, progress([], { end: canceled })] });
 
-  const { code, stdout } = await run(['deploy', 'shop', '1.2', '-pause-after-canary', ...flags], agent);
+  const { code, stdout } = await run(
+    ['deploy', 'shop', '1.2', '-pause-after-canary', ...flags],
+    agent,
+  );
 
   expect(agent.sent()).toMatchObject({ plan: { pauseMs } });
   expect(stdout.split('\n').slice(2, 5)).toEqual([
@@ -47,7 +61,11 @@ test('promote names the running rollout, and follows it to its end', async () =>
 
   const { code, stdout } = await run(['deploy', 'promote', 'shop'], agent);
 
-  expect(agent.sent()).toMatchObject({ verb: 'promote', resource: 'shop', rollout: rollout.rollout });
+  expect(agent.sent()).toMatchObject({
+    verb: 'promote',
+    resource: 'shop',
+    rollout: rollout.rollout,
+  });
   expect(stdout).toContain('shop 1.2 succeeded on 1 node');
   expect(code).toBe(0);
 });

@@ -5,13 +5,22 @@ import { agentWith, rollout } from './fake-coordinator.js';
 import { run } from './run.js';
 
 const current = { name: 'web-1', version: '1.2', desired: '1.2', isCurrent: true };
-const behind = { ...current, name: 'web-10', version: '1.1', isCurrent: false, problem: 'exit status 1' };
+const behind = {
+  ...current,
+  name: 'web-10',
+  version: '1.1',
+  isCurrent: false,
+  problem: 'exit status 1',
+};
 
 const pageOf = (...nodes: readonly object[]) => ({ resources: [{ resource: 'shop', nodes }] });
 
 test('status shows why a reconciliation has failed, with its output, and exits with 1', async () => {
   const pages = [
-    { ...pageOf({ name: 'ops', isCurrent: true }, current, { ...behind, output: 'no database\n' }), next: 'shop' },
+    {
+      ...pageOf({ name: 'ops', isCurrent: true }, current, { ...behind, output: 'no database\n' }),
+      next: 'shop',
+    },
     { resources: [{ resource: 'unused', nodes: [{ name: 'web-1', isCurrent: true }] }] },
   ];
 
@@ -39,7 +48,9 @@ test('a read-only client gets the status without the output', async () => {
 });
 
 test('status names a running rollout, also in its JSON', async () => {
-  const agent = agentWith({ statusWithOutput: [pageOf({ ...current, phase: 'draining', leasedTo: rollout })] });
+  const agent = agentWith({
+    statusWithOutput: [pageOf({ ...current, phase: 'draining', leasedTo: rollout })],
+  });
 
   const text = await run(['deploy', 'status'], agent);
   const json = await run(['deploy', 'status', '-format=json'], agent);
@@ -49,7 +60,16 @@ test('status names a running rollout, also in its JSON', async () => {
     {
       resource: 'shop',
       nodes: [
-        { name: 'web-1', version: '1.2', desired: '1.2', current: true, phase: 'draining', ...rollout, problem: null, output: null },
+        {
+          name: 'web-1',
+          version: '1.2',
+          desired: '1.2',
+          current: true,
+          phase: 'draining',
+          ...rollout,
+          problem: null,
+          output: null,
+        },
       ],
     },
   ]);
@@ -69,23 +89,30 @@ test('the history is sorted by time, in columns', async () => {
     endedMs: new Date(2026, 11, day, 2, 10).getTime(),
     ...more,
   });
-  const agent = agentWith({ history: [
-    {
-      kind: { command: 'deploy', noun: 'app' },
-      omitted: 0,
-      entries: [
-        entry(24, { action: 'rollback', version: '1.6' }),
-        entry(25, { action: 'reconcile', version: '1.6', nodes: { count: 1, names: ['web-3'] } }),
-      ],
-    },
-    {
-      kind: { command: 'push', noun: 'file' },
-      omitted: 0,
-      entries: [
-        entry(23, { resource: '/a', result: 'failed', reason: 'invalid', nodes: { count: 1, names: ['web-1'] } }),
-      ],
-    },
-  ] });
+  const agent = agentWith({
+    history: [
+      {
+        kind: { command: 'deploy', noun: 'app' },
+        omitted: 0,
+        entries: [
+          entry(24, { action: 'rollback', version: '1.6' }),
+          entry(25, { action: 'reconcile', version: '1.6', nodes: { count: 1, names: ['web-3'] } }),
+        ],
+      },
+      {
+        kind: { command: 'push', noun: 'file' },
+        omitted: 0,
+        entries: [
+          entry(23, {
+            resource: '/a',
+            result: 'failed',
+            reason: 'invalid',
+            nodes: { count: 1, names: ['web-1'] },
+          }),
+        ],
+      },
+    ],
+  });
 
   const { stdout } = await run(['history'], agent);
 
@@ -99,14 +126,39 @@ test('the history is sorted by time, in columns', async () => {
 
 test('the JSON of the history has the documented fields, and omitted entries make it exit with 1', async () => {
   const kind = { command: 'deploy', noun: 'app' };
-  const common = { id: '1', resource: 'shop', action: 'update', version: '1.2', by: 'ada', coordinator: 'ops', result: 'canceled' };
-  const entry = { ...common, beganMs: 0, endedMs: 1_000, nodes: { count: 12, names: ['web-1'] }, follows: 'x' };
-  const history = [{ kind, entries: [entry], omitted: 4 }, { kind, entries: [], omitted: 0 }];
+  const common = {
+    id: '1',
+    resource: 'shop',
+    action: 'update',
+    version: '1.2',
+    by: 'ada',
+    coordinator: 'ops',
+    result: 'canceled',
+  };
+  const entry = {
+    ...common,
+    beganMs: 0,
+    endedMs: 1_000,
+    nodes: { count: 12, names: ['web-1'] },
+    follows: 'x',
+  };
+  const history = [
+    { kind, entries: [entry], omitted: 4 },
+    { kind, entries: [], omitted: 0 },
+  ];
 
   const { code, stdout } = await run(['history', '-format=json'], agentWith({ history }));
 
   expect(JSON.parse(stdout)).toEqual([
-    { ...common, command: 'deploy', began_at: '1970-01-01T00:00:00.000Z', ended_at: '1970-01-01T00:00:01.000Z', reason: null, node_count: 12, nodes: ['web-1'] },
+    {
+      ...common,
+      command: 'deploy',
+      began_at: '1970-01-01T00:00:00.000Z',
+      ended_at: '1970-01-01T00:00:01.000Z',
+      reason: null,
+      node_count: 12,
+      nodes: ['web-1'],
+    },
   ]);
   expect(code).toBe(1);
 });

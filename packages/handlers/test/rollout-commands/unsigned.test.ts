@@ -171,7 +171,10 @@ test('members that were not reached are named', async () => {
   const nodes = [node('web-1', 'done'), node('web-2', 'skipped', { reason: 'it has failed' })];
   const unknown = { count: 3, names: ['web-4'] };
 
-  const { stdout, stderr } = await run(shop, endingWith(progress(nodes, { unknown, end: succeeded })));
+  const { stdout, stderr } = await run(
+    shop,
+    endingWith(progress(nodes, { unknown, end: succeeded })),
+  );
 
   expect(stdout).toContain('shop 1.2 succeeded on 1 of 2 nodes\n  web-2  skipped: it has failed\n');
   expect(stderr).toBe('Not reached, and updated later if they have the plugin: web-4 and 2 more\n');

@@ -112,7 +112,8 @@ export class Submitter {
   async #submit(change: Change, { plan, waits }: Pace): Promise<RolloutRef> {
     let waitedFor: string | undefined;
     const onWait = ({ description, coordinator }: LeaseHolder) => {
-      if (description !== waitedFor) this.#tell(`Waiting for ${description}, coordinated by ${coordinator}`);
+      if (description !== waitedFor)
+        this.#tell(`Waiting for ${description}, coordinated by ${coordinator}`);
       waitedFor = description;
     };
     const onDraft = ({ version, to }: Draft) => {

@@ -69,7 +69,7 @@ export function decideUpdate(limits: Limits, nodes: readonly PlanNode[]): Update
   if (queued.length + preparing.length > 0)
     return act('prepare', queued.slice(0, Math.max(0, preparingLimit - preparing.length)));
 
-  const proven = inState(nodes, 'done', 'checking');
+  const proven = provenNodes(nodes);
   const remaining = inState(nodes, 'preparing', 'waiting');
   const isBusy = nodes.some(isChanging);
   const missingCanaries = limits.canary - proven.length;
@@ -86,6 +86,11 @@ export function decideUpdate(limits: Limits, nodes: readonly PlanNode[]): Update
   if (remaining.length === 0) return isBusy ? wait : conclude(nodes);
   const canaryRoom = missingCanaries > 0 ? missingCanaries : Number.POSITIVE_INFINITY;
   return nextBatch('apply', inState(nodes, 'waiting'), { ...limits, canaryRoom }, nodes);
+}
+
+/** The nodes that show that the version works. A file on a node whose app has no release shows nothing. */
+export function provenNodes(nodes: readonly PlanNode[]): PlanNode[] {
+  return inState(nodes, 'done', 'checking').filter((node) => !isIn(node, 'empty'));
 }
 
 /** Decides what undoing a failed rollout does next. A changed node that is the last one serving stays as it is. */
@@ -214,6 +219,11 @@ function mayServe(node: PlanNode, service: string): boolean {
 function conclude(nodes: readonly PlanNode[]): UpdateDecision {
   const holders = inState(nodes, 'done', 'unchanged');
   if (holders.some((node) => isIn(node, 'serving', 'drained'))) return { type: 'commit' };
+  // A file may be pushed before the first release of its service.
+  const isUnreleased = nodes.every(
+    (node) => node.state === undefined || isIn(node, 'empty', 'gone'),
+  );
+  if (isUnreleased && holders.some((node) => isIn(node, 'empty'))) return { type: 'commit' };
   const mayRecover = holders.some((node) => isUnsettled(node.availability(node.service)));
   if (mayRecover) return wait;
   return {

@@ -12,7 +12,7 @@ import { type Outcome, outputsLimit, type Progress } from '../protocol/progress.
 import { RolloutKey } from '../protocol/rollout-key.js';
 import { batchSize, type Spec } from '../protocol/spec.js';
 import { failureOf, holderOf } from './descriptions.js';
-import { type Action, decideUndo, decideUpdate, type Limits } from './plan.js';
+import { type Action, decideUndo, decideUpdate, type Limits, provenNodes } from './plan.js';
 import { RolloutError } from './rollout-error.js';
 import { Roster } from './roster.js';
 import { type SavedRollout, saveRollout } from './saved-rollout.js';
@@ -266,7 +266,7 @@ export class Rollout {
       for (const node of nodes) node.refresh();
       return;
     }
-    const isUnproven = this.#roster.inState('done', 'checking').length < this.#limits.canary;
+    const isUnproven = provenNodes(this.#roster.all).length < this.#limits.canary;
     for (const node of nodes) {
       if (action.type === 'apply') node.isCanary = isUnproven;
       node.begin(action.type);

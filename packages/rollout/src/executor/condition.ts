@@ -36,6 +36,11 @@ export class Condition {
       : this.#host.leases.availability(service)?.availability;
   }
 
+  /** Whether another resource has left the service empty, as an app without a release does for its files. No check can pass then. */
+  get awaitsRelease(): boolean {
+    return this.#resource?.isEmpty === undefined && this.availability === 'empty';
+  }
+
   /** What this resource contributes to its service. See docs/protocol/rollouts.md, "Availability". */
   get service(): LocalService | undefined {
     const resource = this.#resource;
@@ -91,7 +96,7 @@ export class Condition {
   /** Undefined while nothing is installed. */
   get #health(): ResourceHealth | undefined {
     const isInstalled = this.#changer.actual?.content !== undefined && !this.isEmpty;
-    return isInstalled ? this.#resource?.health : undefined;
+    return isInstalled && !this.awaitsRelease ? this.#resource?.health : undefined;
   }
 
   async #drift(): Promise<string | undefined> {

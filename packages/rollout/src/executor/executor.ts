@@ -32,6 +32,9 @@ interface TaskOptions {
   readonly sources?: readonly string[];
 }
 
+/** The state of the service before a task. */
+type Outset = Pick<ChangeContext, 'wasDown' | 'awaitsRelease'>;
+
 interface Task extends TaskOptions {
   phase: string | undefined;
   readonly aborter: AbortController;
@@ -203,8 +206,9 @@ export class Executor {
   }
 
   #run(options: TaskOptions, work: (change: ChangeContext) => Promise<void>): Promise<boolean> {
-    const wasDown = this.condition.availability === 'down';
-    const finished = this.#last.then(() => this.#execute(task, wasDown, work));
+    const { availability, awaitsRelease } = this.condition;
+    const outset = { wasDown: availability === 'down', awaitsRelease };
+    const finished = this.#last.then(() => this.#execute(task, outset, work));
     const task: Task = { ...options, phase: undefined, aborter: new AbortController(), finished };
     this.#task = task;
     if (!task.isPreparing) this.condition.activity = 'changing';
@@ -216,7 +220,7 @@ export class Executor {
   /** Never rejects. */
   async #execute(
     task: Task,
-    wasDown: boolean,
+    outset: Outset,
     work: (change: ChangeContext) => Promise<void>,
   ): Promise<boolean> {
     const host = this.#host;
@@ -227,7 +231,7 @@ export class Executor {
     try {
       host.signal.throwIfAborted();
       await this.#parts.publish();
-      await work(this.#contextOf(task, wasDown));
+      await work(this.#contextOf(task, outset));
     } catch (cause) {
       error = stepError(cause);
     }
@@ -245,12 +249,12 @@ export class Executor {
     return error === undefined && !task.aborter.signal.aborted;
   }
 
-  #contextOf(task: Task, wasDown: boolean): ChangeContext {
+  #contextOf(task: Task, outset: Outset): ChangeContext {
     const resource = this.#host.resource(this.name);
     if (typeof resource === 'string') throw new StepError(resource);
     return {
       resource,
-      wasDown,
+      ...outset,
       attempt: task.attempt,
       signal: task.aborter.signal,
       sources: task.sources ?? [],

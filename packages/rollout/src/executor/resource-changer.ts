@@ -55,6 +55,8 @@ export interface ChangeContext extends EngineStep {
   readonly attempt?: Attempt | undefined;
   /** The service was down before the change, so a rollback does not wait for it to become healthy. */
   readonly wasDown: boolean;
+  /** The service has no release yet, so its health is not checked. See `Condition.awaitsRelease`. */
+  readonly awaitsRelease: boolean;
   /** Takes the service out for a switch, or brings it back. Resolves when the cluster has been told. */
   setSwitching(isSwitching: boolean): Promise<void>;
 }
@@ -201,14 +203,14 @@ export class ResourceChanger {
 
   /** Resolves when the service has been healthy for `forMs`. Rejects when it has not been for `patienceMs`. */
   async #awaitHealth(
-    { resource: { health }, enter }: ChangeContext,
+    { resource: { health }, awaitsRelease, enter }: ChangeContext,
     { forMs = 0, patienceMs = checkMs, isStarting = false },
   ): Promise<void> {
     const { signal } = this.#host;
     let wasHealthy = false;
     const beganMs = this.#host.nowMs();
     let sinceMs = beganMs;
-    while (health !== undefined) {
+    while (health !== undefined && !awaitsRelease) {
       const problem = await health.check(signal).then(() => undefined, stepError);
       signal.throwIfAborted();
       const isHealthy = problem === undefined;

@@ -142,7 +142,10 @@ async function start(
   const files: ContentStore = new ContentStore({
     transfer,
     checkStart,
-    needed: async () => [...((await functions.keptFiles?.()) ?? []), ...filesOf(neededSpecs(engine))],
+    needed: async () => [
+      ...((await functions.keptFiles?.()) ?? []),
+      ...filesOf(neededSpecs(engine)),
+    ],
   });
   const rollouts: Rollouts = {
     files,

@@ -10,7 +10,7 @@ export function manageResource(
   resource: Resource,
   kind: RolloutKind,
   files: Pick<ContentStore, 'fetch' | 'prune'>,
-): Required<ManagedResource> {
+): Required<Omit<ManagedResource, 'isEmpty'>> & Pick<ManagedResource, 'isEmpty'> {
   // Specs without content only stop the management, and reach no step.
   const accepted = (spec: Spec) => spec as AcceptedSpec;
 
@@ -54,7 +54,7 @@ export function manageResource(
       await files.prune();
     },
     find: async (version) => resource.find?.(version),
-    isEmpty: async () => (await resource.isEmpty?.()) ?? false,
+    ...(resource.isEmpty && { isEmpty: async () => (await resource.isEmpty?.()) ?? false }),
     difference: async (spec) => resource.difference?.(accepted(spec)),
     isStale: async (spec) => (await resource.isStale?.(accepted(spec))) ?? false,
   };

@@ -20,7 +20,11 @@ beforeEach(async () => {
 });
 afterEach(() => rm(dir, { recursive: true }));
 
-async function member(name: string, mayRead = (_: string) => true, isAnnounced = false): Promise<FileTransfer> {
+async function member(
+  name: string,
+  mayRead = (_: string) => true,
+  isAnnounced = false,
+): Promise<FileTransfer> {
   const files = await FileTransfer.open(network.host(name), {
     dir: join(dir, name),
     limitBytes: 16 * megabyte,
