@@ -34,6 +34,10 @@ export interface OperatorsHost {
   self(): Pick<SerfMember, 'name' | 'tags'>;
   readonly used: { add(atMs: number, json: string, signer: string): Promise<string | undefined> };
   readonly audit: { write(entry: AuditEntry): Promise<void> };
+  /** Milliseconds since the epoch. Default: the clock of this machine. */
+  clockMs?(): number;
+  /** Who may sign what. Default: the content of the policy's files. */
+  trust?(): Promise<Trust>;
 }
 
 /** The files are read again after this time, so a change needs no reload. */
@@ -54,12 +58,12 @@ export class Operators {
 
   /** Checks signature, role and cluster of a command of any age, for any node. Records nothing. */
   async verify(text: string, expected: Expected): Promise<Verdict> {
-    const trust = await this.#trust().catch(errorText);
+    const trust = await (this.#host.trust?.() ?? this.#readTrust()).catch(errorText);
     if (typeof trust === 'string') return { refusal: trust };
     const verdict = verifyCommand(text, trust);
     const { command, refusal } = verdict;
     if (command === undefined || refusal !== undefined) return verdict;
-    const aheadMs = command.atMs - Date.now();
+    const aheadMs = command.atMs - this.#clockMs();
     if (aheadMs > commandLifetimeMs) {
       const refusal = `the command is ${timeText(aheadMs)} in the future${clocks}`;
       return { ...verdict, refusal, isTooEarly: true };
@@ -100,10 +104,17 @@ export class Operators {
   async #use(command: SignedCommand, text: string, signer: string): Promise<string | undefined> {
     const mismatch = (await memberMismatch(command.to))(this.#host.self());
     if (mismatch !== undefined) return `the command is not for this node: ${mismatch}`;
-    return expiry(command) ?? this.#host.used.add(command.atMs, splitSignedText(text).json, signer);
+    return (
+      expiry(command, this.#clockMs()) ??
+      this.#host.used.add(command.atMs, splitSignedText(text).json, signer)
+    );
   }
 
-  #trust(): Promise<Trust> {
+  #clockMs(): number {
+    return this.#host.clockMs?.() ?? Date.now();
+  }
+
+  #readTrust(): Promise<Trust> {
     const { files } = this.policy;
     const atMs = performance.now();
     const last = this.#last;
@@ -116,8 +127,11 @@ export class Operators {
 }
 
 /** Why it is too late to begin a command; undefined if it is not. */
-export function expiry({ atMs, expiresMs }: SignedCommand): string | undefined {
-  const lateMs = Date.now() - Math.min(expiresMs, atMs + commandLifetimeMs);
+export function expiry(
+  { atMs, expiresMs }: SignedCommand,
+  clockMs = Date.now(),
+): string | undefined {
+  const lateMs = clockMs - Math.min(expiresMs, atMs + commandLifetimeMs);
   return lateMs > 0 ? `the command expired ${timeText(lateMs)} ago${clocks}` : undefined;
 }
 

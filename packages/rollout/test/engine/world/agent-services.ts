@@ -1,0 +1,157 @@
+import {
+  type FreshCheck,
+  type ServiceReport,
+  serviceReport,
+} from '../../../../agent/src/health/service-report.js';
+import {
+  afterCheck,
+  newService,
+  type ServiceState,
+} from '../../../../agent/src/health/service-state.js';
+import type { LocalService } from '../../../src/host/host.js';
+import type { Agent } from './agent.js';
+import type { PluginName } from './machine.js';
+import type { Service } from './service.js';
+
+const watch = { everyMs: 5_000, failures: 2, recoveries: 2 };
+const freshMs = 1_000;
+
+interface Entry {
+  readonly service: Service;
+  readonly declared: Map<PluginName, LocalService>;
+  /** Undefined while no plugin has a check. */
+  state: ServiceState | undefined;
+  fresh: { readonly check: FreshCheck; readonly atMs: number } | undefined;
+  isOut: boolean;
+  returnedMs: number;
+}
+
+/** Gathers the facts about services as an agent does, in virtual time. The verdicts come from the agent's own pure functions. */
+export class AgentServices {
+  readonly #agent: Agent;
+  readonly #entries = new Map<string, Entry>();
+
+  constructor(agent: Agent) {
+    this.#agent = agent;
+    for (const service of agent.machine.services.values())
+      this.#entries.set(service.name, {
+        service,
+        declared: new Map(),
+        state: undefined,
+        fresh: undefined,
+        isOut: false,
+        returnedMs: Number.NEGATIVE_INFINITY,
+      });
+    this.#watch(agent.clock.between(0, watch.everyMs));
+  }
+
+  /** The services that plugins have put into the tag `drain`. */
+  get drained(): string[] {
+    return [...this.#entries].flatMap(([name, entry]) => (isDrained(entry) ? name : []));
+  }
+
+  /** Whether the tags `drain` or `down` keep requests away. */
+  isOut(name: string): boolean {
+    return this.#entries.get(name)?.isOut ?? false;
+  }
+
+  isWatched(name: string): boolean {
+    return this.#entries.get(name)?.state !== undefined;
+  }
+
+  declare(plugin: PluginName, services: readonly LocalService[]): void {
+    const { monitor } = this.#agent.machine.world;
+    for (const [name, entry] of this.#entries) {
+      const before = entry.declared.get(plugin);
+      const declared = services.find((service) => service.name === name);
+      if (declared === undefined) entry.declared.delete(plugin);
+      else entry.declared.set(plugin, declared);
+      if (before?.condition !== declared?.condition) {
+        entry.fresh = undefined;
+        monitor.declared(entry.service, plugin, declared?.condition === 'changing');
+      }
+      if (declared?.condition === 'changing' && declared.isDrained)
+        monitor.takingOut(entry.service, plugin);
+      const hasChecks = [...entry.declared.values()].some(({ checks }) => checks.length > 0);
+      const first = this.#agent.isStarted ? { ...newService, wasBad: false } : newService;
+      entry.state = hasChecks ? (entry.state ?? first) : undefined;
+    }
+    this.announce();
+  }
+
+  /** Brings the tags up to date. */
+  announce(): void {
+    for (const entry of this.#entries.values()) {
+      const isOut = this.#isDrained(entry) || (entry.state?.isDown ?? false);
+      if (entry.isOut && !isOut) entry.returnedMs = this.#agent.clock.nowMs;
+      entry.isOut = isOut;
+    }
+  }
+
+  known(name: string): ServiceReport | undefined {
+    const entry = this.#entries.get(name);
+    const condition = entry && conditionOf(entry);
+    if (entry === undefined || condition === undefined) return undefined;
+    const { state } = entry;
+    return serviceReport({
+      name,
+      condition,
+      health: state?.isFlapping ? 'flapping' : state?.isDown ? 'down' : 'up',
+      reason: state?.reason,
+      announcedDownBy: state?.isDown ? 'checks' : undefined,
+      isAnnouncedDrained: this.#isDrained(entry),
+      sinceReturnMs: this.#agent.clock.nowMs - entry.returnedMs,
+      fresh: this.#recent(entry) ?? { status: 'none' },
+    });
+  }
+
+  probe(name: string): ServiceReport | undefined {
+    const entry = this.#entries.get(name);
+    if (entry?.state && conditionOf(entry) === 'ready' && this.#recent(entry) === undefined) {
+      const last = entry.fresh?.check;
+      const consecutiveFailures = 1 + (last?.status === 'failed' ? last.consecutiveFailures : 0);
+      const check: FreshCheck = entry.service.isHealthy
+        ? { status: 'passed' }
+        : { status: 'failed', problem: 'connection refused', consecutiveFailures };
+      entry.fresh = { check, atMs: this.#agent.clock.nowMs };
+      if (entry.state.isDown) this.#check(entry);
+    }
+    return this.known(name);
+  }
+
+  #isDrained(entry: Entry): boolean {
+    return this.#agent.machine.isDrained || isDrained(entry);
+  }
+
+  #recent({ fresh }: Entry): FreshCheck | undefined {
+    return fresh && this.#agent.clock.nowMs - fresh.atMs < freshMs ? fresh.check : undefined;
+  }
+
+  #watch(ms: number): void {
+    const agent = this.#agent;
+    agent.clock.after(ms, () => {
+      if (agent.machine.agent !== agent) return;
+      for (const entry of this.#entries.values())
+        if (conditionOf(entry) !== 'changing') this.#check(entry);
+      this.#watch(watch.everyMs);
+    });
+  }
+
+  #check(entry: Entry): void {
+    const { state, service } = entry;
+    if (state === undefined) return;
+    const result = service.isHealthy ? {} : { problem: 'connection refused' };
+    entry.state = afterCheck(state, result, watch);
+    if (state.isDown && !entry.state.isDown) service.disturb();
+    this.announce();
+  }
+}
+
+function isDrained({ declared }: Entry): boolean {
+  return [...declared.values()].some((service) => service.isDrained);
+}
+
+function conditionOf({ declared }: Entry): LocalService['condition'] | undefined {
+  const conditions = [...declared.values()].map(({ condition }) => condition);
+  return (['changing', 'empty', 'ready'] as const).find((each) => conditions.includes(each));
+}

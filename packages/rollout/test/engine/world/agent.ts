@@ -1,0 +1,187 @@
+import { LeaseTable } from '@tserf/agent/testing';
+import { Operators } from '@tserf/signing';
+import pLimit from 'p-limit';
+import { Engine } from '../../../src/engine/engine.js';
+import type { Answer, RolloutHost } from '../../../src/host/host.js';
+import { AgentServices } from './agent-services.js';
+import type { Clock } from './clock.js';
+import { Content } from './content.js';
+import type { Machine, PluginName } from './machine.js';
+import type { Query } from './network.js';
+import { resourceOf } from './service.js';
+import { trust, trustDomain } from './trust.js';
+
+/** As in the real host. */
+const parallelLimit = 100;
+
+/** One run of the agent on a machine, with an engine for each plugin. After a crash, nothing that it has begun continues. */
+export class Agent {
+  readonly machine: Machine;
+  readonly clock: Clock;
+  readonly startedMs: number;
+  readonly services: AgentServices;
+  readonly leases: LeaseTable;
+  readonly engines = new Map<PluginName, Engine>();
+  /** Whether its plugins have started. */
+  isStarted = false;
+  readonly #stopping = new AbortController();
+  /** Rejects what is waiting when the agent stops gracefully. */
+  readonly #waiting = new Set<(reason: unknown) => void>();
+  #hasExited = false;
+
+  constructor(machine: Machine) {
+    const { clock } = machine.world;
+    const { disk } = machine;
+    this.machine = machine;
+    this.clock = clock;
+    this.startedMs = clock.nowMs;
+    this.services = new AgentServices(this);
+    this.leases = new LeaseTable({
+      nowMs: () => clock.nowMs,
+      newToken: () => clock.newId(),
+      known: (service) => this.services.known(service),
+      probe: async (service) => this.services.probe(service),
+      savedPeers: disk.peers,
+      savePeers(text) {
+        disk.peers = text;
+      },
+    });
+  }
+
+  async start(): Promise<void> {
+    for (const plugin of this.machine.plugins) {
+      const engine = await Engine.open(this.#host(plugin));
+      this.engines.set(plugin, engine);
+      await engine.start();
+    }
+    this.isStarted = true;
+  }
+
+  /** Stops the plugins gracefully. */
+  stop(): void {
+    this.#stopping.abort();
+    for (const reject of this.#waiting) reject(this.#stopping.signal.reason);
+    this.clock.after(50, () => this.kill());
+  }
+
+  kill(): void {
+    this.#hasExited = true;
+  }
+
+  contentOf(plugin: PluginName): Content {
+    return new Content(this, plugin);
+  }
+
+  pause(ms: number): Promise<void> {
+    return this.#whileRunning((resolve) => this.clock.after(ms, resolve));
+  }
+
+  #whileRunning<Result>(begin: (resolve: (result?: Result) => void) => void): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      this.#stopping.signal.throwIfAborted();
+      this.#waiting.add(reject);
+      begin((result) => {
+        this.#waiting.delete(reject);
+        if (!this.#hasExited) resolve(result as Result);
+      });
+    });
+  }
+
+  #host(plugin: PluginName): RolloutHost {
+    const { machine, clock } = this;
+    const { world } = machine;
+    const content = this.contentOf(plugin);
+    const resources = new Map(
+      [...machine.services.values()].map((service) => [
+        resourceOf(plugin, service.name),
+        service.resource(this, plugin),
+      ]),
+    );
+    const log = (text: string) => world.tell(`${machine.name} ${plugin}: ${text}`);
+    return {
+      kind: { plugin, command: plugin },
+      log: {
+        debug: log,
+        info: log,
+        warn: log,
+        error(text) {
+          const isExpected =
+            text.startsWith('cannot save') || resources.has(text.split(':')[0] ?? '');
+          if (isExpected) log(text);
+          else world.violate('an unexpected error', `${machine.name}: ${text}`);
+        },
+      },
+      get self() {
+        return machine.as('alive');
+      },
+      operators: world.isSigned ? this.#operators() : undefined,
+      action: () => plugin,
+      members: () => machine.members(),
+      member: (name) => machine.member(name),
+      resources: () => [...resources.keys()],
+      resource: (name) => resources.get(name) ?? `${name} is not configured here`,
+      ask: this.#asker(plugin),
+      askAgent: this.#asker('agent'),
+      leases: this.leases,
+      declare: async (services) => {
+        if (machine.agent === this) this.services.declare(plugin, services);
+      },
+      locate: async (version) => content.holders(version),
+      prefetch: (version) => content.fetch(version),
+      announce: (entry) => world.monitor.announced(machine, entry),
+      report() {},
+      clockMs: () => machine.clockMs(),
+      nowMs: () => clock.nowMs,
+      pause: (ms) => this.pause(ms),
+      signal: this.#stopping.signal,
+      random: () => clock.random(),
+      newId: () => clock.newId(),
+      saved: new Map(machine.disk.state[plugin]),
+      write: (name, text) => this.#write(plugin, name, text),
+    };
+  }
+
+  #asker(plugin: Query['plugin']) {
+    const from = this.machine;
+    const { world } = from;
+    const send = (member: string, name: string, input: Query['input']) =>
+      this.#whileRunning<Answer<never>>((resolve) => {
+        if (from.member(member)?.status !== 'alive') resolve({ failure: 'silent' });
+        else
+          void world.network
+            .ask({ from, to: world.machine(member), plugin, name, input })
+            .then(resolve);
+      });
+    if (world.machines.length <= parallelLimit) return send;
+    const limit = pLimit(parallelLimit);
+    return (...query: Parameters<typeof send>) => limit(send, ...query);
+  }
+
+  /** A write takes a constant time, so writes stay in order, and a crash can lose the last ones. */
+  async #write(plugin: PluginName, name: string, text: string | undefined): Promise<void> {
+    const { disk } = this.machine;
+    await new Promise<void>((resolve) => this.clock.after(5, () => this.#hasExited || resolve()));
+    if (text === undefined) disk.state[plugin].delete(name);
+    else if (disk.isFull) throw new Error('no space left');
+    else disk.state[plugin].set(name, text);
+  }
+
+  #operators(): Operators {
+    const { machine } = this;
+    const { usedCommands, audit } = machine.disk;
+    return new Operators({
+      policy: () => ({ cluster: trustDomain, signatures: 'require', files: { operators: '' } }),
+      self: () => machine.as('alive'),
+      clockMs: () => machine.clockMs(),
+      trust: async () => trust,
+      used: {
+        async add(_atMs, json) {
+          if (usedCommands.has(json)) return 'the command was used before';
+          usedCommands.add(json);
+          return undefined;
+        },
+      },
+      audit: { write: async (entry) => void audit.push(entry) },
+    });
+  }
+}

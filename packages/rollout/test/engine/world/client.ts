@@ -1,0 +1,89 @@
+import { type CommandFields, Operator, type SubmitOptions } from '../../../src/client/operator.js';
+import { readProgress } from '../../../src/client/requests.js';
+import type { Progress } from '../../../src/protocol/progress.js';
+import {
+  type EngineRequests,
+  engineRequests,
+  rollbackPlan,
+} from '../../../src/protocol/requests.js';
+import type { Plan, Spec } from '../../../src/protocol/spec.js';
+import type { RolloutRef } from '../../../src/protocol/status.js';
+import { epochMs, second } from './clock.js';
+import type { Machine, PluginName } from './machine.js';
+import { decode } from './network.js';
+import { ada } from './trust.js';
+
+export interface UpdateOptions extends Partial<SubmitOptions> {
+  readonly to?: Spec['to'];
+  readonly plan?: Partial<Plan>;
+}
+
+/** The command line of an operator who uses the agent on one machine. */
+export class Client {
+  readonly operator: Operator;
+  readonly requests: EngineRequests;
+  clockErrorMs = 0;
+  readonly #machine: Machine;
+  readonly #plugin: PluginName;
+
+  constructor(machine: Machine, plugin: PluginName = 'deploy') {
+    const { clock, isSigned } = machine.world;
+    const names = Object.keys(engineRequests) as (keyof EngineRequests)[];
+    const sign = async (fields: CommandFields) =>
+      ada.sign({ ...fields, id: clock.newId(), action: plugin });
+    this.#machine = machine;
+    this.#plugin = plugin;
+    this.requests = Object.fromEntries(
+      names.map((name) => [name, (input: object) => this.#call(name, input)]),
+    ) as never;
+    this.operator = new Operator({
+      requests: this.requests,
+      by: 'ada@laptop',
+      sign: isSigned ? sign : undefined,
+      environment: {
+        clockMs: () => Math.floor(epochMs + clock.nowMs + this.clockErrorMs),
+        pause: (ms) => clock.pause(ms),
+        randomBytes: (count) => clock.bytes(count),
+      },
+    });
+  }
+
+  /** Uploads a version and starts its rollout: one node after another, on all web servers. */
+  update(resource: string, version: string, options: UpdateOptions = {}) {
+    const { to = { role: 'web' }, plan, waits = true, onWait } = options;
+    const upload = () => this.#machine.agent?.contentOf(this.#plugin).add({ version });
+    return this.operator.submit(
+      { type: 'update', resource, version, content: {}, to },
+      { canary: 1, batch: '1', maxFailures: 0, ...plan },
+      { waits, onDraft: upload, ...(onWait && { onWait }) },
+    );
+  }
+
+  rollback(resource: string, version?: string) {
+    return this.operator.submit({ type: 'rollback', resource, version }, rollbackPlan(), {
+      waits: true,
+    });
+  }
+
+  /** Resolves to the final progress of a rollout. It waits for a coordinator that is down. */
+  async follow(started: RolloutRef | Promise<RolloutRef>): Promise<Progress> {
+    const { rollout, coordinator } = await started;
+    const { world } = this.#machine;
+    for (;;) {
+      await world.clock.pause(second);
+      const engine = world.machine(coordinator).agent?.engines.get(this.#plugin);
+      // Reading the progress every second would only cost time.
+      if (engine === undefined || engine.parts.coordinator.running(rollout)) continue;
+      const progress = await readProgress(this.requests, { rollout, coordinator });
+      if (progress === undefined) throw new Error('the coordinator has forgotten the rollout');
+      return progress;
+    }
+  }
+
+  async #call(name: keyof EngineRequests, input: object): Promise<unknown> {
+    const schemas = engineRequests[name];
+    const { requests } = this.#machine.engine(this.#plugin);
+    const output = await requests[name](decode(schemas.input, JSON.stringify(input)) as never);
+    return decode(schemas.output, JSON.stringify(output));
+  }
+}

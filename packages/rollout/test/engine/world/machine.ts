@@ -1,0 +1,175 @@
+import type { AuditEntry } from '@tserf/signing';
+import type { Engine } from '../../../src/engine/engine.js';
+import type { Member } from '../../../src/host/host.js';
+import { Agent } from './agent.js';
+import { epochMs } from './clock.js';
+import { Service } from './service.js';
+import type { World } from './world.js';
+
+export const pluginNames = ['deploy', 'files'] as const;
+
+export type PluginName = (typeof pluginNames)[number];
+
+export interface MachineOptions {
+  readonly name: string;
+  readonly tags: Member['tags'];
+  readonly services: readonly string[];
+  readonly plugins: readonly PluginName[];
+}
+
+/** What survives a crash. */
+class Disk {
+  isFull = false;
+  readonly state = { deploy: new Map<string, string>(), files: new Map<string, string>() };
+  /** When each version arrived. */
+  readonly content = new Map<string, number>();
+  readonly usedCommands = new Set<string>();
+  readonly audit: AuditEntry[] = [];
+  peers: string | undefined;
+}
+
+/** A server with its disk, its services, and its own view of the cluster. */
+export class Machine {
+  readonly world: World;
+  readonly name: string;
+  readonly plugins: readonly PluginName[];
+  readonly services = new Map<string, Service>();
+  tags: Member['tags'];
+  disk = new Disk();
+  /** Undefined while it is down. */
+  agent: Agent | undefined;
+  /** Its agent has stopped gracefully. */
+  hasLeft = false;
+  /** Its side of a partition. */
+  side = 0;
+  /** Gossip still reaches it from these machines, but queries and replies do not. */
+  readonly isDeafTo = new Set<Machine>();
+  /** The members that it does not take to be alive. */
+  readonly missing = new Map<Machine, 'failed' | 'left' | 'unknown'>();
+  /** Limits its member list, which makes a very large cluster affordable. */
+  knowsOnly: readonly Machine[] | undefined;
+  clockErrorMs = 0;
+  /** Why it refuses all specs. */
+  refusal: string | undefined;
+  #isDrained = false;
+
+  constructor(world: World, { name, tags, services, plugins }: MachineOptions) {
+    this.world = world;
+    this.name = name;
+    this.tags = tags;
+    this.plugins = plugins;
+    for (const service of services) this.services.set(service, new Service(this, service));
+  }
+
+  /** Whether an operator has set `drain=true`. */
+  get isDrained(): boolean {
+    return this.#isDrained;
+  }
+
+  set isDrained(isDrained: boolean) {
+    if (this.#isDrained !== isDrained) this.#disturb();
+    this.#isDrained = isDrained;
+    this.agent?.services.announce();
+  }
+
+  service(name = 'shop'): Service {
+    const service = this.services.get(name);
+    if (service === undefined) throw new Error(`${this.name} does not run ${name}`);
+    return service;
+  }
+
+  engine(plugin: PluginName = 'deploy'): Engine {
+    const engine = this.agent?.engines.get(plugin);
+    if (engine === undefined) throw new Error(`${plugin} is not running on ${this.name}`);
+    return engine;
+  }
+
+  clockMs(): number {
+    return Math.floor(epochMs + this.world.clock.nowMs + this.clockErrorMs);
+  }
+
+  /** Patterns are plain words in the simulation. */
+  matches(to: Member['tags']): boolean {
+    return Object.entries(to).every(
+      ([key, word]) => (key === 'name' ? this.name : this.tags[key]) === word,
+    );
+  }
+
+  as(status: Member['status']): Member {
+    return { name: this.name, tags: this.tags, status };
+  }
+
+  members(): Member[] {
+    return (this.knowsOnly ?? this.world.machines).flatMap(({ name }) => this.member(name) ?? []);
+  }
+
+  member(name: string): Member | undefined {
+    const other = this.world.machine(name);
+    const status = this.missing.get(other) ?? 'alive';
+    return status === 'unknown' ? undefined : other.as(status);
+  }
+
+  /** Whether gossip flows between the two. */
+  reaches(other: Machine): boolean {
+    return this.agent !== undefined && other.agent !== undefined && this.side === other.side;
+  }
+
+  canAsk(other: Machine): boolean {
+    const isDeaf = this.isDeafTo.has(other) || other.isDeafTo.has(this);
+    return this.reaches(other) && !this.missing.has(other) && !isDeaf;
+  }
+
+  /** Starts the agent for the first time, in a cluster whose members know each other. */
+  boot(): void {
+    this.agent = new Agent(this);
+    void this.agent.start();
+  }
+
+  /** Starts the agent again. It takes the members in its snapshot for failed ones until it has met them. */
+  start(): void {
+    if (this.agent !== undefined) return;
+    for (const other of this.world.machines)
+      if (other !== this && !this.missing.has(other)) this.missing.set(other, 'failed');
+    this.hasLeft = false;
+    this.#disturb();
+    this.boot();
+    this.world.gossip();
+  }
+
+  /** Kills the agent. With `ms`, it starts again after that time. */
+  crash(ms?: number): void {
+    this.agent?.kill();
+    this.#goDown(ms);
+  }
+
+  /** Like `crash`, but the agent stops its plugins and leaves the cluster. */
+  leave(ms?: number): void {
+    const { agent } = this;
+    if (agent === undefined) return;
+    this.hasLeft = true;
+    this.#goDown(ms);
+    agent.stop();
+  }
+
+  /** Replaces the machine with an empty one of the same name, which starts after `ms`. */
+  recreate(ms: number): void {
+    this.crash(ms);
+    this.disk = new Disk();
+    for (const name of this.services.keys()) this.services.set(name, new Service(this, name));
+    for (const other of this.world.machines) if (other !== this) this.missing.set(other, 'unknown');
+    this.#disturb();
+  }
+
+  #goDown(ms: number | undefined): void {
+    if (this.agent === undefined) return;
+    if (ms !== undefined) this.world.clock.after(ms, () => this.start());
+    this.agent = undefined;
+    this.#disturb();
+    this.world.monitor.wentDown(this);
+    this.world.gossip();
+  }
+
+  #disturb(): void {
+    for (const service of this.services.values()) service.disturb();
+  }
+}

@@ -1,0 +1,209 @@
+import type { EngineStep } from '../../../src/host/managed-resource.js';
+import type { HistoryEntry } from '../../../src/protocol/history.js';
+import { batchSize, type Envelope, type Spec, specIdOf } from '../../../src/protocol/spec.js';
+import { minute, second } from './clock.js';
+import type { Machine, PluginName } from './machine.js';
+import type { Query } from './network.js';
+import { isBad, resourceOf, type Service } from './service.js';
+import type { World } from './world.js';
+
+/** How old the facts behind a decision may be: the age of a report, of its check, and its way. */
+const blindMs = 6 * second;
+
+/** A reconciliation compares digests between its last look at the others and its change. */
+const reconciliationBlindMs = 15 * second;
+
+/** The time in which one plugin declares a service as changing. */
+interface Change {
+  readonly service: Service;
+  readonly plugin: PluginName;
+  readonly beganMs: number;
+  /** It continues what a restart of the agent has interrupted, or has been judged already. */
+  isJudged: boolean;
+  /** The state of the cluster when the service went out. */
+  outage?: { readonly wasServing: boolean; readonly isLast: boolean };
+  rollout?: string;
+}
+
+/** What has been seen of a rollout. */
+interface Trace {
+  readonly beganMs: number;
+  readonly targets: Set<Machine>;
+  /** When each node was first told its latest step. */
+  readonly decided: Map<Machine, { readonly step: unknown; readonly atMs: number }>;
+  firstChangeMs?: number;
+  /** The first serving node that got its bad version. */
+  victim?: { readonly service: Service; readonly atMs: number };
+}
+
+/** Checks at every step what the engine must never do, against the truth rather than the engine's reports. */
+export class Monitor {
+  /** What coordinators and reconciling nodes have announced. */
+  readonly announcements: HistoryEntry[] = [];
+  /** When the network was last split, or a member list wrong. Without consensus, both sides may act then. */
+  splitMs = Number.NEGATIVE_INFINITY;
+  readonly #world: World;
+  readonly #changes = new Map<Service, Change[]>();
+  readonly #traces = new Map<string, Trace>();
+  /** When each rollout that did not succeed has ended. */
+  readonly #abortedMs = new Map<string, number>();
+  /** The rollout that has changed each service last. */
+  readonly #lastRollouts = new Map<string, Trace>();
+  readonly #fetched = new WeakMap<Service, Set<string>>();
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  isAborted(rollout: string): boolean {
+    return this.#abortedMs.has(rollout);
+  }
+
+  hasFetched(service: Service, { id }: Spec): boolean {
+    return this.#fetched.get(service)?.has(id) ?? false;
+  }
+
+  sent({ from, to, name, input }: Query): void {
+    if (name !== 'step' && name !== 'admit') return;
+    const { nowMs } = this.#world.clock;
+    const { step, envelope } = input as { step?: string; envelope?: Envelope };
+    const rollout = envelope ? specIdOf(envelope.spec) : String(input['rollout']);
+    const trace = this.#traces.get(rollout) ?? {
+      beganMs: nowMs,
+      targets: new Set(),
+      decided: new Map(),
+    };
+    this.#traces.set(rollout, trace);
+    trace.targets.add(to);
+    if (step === undefined) return;
+    if (trace.decided.get(to)?.step === step) return;
+    trace.decided.set(to, { step, atMs: nowMs });
+    this.#world.tell(
+      `${from.name} tells ${to.name} to ${step} ${input['resource']} (${rollout.slice(0, 6)})`,
+    );
+  }
+
+  announced(machine: Machine, entry: HistoryEntry): void {
+    const { id, action, result, resource, version, reason = '' } = entry;
+    this.announcements.push(entry);
+    this.#world.count(`${action} ${result}`, `${resource} ${version} on ${machine.name} ${reason}`);
+    if (result !== 'succeeded') this.#abortedMs.set(id, this.#world.clock.nowMs);
+    else if (isBad(version)) this.#world.violate('a bad version is committed', version);
+  }
+
+  fetching(service: Service, { id }: Spec): void {
+    this.#fetched.set(service, (this.#fetched.get(service) ?? new Set<string>()).add(id));
+  }
+
+  declared(service: Service, plugin: PluginName, isChanging: boolean): void {
+    const others = this.#changes.get(service)?.filter((each) => each.plugin !== plugin) ?? [];
+    const isJudged = !service.machine.agent?.isStarted;
+    const change = { service, plugin, beganMs: this.#world.clock.nowMs, isJudged };
+    if (isChanging && others.length > 0 && !isJudged)
+      this.#world.violate('two plugins change a service at once', nameOf(service));
+    if (isChanging || others.length > 0)
+      this.#changes.set(service, isChanging ? [...others, change] : others);
+    else this.#changes.delete(service);
+  }
+
+  wentDown(machine: Machine): void {
+    for (const service of machine.services.values()) this.#changes.delete(service);
+  }
+
+  /** The service is drained or stopped now. */
+  takingOut(service: Service, plugin: PluginName): void {
+    const change = this.#changeOf(service, plugin);
+    if (change === undefined || change.outage !== undefined) return;
+    const isLast = !this.#world.machines.some(
+      (machine) => machine !== service.machine && machine.services.get(service.name)?.isServing,
+    );
+    change.outage = { wasServing: service.isServing, isLast };
+  }
+
+  activating(service: Service, plugin: PluginName, spec: Spec | undefined, step: EngineStep): void {
+    const world = this.#world;
+    const resource = resourceOf(plugin, service.name);
+    const kind = step.isRollingBack
+      ? 'returns to'
+      : step.isReconciling
+        ? 'reconciles to'
+        : 'applies';
+    world.tell(`${service.machine.name} ${kind} ${resource} ${spec?.version}`);
+    this.takingOut(service, plugin);
+    const change = this.#changeOf(service, plugin);
+    if (change === undefined) return world.violate('an undeclared change', nameOf(service));
+    // Only the first switch of a change is a decision. A later one takes back a failed step.
+    if (change.isJudged) return;
+    change.isJudged = true;
+    const abortedMs = this.#abortedMs.get(spec?.id ?? '') ?? Number.POSITIVE_INFINITY;
+    if (!step.isRollingBack && (step.isReconciling ? 0 : minute) < change.beganMs - abortedMs)
+      world.violate('a failed version returns', `${spec?.version} on ${nameOf(service)}`);
+    if (step.isReconciling) {
+      world.count('reconciliation');
+      return this.#checkAvailability(change, change.beganMs - reconciliationBlindMs);
+    }
+
+    const rollout = service.machine.engine(plugin).parts.executors.find(resource)?.admission?.spec;
+    const trace = this.#traces.get(rollout?.id ?? '');
+    const decidedMs = trace?.decided.get(service.machine)?.atMs;
+    if (rollout === undefined || trace === undefined || decidedMs === undefined)
+      return world.violate('a change that no coordinator has asked for', nameOf(service));
+    change.rollout = rollout.id;
+    if (step.isRollingBack) world.count('undo');
+    const undoesFirstRelease = plugin === 'deploy' && spec === undefined;
+    if (!rollout.plan.allowDowntime && !undoesFirstRelease)
+      this.#checkAvailability(change, decidedMs - blindMs);
+    if (this.splitMs < trace.beganMs - minute) this.#checkBatch(rollout, trace);
+    this.#checkExclusion(service.name, trace);
+    if (isBad(spec?.version) && rollout.plan.canary === 1)
+      this.#checkCanary(change, trace, decidedMs);
+  }
+
+  #checkAvailability({ service, outage }: Change, sinceMs: number): void {
+    if (!outage?.wasServing) return;
+    this.#world.count('serving node taken out');
+    if (!outage.isLast) return;
+    const all = this.#world.machines.flatMap(({ services }) => services.get(service.name) ?? []);
+    if (all.some(({ disturbedMs }) => disturbedMs >= sinceMs)) return;
+    const others = all.filter(
+      (other) =>
+        other !== service && !other.machine.hasLeft && other.installed.deploy !== undefined,
+    );
+    if (others.length > 0) this.#world.violate('the last serving node is taken', nameOf(service));
+  }
+
+  #checkBatch({ id, plan }: Spec, { targets }: Trace): void {
+    const out = [...this.#changes.values()].flat().filter(({ rollout }) => rollout === id);
+    if (out.length > batchSize(plan, targets.size))
+      this.#world.violate(
+        'more than a batch is out',
+        out.map(({ service }) => nameOf(service)).join(),
+      );
+  }
+
+  /** A rollout that changes a service before and after another one has overlapped with it. */
+  #checkExclusion(service: string, trace: Trace): void {
+    const last = this.#lastRollouts.get(service);
+    const isInterleaved = trace.firstChangeMs !== undefined && last !== trace;
+    if (isInterleaved && last && this.splitMs < Math.min(trace.beganMs, last.beganMs) - minute)
+      this.#world.violate('two rollouts change one service', service);
+    trace.firstChangeMs ??= this.#world.clock.nowMs;
+    this.#lastRollouts.set(service, trace);
+  }
+
+  #checkCanary({ service, outage }: Change, trace: Trace, decidedMs: number): void {
+    if (!outage?.wasServing || service.disturbedMs >= decidedMs - blindMs) return;
+    const { victim } = trace;
+    trace.victim = { service, atMs: decidedMs };
+    if (victim && Math.max(victim.service.disturbedMs, this.splitMs) < victim.atMs)
+      this.#world.violate('a bad version gets past its canary', nameOf(service));
+  }
+
+  #changeOf(service: Service, plugin: PluginName): Change | undefined {
+    return this.#changes.get(service)?.find((change) => change.plugin === plugin);
+  }
+}
+
+function nameOf({ name, machine }: Service): string {
+  return `${name} on ${machine.name}`;
+}

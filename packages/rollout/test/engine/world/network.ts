@@ -1,0 +1,105 @@
+import { leaseProtocol, reasonOf, type z } from '@tserf/agent/plugin';
+import type { Answer } from '../../../src/host/host.js';
+import {
+  engineMessages,
+  type MessageName,
+  protocolVersion,
+} from '../../../src/protocol/messages.js';
+import type { Machine, PluginName } from './machine.js';
+import type { World } from './world.js';
+
+/** The limits of an agent's queries. */
+export const sizeLimits = { queryBytes: 60_000, replyBytes: 1_024 ** 2 };
+
+const replyLimitMs = 3_000;
+
+export interface Query {
+  readonly from: Machine;
+  readonly to: Machine;
+  /** `agent` stands for the lease table. */
+  readonly plugin: PluginName | 'agent';
+  readonly name: string;
+  readonly input: Readonly<Record<string, unknown>>;
+}
+
+/** Carries queries as JSON, through their real schemas and within the real size limits. */
+export class Network {
+  /** The probability that a message is lost. A fifth as many are delayed by seconds. */
+  loss = 0;
+  /** Sees each query that is sent, and loses it by returning true. */
+  drops: (query: Query) => boolean = () => false;
+  /** By the name of the query. */
+  readonly traffic = new Map<string, { count: number; replyBytes: number }>();
+  readonly #world: World;
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  ask(query: Query): Promise<Answer<never>> {
+    const { from, to } = query;
+    this.#world.monitor.sent(query);
+    return new Promise((resolve) => {
+      const timeout = this.#world.clock.after(replyLimitMs, () => resolve({ failure: 'silent' }));
+      if (this.drops(query)) return;
+      this.#transmit(from, to, async () => {
+        const answer = await this.deliver(query);
+        if (answer.failure === 'silent') return;
+        this.#transmit(to, from, () => {
+          timeout.fire = undefined;
+          resolve(answer);
+        });
+      });
+    });
+  }
+
+  /** Hands a query to its recipient at once. Attackers replay and forge messages with it. */
+  async deliver({ from, to, plugin, name, input }: Query): Promise<Answer<never>> {
+    const { agent } = to;
+    const handlers =
+      plugin === 'agent' ? agent?.leases.queries : agent?.engines.get(plugin)?.messages;
+    if (agent === undefined || handlers === undefined)
+      return {
+        failure: agent && !to.plugins.includes(plugin as PluginName) ? 'no-plugin' : 'silent',
+      };
+    const schemas =
+      plugin === 'agent'
+        ? leaseProtocol.queries[name as 'survey']
+        : engineMessages[name as MessageName];
+    try {
+      const text = encode({ ...input, protocol: protocolVersion }, sizeLimits.queryBytes);
+      const handler = Reflect.get(handlers, name);
+      const reply = await handler(decode(schemas.input, text), { from: from.name });
+      const replyText = encode(reply, sizeLimits.replyBytes);
+      const traffic = this.traffic.get(name) ?? { count: 0, replyBytes: 0 };
+      traffic.count += 1;
+      traffic.replyBytes += replyText.length;
+      this.traffic.set(name, traffic);
+      if (to.agent === agent) return { reply: decode(schemas.output, replyText) as never };
+    } catch (error) {
+      if (to.agent === agent)
+        this.#world.violate('a query fails', `${name} on ${to.name}: ${reasonOf(error)}`);
+    }
+    return { failure: 'silent' };
+  }
+
+  #transmit(from: Machine, to: Machine, arrive: () => void): void {
+    const { clock } = this.#world;
+    const isRemote = from !== to;
+    if (isRemote && (to.isDeafTo.has(from) || clock.chance(this.loss))) return;
+    const isDelayed = isRemote && clock.chance(this.loss / 5);
+    const ms = isDelayed ? clock.between(500, 8_000) : clock.between(1, isRemote ? 30 : 2);
+    clock.after(ms, () => from.side === to.side && arrive());
+  }
+}
+
+export function encode(value: unknown, limitBytes: number): string {
+  const text = JSON.stringify(value);
+  const bytes = Buffer.byteLength(text);
+  if (bytes > limitBytes) throw new Error(`${bytes} bytes exceed the limit of ${limitBytes}`);
+  return text;
+}
+
+export function decode(schema: unknown, text: string): unknown {
+  return (schema as z.ZodType).parse(JSON.parse(text));
+}

@@ -1,0 +1,114 @@
+import type { EngineStep, ManagedResource } from '../../../src/host/managed-resource.js';
+import type { Spec } from '../../../src/protocol/spec.js';
+import { StepError } from '../../../src/resource/resource.js';
+import type { Agent } from './agent.js';
+import { second } from './clock.js';
+import type { Machine, PluginName } from './machine.js';
+
+/** A version whose name starts like this never becomes healthy, or only for a moment. */
+export const isBad = (version: string | undefined) => version?.startsWith('bad') ?? false;
+
+/** The plugin `deploy` manages the app `shop`, and the plugin `files` its file `shop.conf`. */
+export const resourceOf = (plugin: PluginName, service: string) =>
+  plugin === 'deploy' ? service : `${service}.conf`;
+
+export const serviceOf = (resource: string) => resource.replace(/\.conf$/, '');
+
+export const pluginOf = (resource: string): PluginName =>
+  resource.endsWith('.conf') ? 'files' : 'deploy';
+
+/** The truth about a service on a machine, whatever the engine believes. It outlives the agent. */
+export class Service {
+  readonly name: string;
+  readonly machine: Machine;
+  /** The installed versions of the app and of its file. */
+  readonly installed: Partial<Record<PluginName, string | undefined>> = {};
+  /** The versions that were started, in order. */
+  readonly started: (string | undefined)[] = [];
+  isChangedByHand = false;
+  /** When a fault last began or ended here. The engine cannot know that at once. */
+  disturbedMs = Number.NEGATIVE_INFINITY;
+  #sickness: 'lasting' | 'until restarted' | undefined;
+  #healthyFromMs = 0;
+  #healthyUntilMs = Number.POSITIVE_INFINITY;
+
+  constructor(machine: Machine, name: string) {
+    this.machine = machine;
+    this.name = name;
+    if (!machine.plugins.includes('deploy')) this.installed.deploy = 'installed by hand';
+  }
+
+  get isHealthy(): boolean {
+    const { nowMs } = this.machine.world.clock;
+    const isRunning = nowMs >= this.#healthyFromMs && nowMs < this.#healthyUntilMs;
+    return isRunning && this.installed.deploy !== undefined && this.#sickness === undefined;
+  }
+
+  /** Whether load balancers send it requests, and it answers them. */
+  get isServing(): boolean {
+    const { agent } = this.machine;
+    return agent !== undefined && this.isHealthy && !agent.services.isOut(this.name);
+  }
+
+  /** Without a sickness, it recovers. */
+  sicken(sickness: 'lasting' | 'until restarted' | undefined): void {
+    if (this.#sickness !== sickness) this.disturb();
+    this.#sickness = sickness;
+  }
+
+  disturb(): void {
+    this.disturbedMs = this.machine.world.clock.nowMs;
+  }
+
+  /** The app or the file of this service, as a plugin of `agent` presents it to the engine. */
+  resource(agent: Agent, plugin: PluginName): ManagedResource {
+    const { machine } = this;
+    const { clock, monitor } = machine.world;
+    const content = agent.contentOf(plugin);
+    return {
+      service: this.name,
+      drainMs: machine.world.drainMsOf(this.name),
+      refuses: async () => machine.refusal,
+      prepare: async (spec, step) => {
+        monitor.fetching(this, spec);
+        await content.fetch(spec);
+        step.signal.throwIfAborted();
+      },
+      activate: async (spec: Spec | undefined, step: EngineStep) => {
+        monitor.activating(this, plugin, spec, step);
+        this.#healthyFromMs = Number.POSITIVE_INFINITY;
+        await agent.pause(clock.between(50, 500));
+        this.installed[plugin] = spec?.version;
+        this.isChangedByHand = false;
+      },
+      start: async (spec) => {
+        const startMs = clock.between(0.3, 3) * second;
+        this.started.push(spec?.version);
+        this.#restart(startMs);
+        await agent.pause(startMs);
+      },
+      health: {
+        timeoutMs: 3 * second,
+        healthyForMs: 4 * second,
+        watch: { every: 5 * second, failures: 2, recoveries: 2 },
+        check: async () => {
+          if (!this.isHealthy) throw new StepError('connection refused');
+        },
+        output: async () => 'no such table',
+      },
+      prune: async (specs) => content.prune(specs),
+      find: async () => undefined,
+      isEmpty: async () => plugin === 'deploy' && this.installed.deploy === undefined,
+      difference: async () => (this.isChangedByHand ? 'changed by hand' : undefined),
+    };
+  }
+
+  #restart(startMs: number): void {
+    const { clock } = this.machine.world;
+    if (this.#sickness === 'until restarted') this.#sickness = undefined;
+    this.#healthyFromMs = clock.nowMs + startMs;
+    this.#healthyUntilMs = Object.values(this.installed).some(isBad)
+      ? this.#healthyFromMs + clock.pick([0, 2 * second])
+      : Number.POSITIVE_INFINITY;
+  }
+}

@@ -1,0 +1,9 @@
+import { TestOperator } from '@tserf/agent/testing';
+import { parseTrust } from '@tserf/signing';
+
+export const trustDomain = 'test';
+
+/** The operator whom all simulated nodes trust. */
+export const ada = new TestOperator('ada');
+
+export const trust = parseTrust({ operators: ada.line });

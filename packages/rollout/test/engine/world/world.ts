@@ -1,0 +1,110 @@
+import { Clock, minute, second } from './clock.js';
+import { Machine, type MachineOptions } from './machine.js';
+import { Monitor } from './monitor.js';
+import { Network } from './network.js';
+
+export interface WorldOptions {
+  readonly seed?: number;
+  readonly machines: readonly MachineOptions[];
+  /** Whether commands need a signature. Default: true. */
+  readonly isSigned?: boolean;
+  /** Services whose changes do not drain first. */
+  readonly undrained?: readonly string[];
+  /** Gets each line of the story. */
+  readonly tell?: ((line: string) => void) | undefined;
+}
+
+/** A cluster of real engines in virtual time. A monitor checks the invariants of docs/protocol/rollouts.md all along. */
+export class World {
+  readonly clock: Clock;
+  readonly network = new Network(this);
+  readonly monitor = new Monitor(this);
+  readonly machines: readonly Machine[];
+  readonly isSigned: boolean;
+  /** How often each kind of thing has happened. */
+  readonly counts = new Map<string, number>();
+  /** The broken invariants, with the first occurrence of each. */
+  readonly violations = new Map<string, string>();
+  /** Saves the search for a holder in a very large cluster. */
+  isContentEverywhere = false;
+  readonly #options: WorldOptions;
+  readonly #byName: ReadonlyMap<string, Machine>;
+
+  constructor(options: WorldOptions) {
+    this.#options = options;
+    this.clock = new Clock(options.seed ?? 1);
+    this.isSigned = options.isSigned ?? true;
+    this.machines = options.machines.map((machine) => new Machine(this, machine));
+    this.#byName = new Map(this.machines.map((machine) => [machine.name, machine]));
+    for (const machine of this.machines) machine.boot();
+  }
+
+  machine(name: string): Machine {
+    const machine = this.#byName.get(name);
+    if (machine === undefined) throw new Error(`there is no machine ${name}`);
+    return machine;
+  }
+
+  drainMsOf(service: string): number | undefined {
+    return this.#options.undrained?.includes(service) ? undefined : second;
+  }
+
+  /** Lets time pass until `condition` holds. Rejects if that takes longer than `limitMs`. */
+  async until(condition: () => unknown, limitMs = 10 * minute): Promise<void> {
+    await this.clock.run(limitMs, condition);
+    if (!condition()) throw new Error(`still false after ${limitMs / second} s: ${condition}`);
+  }
+
+  /** Lets time pass until `work` has settled, and settles like it. */
+  async finish<Result>(work: Promise<Result>, limitMs = 10 * minute): Promise<Result> {
+    let isSettled = false;
+    const settle = () => {
+      isSettled = true;
+    };
+    work.then(settle, settle);
+    await this.until(() => isSettled, limitMs);
+    return work;
+  }
+
+  /** Cuts these machines off from the others. Without any, it heals the partition. */
+  partition(cutOff: readonly Machine[]): void {
+    for (const machine of this.machines) machine.side = Number(cutOff.includes(machine));
+    this.gossip();
+  }
+
+  /** Lets the member lists catch up with reality, each after its own delay. */
+  gossip(): void {
+    const { clock } = this;
+    for (const one of this.machines)
+      for (const other of this.machines) {
+        const isAlive = one.reaches(other);
+        const isOutdated = () => one.agent && one.missing.has(other) === isAlive;
+        if (one === other || !isOutdated()) continue;
+        const hasLeft = other.hasLeft && one.side === other.side;
+        const ms = isAlive || hasLeft ? clock.between(100, 2_000) : clock.between(5_000, 20_000);
+        clock.after(ms, () => {
+          if (!isOutdated() || one.reaches(other) !== isAlive) return;
+          if (!isAlive) return void one.missing.set(other, hasLeft ? 'left' : 'failed');
+          one.missing.delete(other);
+          for (const engine of one.agent?.engines.values() ?? [])
+            engine.membersJoined([other.name]);
+        });
+      }
+  }
+
+  count(what: string, detail = ''): void {
+    this.counts.set(what, (this.counts.get(what) ?? 0) + 1);
+    this.tell(`${what} ${detail}`);
+  }
+
+  violate(invariant: string, detail: string): void {
+    const atSeconds = (this.clock.nowMs / second).toFixed(1);
+    if (!this.violations.has(invariant))
+      this.violations.set(invariant, `${detail} at ${atSeconds} s`);
+    this.tell(`VIOLATION ${invariant}: ${detail}`);
+  }
+
+  tell(line: string): void {
+    this.#options.tell?.(`${(this.clock.nowMs / second).toFixed(1).padStart(8)} ${line}`);
+  }
+}
