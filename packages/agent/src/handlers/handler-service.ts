@@ -87,6 +87,12 @@ export async function startHandlers(
   agent.onQuery(handlersQuery, () => JSON.stringify(handlers.states()));
   return {
     stop: () => handlers.stop(),
+    async prepared(limitMs) {
+      await handlers.started(limitMs);
+      if (agent.leaving.aborted) return;
+      for (const { name } of handlers.states().filter(({ state }) => state === 'starting'))
+        agent.log('WARN', `agent: Going online although the setup of plugin '${name}' still runs`);
+    },
     reload: () => configure(agent.config),
     async answerRequest(request) {
       const outcome = await handlers.plugins.answerRequest(request);

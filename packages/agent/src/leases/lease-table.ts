@@ -199,7 +199,12 @@ export class LeaseTable implements LocalLeases {
 
   #expire(): void {
     const nowMs = this.#host.nowMs();
-    for (const table of [this.#offers, this.#leases, this.#waiters])
+    // Offers are never extended, so they expire in order.
+    for (const [token, { expiresMs }] of this.#offers) {
+      if (expiresMs > nowMs) break;
+      this.#offers.delete(token);
+    }
+    for (const table of [this.#leases, this.#waiters])
       for (const [token, { expiresMs }] of table) if (expiresMs <= nowMs) table.delete(token);
   }
 }

@@ -141,6 +141,9 @@ export class AgentProcess {
       // Only now: an agent that cannot start must not replace the file of one that runs.
       if (config.pidFile !== undefined) await writePidFile(config.pidFile);
       this.#reloader = this.#makeReloader(agent, { config, settings });
+      // Whoever reads the banner may join this agent at once.
+      await agent.online;
+      signal.throwIfAborted();
       this.#showBanner(agent);
       if (this.#ownsProcess && process.pid === 1) agent.log('WARN', pidOneWarning);
       await this.#startJoin(agent);

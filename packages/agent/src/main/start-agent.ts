@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import type { Logger } from '@tserf/core';
 import { KeyringFileError, readKeyringFile } from '@tserf/core/internal';
+import { isPlugin } from '../handlers/handler-config.js';
 import type { StartHttpApp } from '../http/app.js';
 import { Agent as NodeAgent } from '../node/agent.js';
 import { EventLoop } from '../node/events/event-loop.js';
@@ -31,7 +32,7 @@ export interface StartOptions {
 
 /**
  * Starts an agent: a node of the cluster and the services beside it, such as the RPC server. It joins no other node by
- * itself. Several agents may run in one process.
+ * itself. Several agents may run in one process. An agent with plugins stays offline until their `setup` has run: see `agent.online`.
  *
  * ```ts
  * const agent = await startAgent({ node: 'web-1', bind: { host: '127.0.0.1', port: 7946 } });
@@ -64,10 +65,12 @@ export async function startAgent(
     await tags.restoreDown(downFile, (changes) => cluster.updateTags(changes));
     await logKeyring(config, log);
     log('INFO', 'agent: Serf agent starting');
+    // Plugins may set tags in `setup`, such as `drain`, without which no peer must see this node.
+    const startOffline = config.handlers.some(({ runs }) => isPlugin(runs));
     const [cluster, ...starts] = await Promise.all([
       startCluster(
         { ...config, tags: tags.current },
-        { onEvent: (event) => events.take(event), logger: engineLogger(log) },
+        { onEvent: (event) => events.take(event), logger: engineLogger(log), startOffline },
       ),
       // The code of the services is loaded while the engine's thread starts.
       ...services
@@ -85,6 +88,7 @@ export async function startAgent(
       rpcListener,
     });
     for (const start of starts) agent.addService(await start(agent));
+    if (startOffline) agent.goOnlineAfterSetup();
     return agent;
   } catch (error) {
     // The log lines of the shutdown would hide the reason.

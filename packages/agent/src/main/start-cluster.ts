@@ -11,11 +11,11 @@ import type { AgentConfig } from './config/agent-config.js';
  */
 export async function startCluster(
   config: AgentConfig,
-  listeners: Pick<ClusterOptions, 'onEvent' | 'logger'>,
+  options: Pick<ClusterOptions, 'onEvent' | 'logger' | 'startOffline'>,
 ): Promise<Cluster> {
   try {
     return await Cluster.start({
-      ...listeners,
+      ...options,
       node: config.node,
       bind: joinHostPort(config.bind.host, config.bind.port),
       tags: config.tags,

@@ -108,6 +108,7 @@ export class Agent<Config = unknown> {
   );
   readonly #services: Service[] = [];
   readonly #leaving = new AbortController();
+  #online: Promise<void> = Promise.resolve();
   #shutdown: Promise<void> | undefined;
 
   constructor(parts: AgentParts<Config>) {
@@ -158,6 +159,21 @@ export class Agent<Config = unknown> {
   /** Requests between members, and the owners of keys. */
   get peers(): Peers {
     return this.#cluster;
+  }
+
+  /** Resolves when this node talks to others, or has ended. `join` waits for it. */
+  get online(): Promise<void> {
+    return this.#online;
+  }
+
+  /** For a cluster node that was started offline. */
+  goOnlineAfterSetup(): void {
+    this.#online = (async () => {
+      await Promise.all(this.#services.map((service) => service.prepared?.(setupLimitMs)));
+      await this.flushTags();
+      // It fails only if the node has ended, which `closed` reports.
+      await this.#cluster.goOnline().catch(() => undefined);
+    })();
   }
 
   members(): readonly SerfMember[] {
@@ -416,6 +432,9 @@ export class Agent<Config = unknown> {
     }
   }
 }
+
+/** How long the `setup` of plugins may keep this node offline. */
+const setupLimitMs = 10_000;
 
 const goArchitectures: ReadonlyMap<string, string> = new Map([
   ['x64', 'amd64'],

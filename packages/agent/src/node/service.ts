@@ -13,6 +13,8 @@ export interface PluginRequest extends CallBody {
 export interface Service {
   /** Called when the agent ends. Must be safe to call twice. */
   stop(): void | Promise<void>;
+  /** Resolves when the service has set the tags that peers must see from the start, or after `limitMs`. */
+  prepared?(limitMs: number): Promise<void>;
   /** Called when the agent has reloaded its configuration. */
   reload?(): Promise<void>;
   /** Hands a declared request to its plugin, and resolves to the encoded reply. */

@@ -59,6 +59,11 @@ export interface NodeOptions {
   readonly snapshotFile?: string;
   /** Whether a node that has left joins the members of its snapshot again. Default: false. */
   readonly rejoinAfterLeave?: boolean;
+  /**
+   * Binds the ports, but exchanges nothing with other nodes until `goOnline`, so that they never see this node without tags that are not
+   * known yet. Incoming connections and calls of `join` wait. It excludes the option `join`. Default: false.
+   */
+  readonly startOffline?: boolean;
   /** Gets the log, also that of a start that fails: `console`, or a logger of pino or winston. Where Serf logs the same, the text is Serf's. */
   readonly logger?: Logger;
   /** Aborts the start, which then rejects with the signal's reason. */
@@ -93,6 +98,7 @@ const checks: {
   allowedNetworks: textsOf,
   snapshotFile: textOf,
   rejoinAfterLeave: booleanOf,
+  startOffline: booleanOf,
   onEvent: functionOf,
   logger: loggerOf,
   signal: signalOf,
@@ -110,6 +116,8 @@ export async function resolveOptions(options: NodeOptions): Promise<EngineOption
     if (value !== undefined) checks[key as keyof NodeOptions](value, key);
   }
   const { join = [], seeds = [], tags = {}, protocol = serfDefaults.protocol } = options;
+  if (options.startOffline && join.length > 0)
+    throw badArgument('join cannot be combined with startOffline: call join after goOnline');
   const profile = profileOf(options);
   const swim = withoutUndefined(options.swim ?? {});
   const serf = withoutUndefined(options.serf ?? {});
@@ -134,6 +142,7 @@ export async function resolveOptions(options: NodeOptions): Promise<EngineOption
     seeds: [...new Set([...join, ...seeds])],
     snapshotFile: options.snapshotFile,
     rejoinAfterLeave: options.rejoinAfterLeave ?? false,
+    startOffline: options.startOffline ?? false,
   };
 }
 

@@ -176,6 +176,11 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
     return contacted;
   }
 
+  /** After `startOffline`: starts to answer other nodes, and rejoins those of the snapshot. Calling it again is harmless. */
+  goOnline(): Promise<void> {
+    return this.#link.expectOk({ type: 'goOnline' });
+  }
+
   /**
    * Leaves the cluster. Resolves when the other members know, after about a second. The node still answers until `shutdown`.
    * Leaving twice is harmless. Most programs call `close`.

@@ -4,7 +4,7 @@ import { systemErrorText } from '../common/error-text.js';
 import { isLoopback, joinHostPort } from '../common/host-port.js';
 import { after } from '../common/timer.js';
 import { type AdvertiseChoice, addressNearer } from '../net/advertise.js';
-import { accepted, Dialler } from '../net/connection.js';
+import { accepted, type Connection, ConnectionError, Dialler } from '../net/connection.js';
 import { networkAddresses } from '../net/interfaces.js';
 import { parseJoinAddress } from '../net/join-address.js';
 import { Resolver } from '../net/resolver.js';
@@ -22,6 +22,7 @@ import { type EngineParts, picksAddress, prepare } from './engine-parts.js';
 import type { Snapshot } from './files/snapshot.js';
 import { joinAll, rejoin } from './join.js';
 import { observeNode } from './metrics.js';
+import { OfflineGate } from './offline-gate.js';
 import type { EngineCommand, EngineNotice, EngineOptions, EngineResult } from './protocol.js';
 import { type Core, Shell } from './shell.js';
 import { ExchangeError } from './streams/exchanges.js';
@@ -38,8 +39,9 @@ export class Engine {
   readonly #resolver = new Resolver();
   readonly #dialler = new Dialler();
   readonly #tell: (notice: EngineNotice) => void;
+  readonly #gate = new OfflineGate();
   /** Joins run one at a time (protocol/serf §10.1). */
-  #joins: Promise<void> = Promise.resolve();
+  #joins: Promise<void> = this.#gate.opened;
   #isClosed = false;
   #closing: Promise<void> | undefined;
 
@@ -92,7 +94,7 @@ export class Engine {
         at: (atMs, run) => this.#timers.at(atMs, run),
         send: (packet, to, failed) =>
           transport.udp.send(packet, to, failed && ((error) => this.#guard(() => failed(error)))),
-        dial: (to, timeoutMs) => this.#dialler.dial(to, timeoutMs),
+        dial: (to, timeoutMs) => this.#dial(to, timeoutMs),
         lookUp: (address) => this.#lookUp(address),
         tell,
       },
@@ -110,8 +112,20 @@ export class Engine {
       local: this.#node.local,
       bind: { host: options.bind.host, port: transport.port },
     });
-    const previous = snapshot?.previous ?? [];
+    if (!options.startOffline) this.#goOnline();
+  }
+
+  #goOnline(): void {
+    if (this.#gate.isOpen) return;
+    this.#gate.open();
+    const previous = this.#parts.snapshot?.previous ?? [];
     if (previous.length > 0) this.#rejoin(previous).catch((error) => this.#die(error));
+  }
+
+  /** A node that is offline has no members, but its timers may look for peers from before a restart. */
+  #dial(to: Endpoint, timeoutMs: number): Promise<Connection> {
+    if (this.#gate.isOpen) return this.#dialler.dial(to, timeoutMs);
+    return Promise.reject(new ConnectionError('this node is not online yet'));
   }
 
   #logStart(choice: AdvertiseChoice): void {
@@ -127,7 +141,7 @@ export class Engine {
 
   #listen(): void {
     const { streamTimeoutMs } = this.#parts.serf.swim;
-    this.#transport.listen({
+    const listener = this.#gate.guard({
       packet: (bytes, from) => this.#guard(() => this.#shell.receivePacket(bytes, from)),
       stream: (socket: Socket) => {
         const connection = accepted(socket, streamTimeoutMs);
@@ -138,6 +152,7 @@ export class Engine {
         this.#shell.log.write({ level: 'ERR', text, limit: 'socket' });
       },
     });
+    this.#transport.listen(listener);
   }
 
   /** Carries out a command. A `done` notice brings its result. */
@@ -151,6 +166,10 @@ export class Engine {
         this.#joins = this.#joins
           .then(() => this.#join(command))
           .catch((error) => this.#die(error));
+        break;
+      case 'goOnline':
+        this.#guard(() => this.#goOnline());
+        this.#done(command.request, { type: 'ok' });
         break;
       case 'leave':
         if (this.#node.state === 'alive') this.#parts.snapshot?.leave();
@@ -237,6 +256,7 @@ export class Engine {
   }
 
   async #lookUp(text: string): Promise<readonly Endpoint[]> {
+    await this.#gate.opened;
     const { host, port } = parseJoinAddress(text, this.#transport.port);
     const hosts = await this.#resolver.addressesOf(host);
     return hosts.map((each) => ({ host: each, port }));

@@ -37,6 +37,8 @@ export interface EngineOptions {
   readonly seeds: readonly string[];
   readonly snapshotFile: string | undefined;
   readonly rejoinAfterLeave: boolean;
+  /** Whether the node talks to no other until the command `goOnline`. */
+  readonly startOffline: boolean;
 }
 
 export type LogLevel = 'TRACE' | 'DEBUG' | 'INFO' | 'WARN' | 'ERR';
@@ -50,6 +52,7 @@ export type EngineCommand =
   | Tagged<{
       start: { options: EngineOptions };
       join: { request: number; addresses: readonly string[]; replay: boolean };
+      goOnline: { request: number };
       leave: { request: number };
       forceLeave: { request: number; node: string; prune: boolean };
       stats: { request: number };

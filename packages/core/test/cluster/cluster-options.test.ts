@@ -23,6 +23,7 @@ test("by default a node listens on every address and Serf's port, and has the ho
     seeds: [],
     snapshotFile: undefined,
     rejoinAfterLeave: false,
+    startOffline: false,
   });
 });
 

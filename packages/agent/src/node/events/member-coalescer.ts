@@ -1,5 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { MemberEvent, MemberEventType, SerfMember } from '@tserf/core';
+import { downServices } from '../tags/down-tag.js';
+import { drainTag } from '../tags/drain-tag.js';
 
 /** Events are held until none has arrived for `quietMs`, but never longer than `periodMs`. */
 export interface CoalescePeriods {
@@ -7,14 +9,18 @@ export interface CoalescePeriods {
   readonly periodMs: number;
 }
 
+/** How long a change is held that load balancers are waiting for. */
+const urgentMs = 100;
+
 /**
  * Coalesces member events into one event for each type, with all members whose latest change is of that type
  * (protocol/serf §18.2). A member that ends in the same state as before, such as one that failed and came back, is left
  * out.
  *
- * This differs from Serf in three ways. An update is delivered once, not again with each later flush. A join that is
+ * This differs from Serf in four ways. An update is delivered once, not again with each later flush. A join that is
  * followed by an update stays a join, with the newest tags. A member that left and came back with other tags, or at
- * another address, is delivered as an update; Serf delivers nothing.
+ * another address, is delivered as an update; Serf delivers nothing. And a change of the `drain` tag, or the
+ * recovery of a service, ends the wait early, because rollouts count on load balancers to follow them promptly.
  *
  * Memory: one entry for each member, until the member is reaped.
  */
@@ -22,6 +28,7 @@ export class MemberCoalescer {
   readonly #periods: CoalescePeriods;
   #firstMs = Infinity;
   #lastMs = Infinity;
+  #urgentDueMs = Infinity;
   readonly #latest = new Map<string, Change>();
   readonly #delivered = new Map<string, Change>();
 
@@ -34,6 +41,9 @@ export class MemberCoalescer {
     this.#lastMs = nowMs;
     for (const member of event.members) {
       const before = this.#latest.get(member.name);
+      const previous = (before ?? this.#delivered.get(member.name))?.member;
+      if (previous !== undefined && isUrgent(previous, member))
+        this.#urgentDueMs = Math.min(this.#urgentDueMs, nowMs + urgentMs);
       const isJoin = before?.type === 'member-join' && event.type === 'member-update';
       this.#latest.set(member.name, { type: isJoin ? 'member-join' : event.type, member });
     }
@@ -41,7 +51,8 @@ export class MemberCoalescer {
 
   /** When `flush` must be called. */
   get dueMs(): number {
-    return Math.min(this.#firstMs + this.#periods.periodMs, this.#lastMs + this.#periods.quietMs);
+    const { periodMs, quietMs } = this.#periods;
+    return Math.min(this.#firstMs + periodMs, this.#lastMs + quietMs, this.#urgentDueMs);
   }
 
   /** Returns the coalesced events. Types and members are in the order of their first change. */
@@ -61,6 +72,7 @@ export class MemberCoalescer {
     this.#latest.clear();
     this.#firstMs = Infinity;
     this.#lastMs = Infinity;
+    this.#urgentDueMs = Infinity;
     return [...byType].map(([type, members]) => ({ type, members }));
   }
 }
@@ -68,6 +80,12 @@ export class MemberCoalescer {
 interface Change {
   readonly type: MemberEventType;
   readonly member: SerfMember;
+}
+
+function isUrgent(before: SerfMember, after: SerfMember): boolean {
+  if (before.tags[drainTag] !== after.tags[drainTag]) return true;
+  const stillDown = downServices(after.tags);
+  return downServices(before.tags).some((service) => !stillDown.includes(service));
 }
 
 /** Whether a list of members with tags and addresses would be out of date. */

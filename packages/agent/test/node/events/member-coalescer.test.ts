@@ -136,3 +136,19 @@ describe('a flush returns', () => {
     );
   });
 });
+
+test.each<[Tags, Tags, number]>([
+  [{}, { drain: 'shop' }, 100],
+  [{ drain: 'shop' }, {}, 100],
+  [{ down: 'blog,shop' }, { down: 'blog' }, 100],
+  [{ drain: 'shop' }, { drain: 'shop', down: 'shop' }, 1_000],
+])('an update from %j to %j is due after %i ms', (before, after, dueMs) => {
+  const coalescer = new MemberCoalescer(periods);
+  coalescer.add({ type: 'member-join', members: [member('a', before)] }, 0);
+  coalescer.flush();
+
+  coalescer.add({ type: 'member-update', members: [member('a', after)] }, 0);
+  expect(coalescer.dueMs).toBe(dueMs);
+  coalescer.flush();
+  expect(coalescer.dueMs).toBe(Infinity);
+});

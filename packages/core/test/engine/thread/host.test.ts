@@ -25,6 +25,7 @@ const options: EngineOptions = {
   seeds: [],
   snapshotFile: undefined,
   rejoinAfterLeave: false,
+  startOffline: false,
 };
 
 const patient = { timeout: 30_000, interval: 10 };

@@ -1,0 +1,285 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { Tags } from '@tserf/core';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { NodeServices } from '../../src/health/node-services.js';
+import type { ServiceDeclaration } from '../../src/health/service-report.js';
+import { ServiceTracker } from '../../src/health/services.js';
+import { LocalTags } from '../../src/node/tags/local-tags.js';
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+const advance = (ms: number) => vi.advanceTimersByTimeAsync(ms);
+
+/** The real tags and services of a node, without a cluster. */
+async function openNode(operatorTags: Tags = {}) {
+  const log: string[] = [];
+  const announced: Tags[] = [];
+  const settings = { tags: operatorTags, tagsFile: undefined, protocol: 5 };
+  const tags = await LocalTags.open(settings, () => {});
+  const send = async () => void announced.push(tags.current);
+  const node = new NodeServices({
+    setTag: (owner, name, value) => tags.setForPlugin(owner, name, value, send),
+    flushTags: () => tags.flush(send),
+    log: (level, text) => void log.push(`${level} ${text}`),
+  });
+  tags.listen((all, own) => node.tagsAnnounced(all, own));
+  return {
+    node,
+    log,
+    announced,
+    operator: (set: Tags, deleted: string[] = []) => tags.update({ set, delete: deleted }, send),
+    probe: async () => (await node.probe('shop'))?.availability,
+    plugin() {
+      const dir = mkdtempSync(join(tmpdir(), 'tserf-services-'));
+      const ignore = () => {};
+      const owner = {};
+      const tracker = new ServiceTracker(
+        {
+          dir,
+          log: { debug: ignore, info: ignore, warn: ignore, error: ignore },
+          gauge: ignore,
+          problem: ignore,
+          setTag: (name, value) => tags.setForPlugin(owner, name, value, send),
+          isPaused: (name) => node.isChanging(name),
+        },
+        node,
+      );
+      onTestFinished(async () => {
+        await tracker.stop();
+        rmSync(dir, { recursive: true });
+      });
+      return tracker;
+    },
+  };
+}
+
+const drained = (name: string, condition: ServiceDeclaration['condition'] = 'ready') => ({
+  name,
+  condition,
+  isDrained: true,
+});
+const undrained = (condition: ServiceDeclaration['condition']) => [
+  { name: 'shop', condition, isDrained: false },
+];
+
+/** Scheduled checks run once within the first five seconds, and then not for an hour. */
+const hourly = { everyMs: 3_600_000 };
+
+describe('the drain tag', () => {
+  test('names what any plugin declares as drained, and is sent only when it changes', async () => {
+    const { plugin, announced } = await openNode();
+    const deploy = plugin();
+    const push = plugin();
+
+    await deploy.declare([drained('shop')]);
+    await deploy.declare([drained('shop', 'changing')]);
+    await push.declare([drained('shop'), drained('blog')]);
+    await deploy.declare(undrained('ready'));
+    await push.stop();
+
+    expect(announced).toEqual([{ drain: 'shop' }, { drain: 'blog,shop' }, {}]);
+  });
+
+  test("is combined with the operator's value, and never changes the operator's true", async () => {
+    const { plugin, announced, operator } = await openNode({ drain: 'blog' });
+    const deploy = plugin();
+
+    await deploy.declare([drained('shop')]);
+    await operator({}, ['drain']);
+    await operator({ drain: 'true' });
+    await deploy.declare([]);
+
+    expect(announced.map(({ drain }) => drain)).toEqual(['blog,shop', 'shop', 'true']);
+  });
+
+  test('drains all services while the names do not fit', async () => {
+    const { plugin, announced, log } = await openNode({ big: 'x'.repeat(460) });
+    const deploy = plugin();
+
+    await deploy.declare([drained('a'.repeat(64))]);
+    await deploy.declare([drained('shop')]);
+
+    expect(announced.map(({ drain }) => drain)).toEqual(['true', 'shop']);
+    expect(log).toEqual([expect.stringContaining('so all its services are drained')]);
+  });
+
+  test('is tried again by the next declaration if there was no room at all', async () => {
+    const { plugin, announced, log, operator } = await openNode({ big: 'x'.repeat(500) });
+    const deploy = plugin();
+
+    await deploy.declare([drained('shop')]);
+    expect(log).toEqual([expect.stringContaining('so it still gets requests')]);
+    await operator({}, ['big']);
+    await deploy.declare([drained('shop')]);
+
+    expect(announced.at(-1)).toEqual({ drain: 'shop' });
+  });
+
+  test('keeps only the empty services of a plugin that crashed', async () => {
+    const { plugin, announced } = await openNode();
+    const deploy = plugin();
+    await deploy.declare([drained('shop', 'changing'), drained('blog', 'empty')]);
+
+    await deploy.clear();
+
+    expect(announced.at(-1)).toEqual({ drain: 'blog' });
+  });
+
+  test.each([
+    [[drained('true')], 'special meaning'],
+    [[drained('a,b')], 'invalid service name'],
+    [[drained('a'), drained('a')], 'declared twice'],
+    [[drained('a', 'busy' as never)], 'must be ready, empty or changing'],
+  ])('refuses the declarations %j', async (services, message) => {
+    const { plugin } = await openNode();
+
+    await expect(plugin().declare(services)).rejects.toThrow(message);
+  });
+});
+
+test("while a service is changing, other plugins' checks run only on demand", async () => {
+  const { plugin, announced } = await openNode();
+  const deploy = plugin();
+  const check = vi.fn(() => ({ problem: 'refused' }));
+  await deploy.declare(undrained('changing'));
+  deploy.watch('shop', () => true);
+  plugin().watch('shop', check);
+
+  await advance(60_000);
+  expect(check).not.toHaveBeenCalled();
+  expect(await deploy.check('shop')).toEqual({ problem: 'refused' });
+  expect(await deploy.check('blog')).toBeUndefined();
+  expect(announced).toEqual([]);
+
+  await deploy.declare([]);
+  await advance(5_000);
+  expect(announced).toEqual([{ down: 'shop' }]);
+});
+
+describe('a service', () => {
+  test('is changing before empty, empty before down, and down before drained', async () => {
+    const { plugin, probe } = await openNode({ drain: 'true' });
+    const deploy = plugin();
+    const push = plugin();
+    expect(await probe()).toBeUndefined();
+
+    await deploy.declare(undrained('ready'));
+    expect(await probe()).toBe('drained');
+    push.report('shop', { problem: 'broken' });
+    await advance(1_000);
+    expect(await probe()).toBe('down');
+    await push.declare(undrained('empty'));
+    expect(await probe()).toBe('empty');
+    await deploy.declare(undrained('changing'));
+    expect(await probe()).toBe('changing');
+  });
+
+  test('is pending after one failure and down after two, without an alert', async () => {
+    const { plugin, probe, node, announced } = await openNode();
+    const check = vi.fn(() => true);
+    plugin().watch('shop', check, { ...hourly, failures: 2 });
+    await advance(5_000);
+    check.mockClear().mockReturnValue(false);
+
+    expect(node.known('shop')?.availability).toBe('serving');
+    expect([await probe(), await probe()]).toEqual(['pending', 'pending']);
+    expect(check).toHaveBeenCalledTimes(1);
+    await advance(1_000);
+    expect(await probe()).toBe('down');
+    expect(announced).toEqual([]);
+  });
+
+  test('that has recovered leaves the down tag at once, and serves when peers can know', async () => {
+    const { plugin, probe, announced } = await openNode();
+    const check = vi.fn(() => false);
+    plugin().watch('shop', check, hourly);
+    await advance(5_000);
+    check.mockReturnValue(true);
+
+    expect(await probe()).toBe('pending');
+    await advance(1_000);
+    expect(await probe()).toBe('pending');
+    await advance(1_400);
+    expect(announced).toEqual([{ down: 'shop' }, {}]);
+    expect(await probe()).toBe('pending');
+    await advance(100);
+    expect(await probe()).toBe('serving');
+  });
+
+  test("is pending for a moment after an operator's drain, which nobody asked about", async () => {
+    const { plugin, probe, operator } = await openNode();
+    await plugin().declare(undrained('ready'));
+
+    await operator({ drain: 'shop' });
+    await operator({}, ['drain']);
+    await operator({ other: 'tag' });
+
+    expect(await probe()).toBe('pending');
+    await advance(1_500);
+    expect(await probe()).toBe('serving');
+  });
+
+  test("that an operator's down tag names is down, whatever its check says", async () => {
+    const { plugin, probe } = await openNode({ down: 'shop' });
+    plugin().watch('shop', () => true, hourly);
+
+    expect(await probe()).toBe('down');
+  });
+
+  test('that flaps is down', async () => {
+    const { plugin, probe } = await openNode();
+    const uptime = plugin();
+    for (let count = 0; count < 8; count += 1)
+      uptime.report('shop', count % 2 === 0 ? { problem: 'broken' } : {});
+
+    expect(await probe()).toBe('down');
+  });
+
+  test('with a slow check is pending, and the next request gets the late result', async () => {
+    const { plugin, probe } = await openNode();
+    const check = vi.fn(() => new Promise<boolean>((resolve) => setTimeout(resolve, 2_000, true)));
+    plugin().watch('shop', check, hourly);
+    await advance(10_000);
+    check.mockClear();
+
+    const both = Promise.all([probe(), probe()]);
+    await advance(1_500);
+    expect(await both).toEqual(['pending', 'pending']);
+    await advance(3_400);
+
+    expect(await probe()).toBe('serving');
+    expect(check).toHaveBeenCalledTimes(1);
+  });
+
+  test('whose check hangs ends up down, and stays so between results', async () => {
+    const { plugin, probe } = await openNode();
+    const check = vi.fn(async () => true);
+    plugin().watch('shop', check, { ...hourly, timeoutMs: 5_000 });
+    await advance(5_000);
+    check.mockReturnValue(new Promise(() => {}));
+
+    const answers: unknown[] = [];
+    for (let count = 0; count < 20; count += 1)
+      answers.push((await Promise.all([probe(), advance(2_000)]))[0]);
+
+    expect(answers[0]).toBe('pending');
+    expect(new Set(answers.slice(8))).toEqual(new Set(['down']));
+  });
+
+  test('is checked again after a change, however recent the last result', async () => {
+    const { plugin, probe } = await openNode();
+    const deploy = plugin();
+    const check = vi.fn(() => true);
+    deploy.watch('shop', check, hourly);
+    expect(await probe()).toBe('serving');
+
+    await deploy.declare(undrained('changing'));
+    check.mockReturnValue(false);
+    await deploy.declare(undrained('ready'));
+
+    expect(await probe()).toBe('pending');
+  });
+});
