@@ -7,5 +7,6 @@ handlers:
   - use: "@tserf/handlers/load-balancer"
     with:
       select: { role: web }
+      service: shop # leaves a server out while this app is down or drained there
       port: 8080
       haproxy: { socket: /run/haproxy/admin.sock, backend: web, state: /var/lib/tserf/web.state }

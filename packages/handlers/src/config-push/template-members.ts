@@ -1,5 +1,6 @@
 import { after, type HandlerContext, pause, type Timer } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
+import { DrainWatch } from '../shared/pool/drain.js';
 import { Losses } from '../shared/pool/losses.js';
 import type { Options } from './options.js';
 
@@ -33,8 +34,10 @@ export class TemplateMembers {
   /** When this node met another member. */
   #metMs: number | undefined;
   #firstChangeMs: number | undefined;
+  readonly #drains = new DrainWatch();
+  #hasDrainChanged = false;
 
-  /** `refresh` is called when members have changed, and no other change has followed for the `quiet_period`. */
+  /** `refresh` is called when members have changed, and no other change has followed for the `quiet_period`. A drain doesn't wait. */
   constructor(context: Context, refresh: () => void) {
     this.#context = context;
     this.#refresh = refresh;
@@ -47,12 +50,16 @@ export class TemplateMembers {
     const nowMs = performance.now();
     this.#metMs ??= nowMs;
     this.#firstChangeMs ??= nowMs;
-    const latestMs = this.#firstChangeMs + longestQuietPeriods * quietMs;
+    if (this.#drains.hasChanged(this.#context.members())) this.#hasDrainChanged = true;
+    const latestMs = this.#hasDrainChanged
+      ? nowMs
+      : this.#firstChangeMs + longestQuietPeriods * quietMs;
     const earliestMs = this.#metMs + startQuietPeriods * quietMs;
     const dueMs = Math.max(earliestMs, Math.min(latestMs, nowMs + quietMs));
     this.#timer?.cancel();
     this.#timer = after(dueMs - nowMs, () => {
       this.#firstChangeMs = undefined;
+      this.#hasDrainChanged = false;
       this.#refresh();
     });
   }

@@ -80,7 +80,7 @@ export const options = z
       .default([]),
     /** The tag of a member that contains the port of its service, for SRV records. */
     port_tag: z.string().min(1).default('port'),
-    /** The check of each role, where their names differ: members leave the role while it is down. */
+    /** The service of each role: members leave the role while it is down or drained. */
     services: z
       .record(
         z.string(),

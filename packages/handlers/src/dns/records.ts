@@ -2,6 +2,7 @@ import { isIPv4 } from 'node:net';
 import { addressBytes, downServices } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import type { Answer } from 'dns-packet';
+import { drainFilter } from '../shared/pool/drain.js';
 import type { Options } from './options.js';
 import { longestText } from './wire.js';
 
@@ -23,7 +24,7 @@ export interface ClusterRecords {
  * The records of all living members:
  *
  * - `NODE.node.ZONE`: the address, and one text for each tag
- * - `ROLE.ZONE`: the addresses of all members with this role whose service is up
+ * - `ROLE.ZONE`: the addresses of all members with this role whose service is up and not drained
  * - `_ROLE._tcp.ZONE`: their names and the ports of their services
  * - the name for each address
  *
@@ -34,12 +35,7 @@ export function recordsOf(
   { zone, port_tag: portTag, services }: Pick<Options, 'zone' | 'port_tag' | 'services'>,
 ): ClusterRecords {
   const alive = members.filter(({ status }) => status === 'alive');
-  const isUp = ({ tags }: SerfMember) => {
-    const { role = '' } = tags;
-    const service = Object.hasOwn(services, role) ? services[role] : role;
-    return !downServices(tags).some((down) => down === service);
-  };
-  const rolesThatAreUp = new Set(alive.filter(isUp).map(({ tags }) => tags['role']));
+  const serving = servingMembers(alive, services);
   const nodes = assignLabels(alive.map(({ name }) => name));
   const roles = assignLabels(alive.flatMap(({ tags }) => tags['role'] || []));
   const records = new Map<string, ZoneRecord>();
@@ -51,9 +47,7 @@ export function recordsOf(
   for (const member of alive) {
     const { name, address, tags } = member;
     const node = nodes.labels.get(name);
-    // When a service is down everywhere, the checks may be wrong: all members stay.
-    const isServing = isUp(member) || !rolesThatAreUp.has(tags['role']);
-    const role = isServing ? roles.labels.get(tags['role'] ?? '') : undefined;
+    const role = serving.has(member) ? roles.labels.get(tags['role'] ?? '') : undefined;
     const type = isIPv4(address) ? 'A' : 'AAAA';
     if (role !== undefined) add(`${role}.${zone}`, type, address);
     if (node === undefined) continue;
@@ -75,6 +69,30 @@ export function recordsOf(
       ...roles.problems.map((text) => `role ${text}`),
     ],
   };
+}
+
+/** The members that the name of their role leads to. A role never loses all of them, because resolvers cache that a name is missing. */
+function servingMembers(
+  alive: readonly SerfMember[],
+  services: Options['services'],
+): Set<SerfMember> {
+  const byRole = new Map<string, SerfMember[]>();
+  for (const member of alive) {
+    const { role = '' } = member.tags;
+    const group = byRole.get(role) ?? [];
+    group.push(member);
+    byRole.set(role, group);
+  }
+  const serving = [...byRole].flatMap(([role, members]) => {
+    const service = Object.hasOwn(services, role) ? services[role] : undefined;
+    const isDrained = drainFilter(members, service);
+    const undrained = members.filter((member) => !isDrained(member));
+    const candidates = undrained.length > 0 ? undrained : members;
+    const up = candidates.filter(({ tags }) => !downServices(tags).includes(service ?? role));
+    // When a service is down everywhere, the checks may be wrong.
+    return up.length > 0 ? up : candidates;
+  });
+  return new Set(serving);
 }
 
 /** `web-1.node.cluster.internal A 10.0.0.1` */

@@ -83,3 +83,19 @@ test('renders templates again when members are quiet, or have changed for long',
   expect(refresh).toHaveBeenCalledTimes(3);
   templates.stop();
 });
+
+test('a drain does not wait for the quiet period', async () => {
+  const refresh = vi.fn();
+  let members = [testMember({ name: 'lb-1' }), testMember({ name: 'web-1' })];
+  const context = { members: () => members, options: options.parse({}) };
+  const templates = new TemplateMembers(context, refresh);
+  await vi.advanceTimersByTimeAsync(60_000);
+  refresh.mockClear();
+
+  members = [testMember({ name: 'lb-1' }), testMember({ name: 'web-1', tags: { drain: 'shop' } })];
+  templates.changed();
+  templates.changed();
+  await vi.advanceTimersByTimeAsync(1);
+
+  expect(refresh).toHaveBeenCalledTimes(1);
+});

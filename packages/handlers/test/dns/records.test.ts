@@ -105,3 +105,20 @@ test('roles with the same DNS name are not mixed', () => {
     "role 'web.api' has no DNS name, because 'web-api' already has the name 'web-api'; rename one",
   ]);
 });
+
+test.each([
+  ['db', [{ drain: 'blog' }, { drain: 'postgres' }, { drain: 'true' }], [1]],
+  ['db', [{ down: 'postgres' }, { drain: 'postgres' }], [1]],
+  ['db', [{ drain: 'true' }, { drain: 'postgres' }], [1, 2]],
+  ['web', [{ drain: 'new' }, { drain: 'new,shop' }], [1]],
+])('the role %s with the tags %j leads to the members %j', (role, tags, expected) => {
+  const members = tags.map((own, index) => ({
+    name: `node-${index + 1}`,
+    address: `10.0.0.${index + 1}`,
+    tags: { role, ...own },
+  }));
+
+  const texts = textsOf(...members).filter((text) => text.startsWith(`${role}.`));
+
+  expect(texts).toEqual(expected.map((number) => `${role}.cluster.test A 10.0.0.${number}`));
+});

@@ -5,6 +5,7 @@ import {
   pause,
   problemText,
 } from '@tserf/agent/plugin';
+import { DrainWatch } from '../../shared/pool/drain.js';
 import type { Options, UpdateOptions } from '../options.js';
 import { recordsOf, zoneOf } from '../records.js';
 import { DnsConnection } from './connection.js';
@@ -12,7 +13,7 @@ import { groupOf, ZoneUpdater } from './zone-updater.js';
 
 /** Changes within this time are sent together. */
 const batchMs = 500;
-/** The time between two updates, however often members change. */
+/** The time between two updates, however often members change. A drain doesn't wait for it. */
 const pauseMs = 5_000;
 /** After an error: doubled each time. */
 const firstRetryMs = 1_000;
@@ -30,9 +31,20 @@ export function startUpdates(
   const updaters = zones.map((zone) => new ZoneUpdater({ ...update, zone, ttl: options.ttl }));
   /** Aborted when members change, and at the end. */
   let change = new AbortController();
-  signal.addEventListener('abort', () => change.abort());
+  /** Aborted when a `drain` tag changes, and at the end. */
+  let drainChange = new AbortController();
+  const drains = new DrainWatch();
+  signal.addEventListener('abort', () => {
+    change.abort();
+    drainChange.abort();
+  });
   void run();
-  return { onMembers: () => change.abort() };
+  return {
+    onMembers() {
+      change.abort();
+      if (drains.hasChanged(members())) drainChange.abort();
+    },
+  };
 
   async function run(): Promise<void> {
     let retryMs = firstRetryMs;
@@ -40,13 +52,14 @@ export function startUpdates(
     let refreshAtMs = performance.now() + update.cleanup_after * 1_000;
     while (!signal.aborted) {
       change = new AbortController();
+      drainChange = new AbortController();
       if (performance.now() >= refreshAtMs) {
         for (const updater of updaters) updater.refresh();
         refreshAtMs = performance.now() + refreshMs;
       }
       if (await updateAll()) {
         retryMs = firstRetryMs;
-        await pause(pauseMs, signal);
+        await pause(pauseMs, drainChange.signal);
         await pause(refreshAtMs - performance.now(), change.signal);
         await pause(batchMs, signal);
       } else {

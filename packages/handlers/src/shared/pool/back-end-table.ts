@@ -1,12 +1,13 @@
 import { byCodePoint, downServices } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import { addressOf, type BackEnd, type BackEndOptions, backEndOf } from './back-ends.js';
+import { drainFilter } from './drain.js';
 import { Losses } from './losses.js';
 
 /**
  * The servers of a pool, derived from the members of the cluster. Pure: it takes the members and the time.
  *
- * Members that leave are removed. Members that fail, or whose service is down, are removed too, unless there are too many at once. An empty
+ * Members that leave or are drained are removed. Members that fail, or whose service is down, are removed too, unless there are too many at once. An empty
  * pool is never the result.
  */
 export class BackEndTable {
@@ -26,9 +27,15 @@ export class BackEndTable {
    */
   update(selected: readonly SerfMember[], nowMs: number) {
     const problems: string[] = [];
-    const failed = selected.filter(({ status }) => status === 'failed').map(({ name }) => name);
-    const living = selected.filter(({ status }) => status === 'alive');
     const { service, select } = this.#options;
+    const isDrained = drainFilter(
+      selected.filter(({ status }) => status === 'alive'),
+      service,
+    );
+    // A drained member is not a loss, so `max_loss` cannot keep it, even if it is also down or has failed.
+    const undrained = selected.filter((member) => !isDrained(member));
+    const failed = undrained.filter(({ status }) => status === 'failed').map(({ name }) => name);
+    const living = undrained.filter(({ status }) => status === 'alive');
     const down = living.filter(({ tags }) =>
       downServices(tags).includes(service ?? (select['role'] && tags['role']) ?? ''),
     );

@@ -25,10 +25,10 @@ export const backEndOptions = {
   select: z.record(z.string(), z.string()).superRefine(async (select, context) => {
     await memberSelector(select).catch((error) => context.addIssue(errorText(error)));
   }),
-  /** Members leave the pool while this service is down. Default: their role, if `select` has one. */
+  /** Members leave the pool while this service is down or drained. Without it, their role counts for `down`, and any service for `drain`. */
   service: z
     .string()
-    .regex(serviceNamePattern, 'expected the name of a check, such as web')
+    .regex(serviceNamePattern, 'expected the name of a service, such as web')
     .optional(),
   /** The port of the service, or the name of the tag that contains it. */
   port: z.union([z.int().min(1).max(65_535), z.string().min(1)]),
@@ -44,14 +44,12 @@ export type BackEndOptions = z.output<z.ZodObject<typeof backEndOptions>>;
 const largestWeight = 256;
 
 /**
- * The server of a member; `undefined` when its weight is 0 or it has the tag `drain=true`, which take it out of the pool. Deploys set
- * this tag while they change a node.
+ * The server of a member; `undefined` when its weight is 0, which takes it out of the pool.
  *
  * @throws {Error} when a tag has no valid port or weight
  */
 export function backEndOf(member: SerfMember, options: BackEndOptions): BackEnd | undefined {
-  const { name, address, tags } = member;
-  if (tags['drain'] === 'true') return undefined;
+  const { name, address } = member;
   if (isIP(address) === 0) throw new Error(`${name} has no IP address`);
   const port =
     typeof options.port === 'number' ? options.port : numberOf(member, options.port, 1, 65_535);

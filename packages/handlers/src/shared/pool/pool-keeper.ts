@@ -8,6 +8,7 @@ import {
 } from '@tserf/agent/plugin';
 import { BackEndTable } from './back-end-table.js';
 import type { BackEnd, BackEndOptions } from './back-ends.js';
+import { DrainWatch } from './drain.js';
 
 /** A program or a file that gets the servers of a pool. */
 export interface PoolTarget {
@@ -57,9 +58,11 @@ export async function keepPool(
       context.problem(problemText([...new Set([...problemsByTarget.values()].flat())]));
     });
   });
+  const drains = new DrainWatch();
   return {
     onMembers() {
-      for (const { changed } of schedules) changed();
+      const isUrgent = drains.hasChanged(members().filter(isSelected));
+      for (const { changed } of schedules) changed(isUrgent);
     },
     async stop() {
       await Promise.all(schedules.map(({ stop }) => stop()));
@@ -72,6 +75,7 @@ function schedule(context: HandlerContext, intervalMs: number, work: () => Promi
   let hasStarted = false;
   let timer: Timer | undefined;
   let firstChangeMs: number | undefined;
+  let isUrgent = false;
   let running: Promise<void> | undefined;
 
   const runAfter = (delayMs: number) => {
@@ -79,18 +83,23 @@ function schedule(context: HandlerContext, intervalMs: number, work: () => Promi
     timer = after(delayMs, () => {
       hasStarted = true;
       firstChangeMs = undefined;
+      isUrgent = false;
       running = work().finally(() => {
         running = undefined;
-        if (!context.signal.aborted) runAfter(firstChangeMs === undefined ? intervalMs : quietMs);
+        const afterChangeMs = isUrgent ? 0 : quietMs;
+        if (!context.signal.aborted)
+          runAfter(firstChangeMs === undefined ? intervalMs : afterChangeMs);
       });
     });
   };
-  /** Members of the cluster have changed. */
-  const changed = () => {
+  /** Members of the cluster have changed. An urgent change skips the quiet period. */
+  const changed = (isUrgentChange: boolean) => {
     if (!hasStarted && context.members().length < 2) return;
     const nowMs = performance.now();
     firstChangeMs ??= nowMs;
-    if (running === undefined) runAfter(Math.min(quietMs, firstChangeMs + longestWaitMs - nowMs));
+    isUrgent ||= isUrgentChange && hasStarted;
+    if (running !== undefined) return;
+    runAfter(isUrgent ? 0 : Math.min(quietMs, firstChangeMs + longestWaitMs - nowMs));
   };
   /** Resolves when `work` no longer runs. The signal of the context must have been aborted. */
   const stop = async () => {
@@ -99,7 +108,7 @@ function schedule(context: HandlerContext, intervalMs: number, work: () => Promi
   };
 
   runAfter(joinMs);
-  changed();
+  changed(false);
   return { changed, stop };
 }
 

@@ -150,3 +150,32 @@ test('keeps the last servers when nobody is left', () => {
     'no live member with role=web can serve; the last servers stay in the pool',
   ]);
 });
+
+/** Live members web-1, web-2, … with these further tags. */
+function tagged(...tags: readonly Record<string, string>[]) {
+  return members(...tags.map(() => 'alive' as const)).map((member, index) => ({
+    ...member,
+    tags: { ...member.tags, ...tags[index] },
+  }));
+}
+
+test.each([
+  ['shop', ['blog', 'blog,shop', 'true', 'false'], ['web-1', 'web-4']],
+  [undefined, ['blog', 'shop', 'true', 'false'], ['web-4']],
+  [undefined, ['new', 'new,shop', 'true', 'new'], ['web-1', 'web-4']],
+])('a pool with the service %s and the drain tags %j contains %j', (service, drains, expected) => {
+  const table = new BackEndTable({ ...options, service });
+
+  const pool = table.update(tagged(...drains.map((drain) => ({ drain }))), 0);
+
+  expect(names(pool)).toEqual(expected);
+});
+
+test('max_loss does not keep a server that is drained as well as down', () => {
+  const table = new BackEndTable({ ...options, service: 'shop', max_loss: 0 });
+  table.update(tagged({}, {}, {}), 0);
+
+  const pool = table.update(tagged({}, { down: 'shop' }, { down: 'shop', drain: 'shop' }), 1);
+
+  expect(names(pool)).toEqual(['web-1', 'web-2']);
+});

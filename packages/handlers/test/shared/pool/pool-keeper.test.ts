@@ -91,3 +91,16 @@ test('a failure is tried again at intervals, until the plugin stops', async () =
   await vi.advanceTimersByTimeAsync(100_000);
   expect(sizes).toHaveLength(4);
 });
+
+test('a drain does not wait for other changes to pause', async () => {
+  const handler = await start();
+  await handler.join(member(1), member(2));
+  await vi.advanceTimersByTimeAsync(300);
+
+  await handler.update('web-2', { role: 'web', drain: 'shop' });
+  await handler.update('web-1', { role: 'web', version: '2' });
+  await vi.advanceTimersByTimeAsync(1);
+
+  expect(sizes).toEqual([2, 1]);
+  await handler.stop();
+});

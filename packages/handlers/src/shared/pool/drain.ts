@@ -1,0 +1,38 @@
+import { drainedServices, drainTag, isDrained } from '@tserf/agent/plugin';
+import type { SerfMember } from '@tserf/core';
+
+/**
+ * Returns a function that tells whether a member's `drain` tag takes it out of a pool.
+ *
+ * A pool without a `service` may depend on any service, so any name counts. The exception is a service that is drained on all live members,
+ * such as an app that was never deployed: it would empty the pool.
+ */
+export function drainFilter(
+  live: readonly SerfMember[],
+  service: string | undefined,
+): (member: SerfMember) => boolean {
+  if (service !== undefined) return ({ tags }) => isDrained(tags, service);
+  const isServed = new Map<string, boolean>();
+  const counts = (name: string) => {
+    const result = isServed.get(name) ?? live.some(({ tags }) => !isDrained(tags, name));
+    isServed.set(name, result);
+    return result;
+  };
+  return ({ tags }) => {
+    const drained = drainedServices(tags);
+    return drained === 'all' || drained.some(counts);
+  };
+}
+
+/** Notices changes of the `drain` tags of members, which must not wait for a quiet period. */
+export class DrainWatch {
+  #tags = '';
+
+  /** Whether any tag differs from the last call. */
+  hasChanged(members: readonly SerfMember[]): boolean {
+    const before = this.#tags;
+    const drained = members.filter(({ tags }) => tags[drainTag] !== undefined);
+    this.#tags = JSON.stringify(drained.map(({ name, tags }) => [name, tags[drainTag]]));
+    return this.#tags !== before;
+  }
+}
