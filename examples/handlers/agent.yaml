@@ -1,6 +1,6 @@
 # A node whose scripts keep a list of web servers, deploy, and answer queries. Run it in this directory.
 node_name: balancer
-bind: 127.0.0.1:5000
+bind: 127.0.0.1:5100
 rpc_addr: 127.0.0.1:7373
 tags: { role: balancer }
 

@@ -66,7 +66,7 @@ const readings: readonly Reading[] = [
         printf 'sleep 2; echo no space left on /srv; exit 1' > deploy.sh; chmod +x deploy.sh
         echo '{"handlers": [{"name": "deploy", "script": "./deploy.sh", "on": "user:deploy"}],' \
           '"event_handlers": ["user:deploy=./deploy.sh"]}' > agent.json
-        tserf agent -node=b -bind=127.0.0.1:5000 -log-level=warn -config-file=agent.json > b.log &
+        tserf agent -node=b -bind=127.0.0.1:5100 -log-level=warn -config-file=agent.json > b.log &
         ${untilUp}; tserf event deploy; sleep 5; cat b.log`,
       'slow, execution': 'cat b.log',
     },
@@ -89,7 +89,7 @@ const readings: readonly Reading[] = [
         tserf agent -config-file=web.yaml || true`,
       'tserf config check -elsewhere base.json': `echo 'tags: { role: web }' > web.yaml`,
       'Caught signal: hangup': `
-        tserf agent -config-file=web.yaml -bind=127.0.0.1:5000 > web.log &
+        tserf agent -config-file=web.yaml -bind=127.0.0.1:5100 > web.log &
         ${untilUp}
         printf 'tags: { role: db }\nlog_level: DEBUG\nprofile: wan\nrpc_auth: secret\n' > web.yaml
         kill -HUP $!; sleep 3; cat web.log; tserf leave`,
