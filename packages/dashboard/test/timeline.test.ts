@@ -60,6 +60,14 @@ test('a line that a crash has cut off damages no other', async () => {
   expect(await entriesOf(open(folder))).toMatchObject([{ type: 'started' }]);
 });
 
+test('zero bytes from a power failure do not hide the entry before them', async () => {
+  const folder = temporaryFolder();
+  await open(folder).stop();
+  appendFileSync(join(folder, 'node-timeline.jsonl'), Buffer.alloc(100));
+
+  expect(await entriesOf(open(folder))).toHaveLength(2);
+});
+
 test('while the disk fails, entries stay in memory, with one warning', async () => {
   const folder = join(temporaryFolder(), 'file');
   const log = vi.fn();

@@ -71,7 +71,8 @@ export class EventJournal {
 
   #read(file: string): Set<string> {
     try {
-      const lines = readFileSync(file, 'latin1').split('\n');
+      // A power failure can leave zero bytes in place of a line and its line break.
+      const lines = readFileSync(file, 'latin1').split(/[\n\0]+/);
       return new Set(lines.filter((line) => line.length === keyLength).slice(-this.#fileLimit));
     } catch (error) {
       const isNew = error instanceof Error && 'code' in error && error.code === 'ENOENT';

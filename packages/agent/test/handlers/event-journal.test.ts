@@ -60,6 +60,13 @@ test('a crash in the middle of a line loses this line only', () => {
   expect(handle(open(), 'a', 'b', 'c')).toEqual([false, false, false]);
 });
 
+test('zero bytes from a power failure do not hide the event before them', () => {
+  handle(open(), 'a');
+  appendFileSync(join(dir, '.handled'), Buffer.alloc(23));
+
+  expect(handle(open(), 'a')).toEqual([false]);
+});
+
 test('forgets the oldest events, in memory and on disk', () => {
   const ids = Array.from({ length: 100 }, (_, index) => `event ${index}`);
   const journal = open(dir, 10);

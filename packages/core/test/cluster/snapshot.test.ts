@@ -50,6 +50,23 @@ const names = ({ members }: Cluster) =>
     .sort();
 const linesOf = async () => (await readFile(snapshotFile, 'utf8')).split('\n').slice(0, -1);
 
+test.each([1, 20_000])(
+  'a node rejoins although a power failure left %i zero bytes before the record of its peer',
+  async (count) => {
+    const beta = await start('beta');
+    const zeros = '\0'.repeat(count);
+    await writeFile(
+      snapshotFile,
+      `clock: 1\nevent-clock: 9${zeros}alive: beta ${addressOf(beta)}\n`,
+    );
+
+    const alpha = await start('alpha', { snapshotFile });
+
+    await vi.waitFor(() => expect(names(alpha)).toEqual(['alpha', 'beta']), soon);
+    expect(alpha.lines.join('\n')).toContain('Unrecognized snapshot line: event-clock: 9');
+  },
+);
+
 test('after a restart a node joins its cluster again and receives no event twice', async () => {
   const beta = await start('beta');
   const first = await start('alpha', { snapshotFile, join: [addressOf(beta)] });

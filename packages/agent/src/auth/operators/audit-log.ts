@@ -1,4 +1,4 @@
-import { appendFile } from 'node:fs/promises';
+import { appendFile, open } from 'node:fs/promises';
 import { oneAtATime, printable, systemErrorText } from '@tserf/core/internal';
 import {
   type AuditEntry,
@@ -27,8 +27,8 @@ export class AuditLog {
   #recent = { sinceMs: Number.NEGATIVE_INFINITY, refusals: new Set<string>() };
   #skipped = 0;
   readonly #inTurn = oneAtATime();
-  /** Ends a line that a full disk has left incomplete. */
-  #separator = '';
+  /** Ends a line that a full disk or a power failure has left incomplete. Unknown until the first record is written. */
+  #separator: string | undefined;
 
   constructor(options: Options) {
     this.#options = options;
@@ -73,6 +73,7 @@ export class AuditLog {
   async #append(line: string): Promise<void> {
     const { path } = this.#options;
     try {
+      this.#separator ??= (await endsMidLine(path)) ? '\n' : '';
       await appendFile(path, `${this.#separator}${line}\n`, { mode: 0o640 });
       this.#separator = '';
     } catch (error) {
@@ -89,5 +90,19 @@ export class AuditLog {
     if (known.size >= refusals.limit) this.#skipped += 1;
     else known.add(facts);
     return known.has(facts);
+  }
+}
+
+/** False for a file that is missing, or that the agent may only append to. */
+async function endsMidLine(path: string): Promise<boolean> {
+  const file = await open(path).catch(() => undefined);
+  if (file === undefined) return false;
+  try {
+    const { size } = await file.stat();
+    if (size === 0) return false;
+    const { buffer } = await file.read(Buffer.alloc(1), 0, 1, size - 1);
+    return buffer.toString() !== '\n';
+  } finally {
+    await file.close();
   }
 }

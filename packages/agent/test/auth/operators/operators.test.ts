@@ -140,3 +140,13 @@ test('no damaged order reaches a handler', async () => {
 
   expect(refusals.get('the signature does not match the command')).toBeGreaterThan(100);
 });
+
+test('the first audit record after a power failure has a line of its own', async () => {
+  const { dir, refusal } = await startNode();
+  writeFileSync(join(dir, 'audit'), '{"time":\0\0\0');
+
+  await refusal('unsigned');
+
+  const [, record = ''] = readFileSync(join(dir, 'audit'), 'utf8').split('\n');
+  expect(JSON.parse(record)).toMatchObject({ result: 'refused' });
+});

@@ -22,6 +22,12 @@ export interface SnapshotDisk {
 /** Names and addresses are much shorter. Of a longer line, only the start is read. */
 const longestLine = 8_192;
 
+/**
+ * A power failure can leave zero bytes in place of the last writes, and the next record follows them without a line break.
+ * The zeros stay with the text before them, which marks it as damaged.
+ */
+const lineEnd = /\n|(?<=\0)(?!\0)/;
+
 /** Readable by all users: every member of the cluster knows the content. */
 const mode = 0o644;
 
@@ -89,7 +95,7 @@ export class SnapshotFile implements SnapshotDisk {
     const handle = this.#handle as FileHandle;
     const content = await handle.readFile();
     this.#sizeBytes = content.lastIndexOf('\n') + 1;
-    const lines = content.toString('utf8', 0, this.#sizeBytes).split('\n');
+    const lines = content.toString('utf8', 0, this.#sizeBytes).split(lineEnd);
     for (const text of lines.slice(0, -1)) line(text.slice(0, longestLine));
     if (content.length > this.#sizeBytes) await handle.truncate(this.#sizeBytes);
   }

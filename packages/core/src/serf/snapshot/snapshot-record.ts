@@ -20,12 +20,12 @@ const failedPrefix = '# failed: ';
 const coordinatePrefix = '# coordinate: ';
 
 /**
- * The line for a record, with its line break; `undefined` for a name with a line break in it. The format has no
- * escapes, so a member with such a name could write any lines.
+ * The line for a record, with its line break; `undefined` for a name with a line break or a zero byte, either of which
+ * ends a line. The format has no escapes, so a member with such a name could write any lines.
  */
 export function encodeSnapshotRecord(record: SnapshotRecord): string | undefined {
   const line = lineOf(record);
-  return line.includes('\n') ? undefined : `${line}\n`;
+  return line.includes('\n') || line.includes('\0') ? undefined : `${line}\n`;
 }
 
 function lineOf(record: SnapshotRecord): string {
@@ -58,6 +58,7 @@ export type NoRecord = 'comment' | 'unknown';
 
 /** Reads one line, without its line break. */
 export function decodeSnapshotLine(line: string): SnapshotRecord | NoRecord {
+  if (line.includes('\0')) return 'unknown';
   if (line.startsWith('#')) return decodeComment(line);
   if (line === 'leave') return { type: 'leave' };
   const end = line.indexOf(': ');

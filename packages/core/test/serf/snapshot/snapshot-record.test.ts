@@ -71,15 +71,16 @@ test.each([
   expect(decodeSnapshotLine(line)).toBe('unknown');
 });
 
-test('a name with a line break has no line, because it could add lines of its own', () => {
+test('a name with a line break or a zero byte has no line, because it could add lines of its own', () => {
   const peer = { name: 'x 1.2.3.4:5\nleave', endpoint };
 
   expect(encodeSnapshotRecord({ type: 'alive', peer })).toBeUndefined();
   expect(encodeSnapshotRecord({ type: 'not-alive', name: 'x\ny' })).toBeUndefined();
+  expect(encodeSnapshotRecord({ type: 'not-alive', name: 'x\0leave' })).toBeUndefined();
 });
 
-test('any name without a line break is read as it was written', () => {
-  const name = fc.string({ unit: 'grapheme', minLength: 1 }).filter((text) => !text.includes('\n'));
+test('any other name is read as it was written', () => {
+  const name = fc.string({ unit: 'grapheme', minLength: 1 }).filter((text) => !/[\n\0]/.test(text));
   fc.assert(
     fc.property(name, (text) => {
       const record = { type: 'alive', peer: { name: text, endpoint } } as const;

@@ -43,7 +43,8 @@ export class TimelineFile {
     const texts = [this.#pending];
     for (const path of [this.#path, `${this.#path}.old`])
       texts.push(await readFile(path, 'utf8').catch(() => ''));
-    return texts.flatMap((text) => text.split('\n')).filter((line) => line !== '');
+    // A power failure can leave zero bytes in place of a line and its line break.
+    return texts.flatMap((text) => text.split(/[\n\0]+/)).filter((line) => line !== '');
   }
 
   /** Writes pending entries. After a failure, the next entry triggers a retry. */
