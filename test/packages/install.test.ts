@@ -1,4 +1,5 @@
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -93,6 +94,31 @@ test.each([
   expect(agent.code).toBe(1);
 });
 
+test.each([
+  ['@tserf/core', 'Cluster'],
+  ['@tserf/client', 'Client'],
+])(
+  'a CommonJS project with TypeScript 5 finds the types of %s, and runs',
+  async (name, exported) => {
+    const home = await install(name);
+    const source = join(home, 'legacy.cts');
+    writeFileSync(
+      source,
+      `import { ${exported} } from '${name}';\nconsole.log(${exported}.name);\n`,
+    );
+    // The repository's own compiler no longer has the module resolution that `commonjs` implies in version 5.
+    const attw = createRequire(tool('@arethetypeswrong/core/package.json'));
+    const flags = ['--strict', '--module', 'commonjs', '--target', 'es2022', '--types', 'node'];
+    const tsc = [attw.resolve('typescript/bin/tsc'), ...flags, '--typeRoots', tool('@types')];
+
+    const compiled = await run(process.execPath, [...tsc, source]);
+    const ran = await run(process.execPath, [join(home, 'legacy.cjs')]);
+
+    expect(compiled).toMatchObject({ code: 0, stdout: '' });
+    expect(ran.stdout).toContain(exported);
+  },
+);
+
 test('an installed agent serves the dashboard', async () => {
   const program = join(await install('tserf'), 'node_modules', '.bin', 'tserf');
   const address = `127.0.0.1:${await freePort()}`;
@@ -149,6 +175,8 @@ async function runTyped(home: string, code: string): Promise<Finished> {
   );
   const compiled = await run(process.execPath, [tool('typescript/bin/tsc'), '-p', home]);
   if (compiled.code !== 0) return compiled;
+  // Readers also paste it into a JavaScript file, and the compiler would hide syntax that Node.js 20 lacks.
+  expect(code).not.toMatch(/^\s*(await )?using /m);
   // Without credentials, the AWS SDK would ask an address outside of this machine.
   const environment = { AWS_EC2_METADATA_DISABLED: 'true' };
   return run(process.execPath, [join(home, 'example.js')], environment);
