@@ -1,76 +1,85 @@
-import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { createConnection, Socket } from 'node:net';
+import { execFile } from 'node:child_process';
+import { createConnection } from 'node:net';
 import { promisify } from 'node:util';
-import { after, errorCode } from '@tserf/core/internal';
+import { errorCode } from '@tserf/core/internal';
+import { facilities } from './check-settings.js';
+import { LoggerProcess } from './logger-process.js';
 
-/**
- * The program of util-linux that passes the lines on to the daemon. It is part of every Linux distribution. Most daemons expect
- * datagrams, which Node.js cannot send to a Unix socket.
- */
-const logger = 'logger';
+/** Serf's tag, so that existing rules of log servers apply. */
+const tag = 'serf';
 
-/** How long the program may take to end after its input was closed. */
-const endLimitMs = 1_000;
-
-/** How many of the last characters of its output are kept. */
-const outputLimit = 200;
+/** By number (RFC 3164 §4.1.1). */
+const severityNames = ['emerg', 'alert', 'crit', 'err', 'warning', 'notice', 'info', 'debug'];
 
 /** Daemons cut or drop longer records. */
 const maxTextBytes = 8_000;
 
-/**
- * A connection to the syslog daemon that listens at `path`. The program has a process group of its own, so a terminal's Ctrl-C does
- * not end it before it has read everything. It does not keep the agent's process running.
- */
-export class Channel {
+/** A way to the syslog daemon. */
+export interface Channel {
   /** Resolves to the reason when the connection ends. */
   readonly closed: Promise<string>;
-  readonly #child: ChildProcess;
-
-  /** Rejects when no daemon listens. */
-  static async open(path: string): Promise<Channel> {
-    await checkDaemon(path);
-    await checkLogger();
-    return new Channel(path);
-  }
-
-  private constructor(path: string) {
-    const options = ['--prio-prefix', '--socket-errors=on', '--size=16384'];
-    // The tag is Serf's, so that existing rules of log servers apply.
-    const args = [...options, `--socket=${path}`, '--tag=serf', `--id=${process.pid}`];
-    const child: ChildProcess = spawn(logger, args, { detached: true });
-    this.#child = child;
-    child.unref();
-    for (const stream of child.stdio) if (stream instanceof Socket) stream.unref();
-    // A program that ends early closes the pipe. `closed` reports that.
-    child.stdin?.on('error', () => {});
-    let output = '';
-    child.stdout?.resume();
-    child.stderr?.setEncoding('utf8').on('data', (text: string) => {
-      output = `${output}${text}`.slice(-outputLimit);
-    });
-    this.closed = new Promise((resolve) => {
-      child.once('error', (error) => resolve(error.message));
-      child.once('close', () => resolve(output.trim() || `${logger} exited`));
-    });
-  }
-
   /** Bytes that wait in this process for the daemon. */
-  get waitingBytes(): number {
-    return this.#child.stdin?.writableLength ?? 0;
-  }
-
-  write(priority: number, text: string): void {
-    if (this.#child.stdin?.writable) this.#child.stdin.write(`<${priority}>${oneLine(text)}\n`);
-  }
-
+  readonly waitingBytes: number;
+  write(priority: number, text: string): void;
   /** Writes the rest, for up to a second. */
-  async close(): Promise<void> {
-    this.#child.stdin?.end();
-    const limit = after(endLimitMs, () => this.#child.kill('SIGKILL'));
-    await this.closed;
-    limit.cancel();
-  }
+  close(): Promise<void>;
+}
+
+/** Connects to the syslog daemon that listens at `path`. Rejects when none does, or when `logger` is not installed. */
+export async function openChannel(path: string): Promise<Channel> {
+  // Since macOS 12, records reach the system log only through the C library, which `logger` calls.
+  if (process.platform !== 'darwin') await checkDaemon(path);
+  return (await isLoggerOfUtilLinux()) ? utilLinuxChannel(path) : posixChannel();
+}
+
+/** The `logger` of util-linux reads a priority from each line, so one process keeps all records in order. */
+function utilLinuxChannel(path: string): Channel {
+  const options = ['--prio-prefix', '--socket-errors=on', '--size=16384', `--socket=${path}`];
+  const logger = new LoggerProcess([...options, `--tag=${tag}`, `--id=${process.pid}`]);
+  return {
+    closed: logger.closed,
+    get waitingBytes() {
+      return logger.waitingBytes;
+    },
+    write: (priority, text) => logger.writeLine(`<${priority}>${oneLine(text)}`),
+    close: () => logger.close(),
+  };
+}
+
+/** The `logger` of macOS and of BusyBox takes one priority as an argument, so each priority in use has a process. */
+function posixChannel(): Channel {
+  const loggers = new Map<number, LoggerProcess>();
+  const close = async () => {
+    await Promise.all([...loggers.values()].map((logger) => logger.close()));
+  };
+  let onClosed: (reason: string) => void;
+  const closed = new Promise<string>((resolve) => {
+    onClosed = resolve;
+  });
+  // When one process exits, the whole channel is replaced.
+  void closed.then(close);
+  return {
+    closed,
+    get waitingBytes() {
+      return [...loggers.values()].reduce((sum, logger) => sum + logger.waitingBytes, 0);
+    },
+    write(priority, text) {
+      let logger = loggers.get(priority);
+      if (logger === undefined) {
+        logger = new LoggerProcess(['-t', tag, '-p', priorityName(priority)]);
+        loggers.set(priority, logger);
+        void logger.closed.then(onClosed);
+      }
+      logger.writeLine(oneLine(text));
+    },
+    close,
+  };
+}
+
+/** For example `local0.notice`. */
+function priorityName(priority: number): string {
+  const facility = Object.keys(facilities).find((name) => facilities[name] === priority >> 3);
+  return `${facility?.toLowerCase()}.${severityNames[priority % 8]}`;
 }
 
 /**
@@ -103,10 +112,15 @@ function checkDaemon(path: string): Promise<void> {
   });
 }
 
-/** Other versions of `logger` cannot read a priority from each line. */
-async function checkLogger(): Promise<void> {
-  const version = await promisify(execFile)(logger, ['--version']).catch(() => undefined);
-  if (!version?.stdout.includes('util-linux')) {
-    throw new Error(`${logger} from util-linux is needed to reach the daemon`);
+async function isLoggerOfUtilLinux(): Promise<boolean> {
+  try {
+    const version = promisify(execFile)('logger', ['--version']);
+    // A `logger` that ignores the option would wait for lines.
+    version.child.stdin?.end();
+    return (await version).stdout.includes('util-linux');
+  } catch (cause) {
+    // The others refuse the option.
+    if (errorCode(cause) !== 'ENOENT') return false;
+    throw new Error('the program logger is needed to reach the daemon', { cause });
   }
 }

@@ -2,7 +2,7 @@ import type { LogLevel } from '@tserf/core';
 import { errorCode, errorText, pause } from '@tserf/core/internal';
 import type { Log, LogRecord } from '../log/log-record.js';
 import { AgentStartError } from '../start-error.js';
-import { Channel } from './channel.js';
+import { type Channel, openChannel } from './channel.js';
 import { facilities } from './check-settings.js';
 
 /** The sockets of syslog daemons, in the order in which they are tried (protocol/agent §12.5). */
@@ -104,7 +104,7 @@ async function firstChannel(
 ): Promise<Channel | undefined> {
   for (const path of paths) {
     try {
-      return await Channel.open(path);
+      return await openChannel(path);
     } catch (error) {
       errors.push(error);
     }

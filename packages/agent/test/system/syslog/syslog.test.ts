@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,6 +10,9 @@ import { Syslog } from '../../../src/system/syslog/syslog.js';
 import { eventually } from '../../running.js';
 
 vi.setConfig({ testTimeout: 60_000 });
+
+/** There, records go to the system log, not to a socket. */
+const isMac = process.platform === 'darwin';
 
 let dir = '';
 const cleanups: (() => unknown)[] = [];
@@ -89,7 +92,7 @@ const open = async (paths: readonly string[], said: string[] = []): Promise<Sysl
 
 const record = (text: string) => logRecord('INFO', text, new Date());
 
-describe('a syslog daemon that expects datagrams', () => {
+describe.skipIf(isMac)('a syslog daemon that expects datagrams', () => {
   test('gets each record with priority and name, without time and level', async () => {
     const daemon = new DatagramDaemon(join(dir, 'log'));
     await daemon.untilReceived('ready');
@@ -120,7 +123,7 @@ describe('a syslog daemon that expects datagrams', () => {
   });
 });
 
-describe('a syslog daemon that expects a stream', () => {
+describe.skipIf(isMac)('a syslog daemon that expects a stream', () => {
   test('gets each record as a line', async () => {
     const daemon = new StreamDaemon(join(dir, 'log'));
     const syslog = await open([join(dir, 'log')]);
@@ -170,7 +173,7 @@ describe('a syslog daemon that expects a stream', () => {
   });
 });
 
-test("without a daemon, the start fails with Serf's text and a remedy", async () => {
+test.skipIf(isMac)("without a daemon, the start fails with Serf's text and a remedy", async () => {
   const error = await Syslog.open({
     facility: 'LOCAL0',
     paths: [join(dir, 'a'), join(dir, 'b')],
@@ -181,4 +184,41 @@ test("without a daemon, the start fails with Serf's text and a remedy", async ()
   expect(String(error)).toMatch(
     /Syslog setup failed: Unix syslog delivery error \(no daemon listens at .*: start one/,
   );
+});
+
+describe('with a logger that has only the options of POSIX, as on macOS and Alpine', () => {
+  /** Installs a `logger` that runs `script` unless it gets a long option. */
+  async function installLogger(script: string): Promise<void> {
+    const refusal = 'case $1 in --*) echo "logger: illegal option" >&2; exit 1;; esac';
+    await writeFile(join(dir, 'logger'), `#!/bin/sh\n${refusal}\n${script}\n`, { mode: 0o755 });
+    vi.stubEnv('PATH', `${dir}:${process.env['PATH']}`);
+    cleanups.push(() => vi.unstubAllEnvs());
+    new StreamDaemon(join(dir, 'log'));
+  }
+
+  test('each record arrives with its facility and severity', async () => {
+    await installLogger(`cat >"${dir}/$*"`);
+    const syslog = await open([join(dir, 'log')]);
+
+    syslog.write(record('agent: one'));
+    syslog.write(logRecord('ERR', 'agent: two\nlines', new Date()));
+    syslog.write(record('agent: three'));
+
+    const received = (priority: string) => () =>
+      readFile(join(dir, `-t serf -p ${priority}`), 'utf8');
+    await expect.poll(received('daemon.notice')).toBe('agent: one\nagent: three\n');
+    await expect.poll(received('daemon.err')).toBe('agent: two#012lines\n');
+  });
+
+  test('its failure is logged', async () => {
+    await installLogger('echo "out of order" >&2');
+    const said: string[] = [];
+    const syslog = await open([join(dir, 'log')], said);
+
+    syslog.write(record('agent: lost'));
+
+    await expect
+      .poll(() => said)
+      .toEqual(['WARN agent: syslog is not available, records are lost: out of order']);
+  });
 });
