@@ -1,13 +1,14 @@
-// Machines that exist only on this computer. Each has its own loopback address and a folder as its disk, so the examples
-// use the files, ports and commands of real machines. Everything is gone when an example ends.
+// Machines that exist only on this computer. Each has its own loopback address (on a Mac, its own ports) and a directory as
+// its disk, so the examples use the files and commands of real machines. Everything is gone when an example exits.
 import { spawn } from 'node:child_process';
 import * as fs from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
-import { delimiter, dirname, join } from 'node:path';
+import { basename, delimiter, dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { checkNeeds } from './needs.mjs';
+import { claimNetwork } from './network.mjs';
 
 const example = dirname(process.argv[1]);
 const root = fileURLToPath(new URL('..', import.meta.url));
@@ -17,7 +18,13 @@ const programs = [
   process.env.PATH,
   '/usr/sbin',
 ].join(delimiter);
-const disks = fs.mkdtempSync(join(tmpdir(), 'tserf-'));
+
+const network = await claimNetwork();
+checkNeeds(basename(example), !network.isShared);
+
+// The temporary directory of macOS leaves no room for the path of a Unix socket.
+const tempDir = fs.realpathSync(tmpdir().length > 45 ? '/tmp' : tmpdir());
+const disks = fs.mkdtempSync(join(tempDir, 'tserf-'));
 const running = new Set();
 
 process.on('exit', () => {
@@ -26,44 +33,37 @@ process.on('exit', () => {
 });
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(1));
 
-/** What the addresses 10.0.0.x in the files are here: 127.1.0.x, or 127.2.0.x if another example is running. */
-const network = await unusedNetwork(1);
-
-async function unusedNetwork(number) {
-  const claim = createServer().unref();
-  const error = await new Promise((resolve) => {
-    claim.once('error', resolve);
-    claim.listen(7999, `127.${number}.0.1`, resolve);
-  });
-  if (error?.code === 'EADDRINUSE') return unusedNetwork(number + 1);
-  if (error)
-    fail(`${error.message}\nThe examples need Linux, where all addresses 127.x.x.x exist.`);
-  return `127.${number}.0.`;
-}
-
 export class Machine {
   #programs = new Set();
+  /** The address in the files, such as 10.0.0.5. */
+  #nominalAddress;
 
   constructor(name, address) {
     this.name = name;
     this.disk = join(disks, name);
     for (const folder of ['bin', 'srv']) fs.mkdirSync(join(this.disk, folder), { recursive: true });
     fs.symlinkSync(join(root, 'node_modules'), join(this.disk, 'srv/node_modules'));
-    this.address = address.replace('10.0.0.', network);
+    this.#nominalAddress = address;
+    this.address = network.host(address);
     this.environment = {
       ...process.env,
       PATH: [join(this.disk, 'bin'), programs].join(delimiter),
-      SERF_RPC_ADDR: `${this.address}:7373`,
+      SERF_RPC_ADDR: `${this.address}:${this.port(7373)}`,
       HOST: this.address,
+      PORT: String(this.port(8080)),
     };
+  }
+
+  /** What a port of this machine is on this computer. */
+  port(number) {
+    return network.port(this.#nominalAddress, number);
   }
 
   /** Replaces the addresses and paths in a text by those on this computer, and creates the folders of the paths. */
   translate(text) {
     const paths = /(?<![\w./])\/(etc|run|srv|var)\/[\w./-]*/g;
-    return text
-      .replaceAll('127.0.0.1', this.address)
-      .replaceAll('10.0.0.', network)
+    return network
+      .toLocal(text.replaceAll('127.0.0.1', this.#nominalAddress))
       .replace(paths, (path) => {
         fs.mkdirSync(dirname(join(this.disk, `${path}x`)), { recursive: true });
         return join(this.disk, path);
@@ -93,7 +93,7 @@ export class Machine {
   async agent(file, adapt = (text) => text) {
     const text = fs.readFileSync(join(example, file), 'utf8');
     fs.writeFileSync(this.translate('/etc/tserf/agent.yaml'), adapt(this.translate(text)));
-    const flags = `-node=${this.name} -bind=${this.address} -rpc-addr=${this.address}:7373`;
+    const flags = `-node=${this.name} -bind=127.0.0.1:7946 -rpc-addr=127.0.0.1:7373`;
     const folders = '-config-dir=/etc/tserf -data-dir=/var/lib/tserf';
     const agent = `tserf agent ${folders} ${flags} -profile=local`;
     const log = this.start(`until ${agent}; do sleep 1; done`);
@@ -129,10 +129,10 @@ export class Machine {
   }
 
   async *#linesOf(line) {
-    const { stdout } = this.#spawn(line.replaceAll('10.0.0.', network), 'pipe');
+    const { stdout } = this.#spawn(network.toLocal(line), 'pipe');
     const paths = new RegExp(`${disks}/[\\w-]+`, 'g');
     for await (const each of createInterface(stdout)) {
-      yield each.replace(paths, '').replaceAll(network, '10.0.0.');
+      yield network.fromLocal(each.replace(paths, ''));
     }
   }
 
@@ -178,15 +178,8 @@ function kill(child) {
   try {
     process.kill(-child.pid, 'SIGKILL');
   } catch (error) {
-    if (error.code !== 'ESRCH') throw error;
-  }
-}
-
-/** Ends the example with a hint if a program is not installed. `packages` are the names for apt. */
-export function need(packages) {
-  for (const [program, name] of Object.entries(packages)) {
-    if (programs.split(delimiter).some((folder) => fs.existsSync(join(folder, program)))) continue;
-    fail(`This example needs ${program}. On Debian and Ubuntu: sudo apt install ${name}`);
+    // macOS answers EPERM for a group of zombies.
+    if (error.code !== 'ESRCH' && error.code !== 'EPERM') throw error;
   }
 }
 

@@ -1,7 +1,9 @@
-// `npm run example NAME`: installs, builds, and runs an example. Without a name, it lists them.
+// `npm run example NAME`: checks what an example needs, installs, builds, and runs it. Without a name, it lists them.
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { checkNeeds } from '../examples/needs.mjs';
+import { hasLoopbackNetwork } from '../examples/network.mjs';
 import { endWithNpm } from './end-with-npm.mjs';
 import { prepare, root } from './setup.mjs';
 
@@ -9,6 +11,7 @@ const folder = join(root, 'examples');
 const names = readdirSync(folder).filter((name) => existsSync(join(folder, name, 'run.mjs')));
 const [name] = process.argv.slice(2);
 if (names.includes(name)) {
+  checkNeeds(name, await hasLoopbackNetwork(1));
   endWithNpm();
   await prepare();
   process.argv[1] = join(folder, name, 'run.mjs');

@@ -1,9 +1,6 @@
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { Machine, need, until } from '../machines.mjs';
-
-need({ 'redis-server': 'redis', 'redis-cli': 'redis' });
-need({ memcached: 'memcached', nutcracker: 'nutcracker' });
+import { Machine, until } from '../machines.mjs';
 
 // The programs of the shop use Redis, those of the blog use memcached.
 const shop = await startProxy(new Machine('shop', '10.0.0.5'), 'redis.yaml');

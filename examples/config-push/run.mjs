@@ -1,6 +1,4 @@
-import { Machine, need, until } from '../machines.mjs';
-
-need({ nginx: 'nginx' });
+import { Machine, until } from '../machines.mjs';
 
 const admin = new Machine('admin', '10.0.0.5');
 admin.copy('shop.conf');

@@ -1,7 +1,5 @@
 import { execSync } from 'node:child_process';
-import { Machine, need, until } from '../machines.mjs';
-
-need({ docker: 'docker.io', 'docker-registry': 'docker-registry', busybox: 'busybox-static' });
+import { Machine, until } from '../machines.mjs';
 
 const registry = new Machine('registry', '10.0.0.5');
 registry.copy('registry.yml', '/etc/docker/registry/config.yml');
@@ -26,7 +24,7 @@ await release('1.0');
 await release('1.1');
 
 console.log('\nAn image that does not work:');
-await web.run(`sed -i 's/"httpd.*/"false"]/' shop/Dockerfile`);
+await web.run(`perl -pi -e 's/"httpd.*/"false"]/' shop/Dockerfile`);
 await release('1.2');
 process.exit();
 

@@ -20,7 +20,10 @@ for (const [index, role] of roles.slice(0, count).entries()) {
   const number = roles.slice(0, index + 1).filter((each) => each === role).length;
   const machine = new Machine(`${role}-${number}`, `10.0.0.${index + 1}`);
   machines.push(machine);
-  services.set(machine, createServer((socket) => socket.destroy()).listen(9000, machine.address));
+  services.set(
+    machine,
+    createServer((socket) => socket.destroy()).listen(machine.port(9000), machine.address),
+  );
   if (role === 'web')
     machine.service('shop', '[ -e shop/current ] && exec node shop/current/server.mjs');
   const site = sites[index % sites.length];
@@ -34,12 +37,12 @@ await until(
 );
 const address = await first
   .read('tserf dashboard')
-  .then((url) => url.replace('10.0.0.1', first.address));
+  .then((url) => url.replace('10.0.0.1:7380', `${first.address}:${first.port(7380)}`));
 console.log(`\nOpen the dashboard, and watch three things go wrong:\n${address}`);
 
 first.copy('../deploy/shop/server.mjs', '/srv/release/server.mjs');
 await deploy('1.0');
-await first.read('sed -i s/1.0/1.1/ release/server.mjs');
+await first.read('perl -pi -e s/1.0/1.1/ release/server.mjs');
 await deploy('1.1');
 
 console.log('\nA service stops, a release is broken, and a machine crashes.');

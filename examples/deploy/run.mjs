@@ -1,6 +1,4 @@
-import { Machine, need, until } from '../machines.mjs';
-
-need({ haproxy: 'haproxy' });
+import { Machine, until } from '../machines.mjs';
 
 const balancer = new Machine('balancer', '10.0.0.5');
 balancer.copy('../load-balancer/haproxy.cfg', '/etc/haproxy/haproxy.cfg');
@@ -17,7 +15,7 @@ await deploy('1.0', '--to role=web');
 console.log('\nThe next release, while customers use the shop:');
 const answers = [];
 setInterval(async () => answers.push(await get(balancer, 8000)), 10);
-await balancer.run('sed -i s/1.0/1.1/ shop/server.mjs');
+await balancer.run('perl -pi -e s/1.0/1.1/ shop/server.mjs');
 await deploy('1.1');
 await showReleases(web1, web2);
 

@@ -1,6 +1,4 @@
-import { Machine, need, until } from '../machines.mjs';
-
-need({ dig: 'bind9-dnsutils' });
+import { Machine, until } from '../machines.mjs';
 
 const shop = new Machine('shop', '10.0.0.5');
 await shop.agent('dns.yaml');

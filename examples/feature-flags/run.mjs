@@ -1,6 +1,4 @@
-import { Machine, need, until } from '../machines.mjs';
-
-need({ 'ssh-keygen': 'openssh-client' });
+import { Machine, until } from '../machines.mjs';
 
 const web1 = new Machine('web-1', '10.0.0.11');
 const servers = [web1, new Machine('web-2', '10.0.0.12'), new Machine('web-3', '10.0.0.13')];

@@ -1,7 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Machine, need, until } from '../machines.mjs';
-
-need({ haproxy: 'haproxy', nginx: 'nginx' });
+import { Machine, until } from '../machines.mjs';
 
 const [web1, web2, web3, web4] = [1, 2, 3, 4].map((number) => {
   const server = new Machine(`web-${number}`, `10.0.0.1${number}`);

@@ -7,7 +7,7 @@ const monitor = new Machine('monitor', '10.0.0.5');
 
 // Stands for a statsd server.
 const metrics = new Map();
-const statsd = createSocket('udp4').bind(8125, monitor.address);
+const statsd = createSocket('udp4').bind(monitor.port(8125), monitor.address);
 statsd.on('message', (packet) => {
   for (const [, name, value] of String(packet).matchAll(/instances\.(\w+):(\d+)/g)) {
     metrics.set(name, value);
@@ -20,12 +20,13 @@ const chat = createServer(async (request, response) => {
   alerts.push((await json(request)).text);
   response.end();
 });
-chat.listen(8080, monitor.address);
+chat.listen(monitor.port(8080), monitor.address);
 
 await monitor.agent('monitor.yaml');
 const [web1, web2] = [1, 2].map((number) => new Machine(`web-${number}`, `10.0.0.1${number}`));
 for (const machine of [web1, web2]) {
-  const server = 'http.createServer((_, answer) => answer.end()).listen(8080, process.env.HOST)';
+  const server =
+    'http.createServer((_, answer) => answer.end()).listen(process.env.PORT, process.env.HOST)';
   machine.start(`node -e '${server}' & echo $! > /run/web.pid; wait; true`);
   machine.replaceCommand('systemctl', 'kill $(cat /run/web.pid)');
 }

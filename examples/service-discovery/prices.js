@@ -3,16 +3,17 @@ import { createServer } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Cluster } from '@tserf/core';
 
-const [node = 'prices-1', host = '0.0.0.0'] = process.argv.slice(2);
+const [node = 'prices-1', bind = '0.0.0.0'] = process.argv.slice(2);
+const { HOST, PORT = '8080' } = process.env;
 
 const server = createServer((_, response) => response.end(`2.50 says ${node}`));
-server.listen(8080, host);
+server.listen(Number(PORT), HOST);
 
 const cluster = await Cluster.start({
   node,
-  bind: host,
+  bind,
   join: ['10.0.0.5'],
-  tags: { role: 'prices', port: '8080' },
+  tags: { role: 'prices', port: PORT },
 });
 
 // Leaves first, and still answers those who have not noticed it yet.

@@ -12,8 +12,8 @@ const [prices1, prices2] = [1, 2].map((number) => {
   machine.copy('prices.js');
   return machine;
 });
-prices1.start('node prices.js prices-1 $HOST');
-prices2.start('node prices.js prices-2 $HOST');
+prices1.start('node prices.js prices-1 10.0.0.11');
+prices2.start('node prices.js prices-2 10.0.0.12');
 await show('Two services start:', '2.50 says prices-1', '2.50 says prices-2');
 
 prices1.crash();
@@ -21,8 +21,8 @@ await show('prices-1 crashes:', '2.50 says prices-2');
 
 const prices3 = new Machine('prices-3', '10.0.0.13');
 const answer = "(_, response) => response.end('2.50 says prices-3')";
-prices3.start(`node -e "require('http').createServer(${answer}).listen(8080, '$HOST')"`);
-await prices3.agent('prices.yaml');
+prices3.start(`node -e "require('http').createServer(${answer}).listen($PORT, '$HOST')"`);
+await prices3.agent('prices.yaml', (text) => text.replace('8080', prices3.port(8080)));
 await show('prices-3 starts, with an agent:', '2.50 says prices-2', '2.50 says prices-3');
 process.exit();
 

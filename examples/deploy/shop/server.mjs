@@ -1,3 +1,4 @@
 import { createServer } from 'node:http';
 
-createServer((_, response) => response.end('shop 1.0\n')).listen(8080, process.env.HOST);
+const { HOST, PORT = 8080 } = process.env;
+createServer((_, response) => response.end('shop 1.0\n')).listen(PORT, HOST);
