@@ -11,7 +11,7 @@ export interface OwnAddress {
 const privateAddress = /^(10|172\.(1[6-9]|2\d|3[01])|192\.168)\./;
 
 /** Only containers and virtual machines on this host reach these interfaces. */
-const localBridge = /^(docker|br-|veth|virbr|cni|podman|lx[cd]br)/;
+const localBridge = /^(docker|br-|veth|virbr|cni|podman|lx[cd]br|bridge1\d\d|vme?net|vboxnet)/;
 
 /** The IPv4 address from which this machine reaches a member; else a private one, or any. */
 export async function ownAddress(member: string | undefined): Promise<OwnAddress> {

@@ -42,7 +42,8 @@ export async function unpack(options: UnpackOptions): Promise<void> {
       throw new Error(`it has more than ${max_mib} MiB (option unpack.max_mib)`);
     if (files > max_files)
       throw new Error(`it has more than ${max_files} files (option unpack.max_files)`);
-    if (!entry.ignore) writer.write(entry);
+    if (isMacMetadata(entry)) entry.resume();
+    else if (!entry.ignore) writer.write(entry);
   };
   const run = async () => {
     mkdirSync(dir, { recursive: true });
@@ -56,6 +57,11 @@ export async function unpack(options: UnpackOptions): Promise<void> {
     writer.discard();
     throw error;
   }
+}
+
+/** The tar of macOS stores the extended attributes of `NAME` as a file `._NAME`, which an app would take for one of its own. */
+function isMacMetadata({ path, type }: ReadEntry): boolean {
+  return type === 'File' && /(^|\/)\._[^/]+$/.test(path);
 }
 
 /** The parser leaves out sparse files, or returns other content, without an error. The format `pax` shows them only by their path. */

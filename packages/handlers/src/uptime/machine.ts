@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
-import { cpus, freemem, loadavg, release, totalmem, type, uptime } from 'node:os';
+import { cpus, loadavg, release, totalmem, type, uptime } from 'node:os';
 import { diskUsage, type z } from '@tserf/agent/plugin';
+import { usedMemoryBytes } from './memory.js';
 import type { machineSchema } from './protocol.js';
 
 /** All packages of tserf share it. */
@@ -31,7 +32,7 @@ export const measures: Readonly<Record<string, Measure>> = {
     const text = `${load.map((value) => value.toFixed(2)).join(' ')} on ${cores} cores`;
     return { json: { load, cores }, text };
   },
-  memory: () => usage(totalmem() - freemem(), totalmem()),
+  memory: async () => usage(await usedMemoryBytes(), totalmem()),
   async disk(path) {
     const { used, total } = await diskUsage(path, diskLimitMs);
     return usage(used, total);

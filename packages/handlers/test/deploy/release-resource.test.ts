@@ -1,4 +1,3 @@
-import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
   chmodSync,
@@ -15,6 +14,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { replaceFile, type z } from '@tserf/agent/plugin';
+import { create } from 'tar';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { ResourceChanger } from '../../../rollout/src/executor/resource-changer.js';
 import type { RolloutHost } from '../../../rollout/src/host/host.js';
@@ -68,7 +68,10 @@ function open(options: Partial<AppInput> = {}): Required<ManagedResource> {
 function specFor(version: string, text = version): Spec {
   const source = mkdtempSync(join(root, 'source-'));
   writeFileSync(join(source, 'version'), text);
-  const archive = execFileSync('tar', ['--mtime=@0', '-cz', '-C', source, 'version']);
+  const archive = create(
+    { cwd: source, gzip: true, sync: true, portable: true, mtime: new Date(0) },
+    ['version'],
+  ).read() as Buffer;
   const sha256 = createHash('sha256').update(archive).digest('hex');
   writeFileSync(join(root, sha256), archive);
   const file = { sha256, sizeBytes: archive.length, listSha256: sha256 };

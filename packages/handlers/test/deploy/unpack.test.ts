@@ -26,6 +26,9 @@ import { unpack } from '../../src/deploy/unpack.js';
 
 const limits = { max_mib: 1, max_files: 10, timeout: 60_000 };
 
+/** macOS has the tar of BSD. */
+const isGnuTar = execFileSync('tar', ['--version']).includes('GNU');
+
 let folder: string;
 let archive: string;
 let release: string;
@@ -43,6 +46,16 @@ afterEach(() => rmSync(folder, { recursive: true, force: true }));
 const pack = (...options: string[]) =>
   execFileSync('tar', ['-czf', archive, '-C', join(folder, 'app'), ...options, '.']);
 
+test('leaves out the metadata files that the tar of macOS adds', async () => {
+  for (const name of ['._.', '._server.js', 'bin/._start'])
+    writeFileSync(join(folder, 'app', name), 'attributes');
+  pack();
+
+  await unpack({ archive, dir: release, limits });
+
+  expect(readdirSync(release, { recursive: true }).sort()).toEqual(['bin', 'server.js']);
+});
+
 test('unpacks files and links inside the directory', async () => {
   symlinkSync('../server.js', join(folder, 'app', 'bin', 'start'));
   symlinkSync('not-there-yet', join(folder, 'app', 'bin', 'later'));
@@ -53,14 +66,17 @@ test('unpacks files and links inside the directory', async () => {
   expect(readFileSync(join(release, 'bin', 'start'), 'latin1')).toMatch(/^server/);
 });
 
-test.each(['gnu', 'pax'])('refuses sparse files in the format %s', async (format) => {
-  truncateSync(join(folder, 'app', 'server.js'), 500_000);
-  pack('--sparse', `--format=${format}`);
+test.runIf(isGnuTar).each(['gnu', 'pax'])(
+  'refuses sparse files in the format %s',
+  async (format) => {
+    truncateSync(join(folder, 'app', 'server.js'), 500_000);
+    pack('--sparse', `--format=${format}`);
 
-  await expect(unpack({ archive, dir: release, limits })).rejects.toThrow(
-    'server.js is a sparse file',
-  );
-});
+    await expect(unpack({ archive, dir: release, limits })).rejects.toThrow(
+      'server.js is a sparse file',
+    );
+  },
+);
 
 test.each(['/etc/passwd', '../../secret', 'self/../../secret', '../self/../gone'])(
   'refuses a link to %s',
@@ -103,18 +119,21 @@ test('modes and times come from the archive, but no special bits, and only the o
   expect(stats[0]?.mtimeMs).toBe(1e12);
 });
 
-test.each(['gnu', 'posix', 'ustar'])('reads the format %s', async (format) => {
-  const long = join('x'.repeat(90), 'y'.repeat(format === 'ustar' ? 90 : 200), 'ü');
-  mkdirSync(dirname(join(folder, 'app', long)), { recursive: true });
-  writeFileSync(join(folder, 'app', long), 'content');
-  linkSync(join(folder, 'app', 'server.js'), join(folder, 'app', 'same'));
-  pack(`--format=${format}`);
+test.each([isGnuTar ? 'gnu' : 'gnutar', 'posix', 'ustar'])(
+  'reads the format %s',
+  async (format) => {
+    const long = join('x'.repeat(90), 'y'.repeat(format === 'ustar' ? 90 : 200), 'ü');
+    mkdirSync(dirname(join(folder, 'app', long)), { recursive: true });
+    writeFileSync(join(folder, 'app', long), 'content');
+    linkSync(join(folder, 'app', 'server.js'), join(folder, 'app', 'same'));
+    pack(`--format=${format}`);
 
-  await unpack({ archive, dir: release, limits });
+    await unpack({ archive, dir: release, limits });
 
-  expect(readFileSync(join(release, long), 'latin1')).toBe('content');
-  expect(statSync(join(release, 'same')).ino).toBe(statSync(join(release, 'server.js')).ino);
-});
+    expect(readFileSync(join(release, long), 'latin1')).toBe('content');
+    expect(statSync(join(release, 'same')).ino).toBe(statSync(join(release, 'server.js')).ino);
+  },
+);
 
 test('nothing is written through a link of the archive', async () => {
   mkdirSync(join(folder, 'outside'));
@@ -132,7 +151,7 @@ test('nothing is written through a link of the archive', async () => {
 });
 
 test('refuses paths out of the directory', async () => {
-  pack('-P', '--transform=s,server,../../outside,');
+  pack('-P', isGnuTar ? '--transform=s,server,../../outside,' : '-s,server,../../outside,');
 
   await expect(unpack({ archive, dir: release, limits })).rejects.toThrow('..');
 });

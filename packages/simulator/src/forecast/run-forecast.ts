@@ -1,3 +1,4 @@
+import { totalmem } from 'node:os';
 import process from 'node:process';
 import { Worker } from 'node:worker_threads';
 import type { Forecast, Phase, Plan } from './forecast.js';
@@ -23,7 +24,7 @@ export class ForecastMemoryError extends Error {
  * gives a program. Rejects with a ForecastMemoryError if the free memory is not enough.
  */
 export function runForecast(plan: Plan, began: (phase: Phase) => void): Promise<Forecast> {
-  const memoryMb = Math.floor((memoryShare * process.availableMemory()) / 1024 ** 2);
+  const memoryMb = Math.floor((memoryShare * availableBytes()) / 1024 ** 2);
   const most = mostNodes(memoryMb, plan.join);
   const tooLarge = (options?: ErrorOptions) => {
     const text = `${plan.nodes} nodes need more memory than this machine has free (${most} may fit)`;
@@ -50,4 +51,12 @@ export function runForecast(plan: Plan, began: (phase: Phase) => void): Promise<
 function mostNodes(memoryMb: number, join: number): number {
   const perNode = (nodeBytes + join * newcomerBytes) / (2 * entryBytes);
   return Math.floor(Math.sqrt(perNode ** 2 + (memoryMb * 1024 ** 2) / entryBytes) - perNode);
+}
+
+/** macOS counts its file cache as used, and so reports almost nothing as available. Without /proc, Linux reports 0. */
+function availableBytes(): number {
+  const reported = process.availableMemory();
+  return process.platform === 'darwin' || reported === 0
+    ? Math.max(reported, totalmem() / 2)
+    : reported;
 }

@@ -1,0 +1,30 @@
+import { execFile } from 'node:child_process';
+import { freemem, totalmem } from 'node:os';
+import { promisify } from 'node:util';
+
+/** Other queries wait for `vm_stat` meanwhile. */
+const vmStatLimitMs = 2_000;
+
+/** The memory that programs and the kernel use, in bytes. The file cache doesn't count, because the system frees it on demand. */
+export async function usedMemoryBytes(): Promise<number> {
+  if (process.platform !== 'darwin') return totalmem() - freemem();
+  // On macOS, `freemem` counts only pages that hold nothing at all, so a healthy Mac would look full.
+  const { stdout } = await promisify(execFile)('/usr/bin/vm_stat', { timeout: vmStatLimitMs });
+  return usedBytesInVmStat(stdout);
+}
+
+/**
+ * What Activity Monitor calls "Memory Used": the memory of apps, wired memory, and compressed memory.
+ *
+ * @throws {Error} If the output lacks one of the figures.
+ */
+export function usedBytesInVmStat(output: string): number {
+  const figure = (label: string) => {
+    const [, digits] = new RegExp(`${label}:? +(\\d+)`).exec(output) ?? [];
+    if (digits === undefined) throw new Error(`vm_stat did not print '${label}'`);
+    return Number(digits);
+  };
+  const appPages = figure('Anonymous pages') - figure('Pages purgeable');
+  const pages = appPages + figure('Pages wired down') + figure('Pages occupied by compressor');
+  return pages * figure('page size of');
+}
