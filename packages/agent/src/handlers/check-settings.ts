@@ -14,6 +14,7 @@ import { eventForms, keysWithoutEffect, parseEventPattern } from '../node/events
 import { isUnsignedWrite } from '../plugins/calls.js';
 import type { PluginConfig } from '../plugins/load-plugin.js';
 import type { PluginShape } from '../plugins/plugin-shape.js';
+import { otherRuntime } from '../system/runtime.js';
 import { EventHandlerError, parseEventHandler } from './event-handler.js';
 import { type HandlerConfig, isPlugin } from './handler-config.js';
 import { parseSchedule, ScheduleError } from './schedule/schedule.js';
@@ -229,6 +230,8 @@ export function* signatureProblems(
       code: 'MISSING_SETTING',
     };
   }
+  if (otherRuntime !== undefined && threads > 0)
+    yield { key: ['thread'], reason: `threads need Node.js, but this is ${otherRuntime}` };
   if (verifiesItself && threads > 0)
     yield { key: ['thread'], reason: `${plugin} cannot verify signed commands in a thread` };
   const unsigned = protocol.calls.filter(isUnsignedWrite).map((call) => `'${call.name}'`);

@@ -37,7 +37,7 @@ async function interpreterProblem(file: string): Promise<string | undefined> {
   const [line, interpreter] = /^#!\s*(\S+).*/.exec(start) ?? [];
   if (line === undefined || interpreter === undefined) return undefined;
   if (start.charAt(line.length) === '\r') {
-    return `${file}: Windows line endings, so its interpreter is not found (sed -i 's/\\r$//' ${file})`;
+    return `${file}: Windows line endings, so its interpreter is not found (perl -pi -e 's/\\r$//' ${file})`;
   }
   return access(interpreter, constants.X_OK).then(
     () => undefined,

@@ -9,6 +9,7 @@ import type { StartHttpApp } from '../http/app.js';
 import { guardProcess } from '../plugins/process-guard.js';
 import { RpcListener } from '../rpc/rpc-listener.js';
 import { isAtLeast, type LogRecord } from '../system/log/log-record.js';
+import { otherRuntime } from '../system/runtime.js';
 import { AgentStartError } from '../system/start-error.js';
 import type { Syslog } from '../system/syslog/syslog.js';
 import type { SettingsLayer } from './config/agent-config.js';
@@ -30,6 +31,8 @@ const leaveLimitMs = 3_000;
 
 /** How long an engine that does not respond may delay the end of the process. */
 const shutdownLimitMs = 3_000;
+
+const runtimeWarning = `Warning: the agent is made for Node.js. On ${otherRuntime}, some plugins may not work.`;
 
 /** The remedy when no address of `start_join` answered, for whatever reason. */
 const noneAnswered =
@@ -125,6 +128,7 @@ export class AgentProcess {
       this.#console.minimum = config.logLevel;
       if (config.enableSyslog) this.#syslog = await this.#openSyslog(config);
       signal.throwIfAborted();
+      if (otherRuntime !== undefined) this.#console.output(runtimeWarning);
       this.#console.output('Starting Serf agent...');
       // The container image sets this variable, so that its health check works with any command line.
       const healthAddr = config.healthAddr || (process.env['TSERF_HEALTH_ADDR'] ?? '');

@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, constants, fstatSync, openSync } from 'node:fs';
 import { within } from '@tserf/core/internal';
+import { otherRuntime } from '../runtime.js';
 
 /** On every system except Windows. */
 export const shell = '/bin/sh';
@@ -32,9 +33,10 @@ const answerLimitMs = 30_000;
  * Node.js itself only offers sockets. On Linux a script cannot open a socket as `/dev/stdin` or `/dev/stderr`, and with one
  * socket for each channel the order of output and errors is lost. So a small shell makes the pipes, and the agent opens them
  * through /proc. Other systems have no such /proc, and scripts can open sockets by these names there.
+ * Bun and Deno cannot use a descriptor that they did not open as a stream.
  */
 export async function makePipes(): Promise<StandardPipes | undefined> {
-  if (process.platform !== 'linux') return undefined;
+  if (process.platform !== 'linux' || otherRuntime !== undefined) return undefined;
   const maker: ChildProcess = spawn(shell, ['-c', script], { stdio: ['pipe', 'pipe', 'ignore'] });
   // It may end before its input is closed.
   maker.stdin?.on('error', () => {});

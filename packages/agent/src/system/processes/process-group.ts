@@ -50,7 +50,10 @@ function signalGroup(leader: number, signal: NodeJS.Signals | 0): boolean {
 async function isDead(group: number, deadlineMs: number): Promise<boolean> {
   if (process.platform !== 'linux') return false;
   try {
-    for (const entry of await readdir('/proc')) {
+    const entries = await readdir('/proc');
+    // If /proc is not mounted, an empty list says nothing about the group.
+    if (!entries.includes(String(process.pid))) return false;
+    for (const entry of entries) {
       if (performance.now() > deadlineMs) return false;
       if (/^\d+$/.test(entry) && (await isAliveIn(group, entry))) return false;
     }

@@ -4,6 +4,7 @@ import { Socket } from 'node:net';
 import type { Readable, Writable } from 'node:stream';
 import { after, systemErrorText, type Timer } from '@tserf/core/internal';
 import { fromDisk } from '../disk.js';
+import { isExecutable } from './is-executable.js';
 import { OutputTail } from './output-tail.js';
 import { makePipes, type StandardPipes, shell } from './pipes.js';
 import { endGroup } from './process-group.js';
@@ -56,6 +57,9 @@ export interface ProcessResult {
 
 /** How long output is still read after the exit while another process keeps it open. */
 const drainMs = 250;
+
+/** The capacity of a pipe on Linux. */
+const pipeBufferBytes = 65_536;
 
 /** Between SIGTERM and SIGKILL. */
 const graceMs = 2_000;
@@ -148,11 +152,13 @@ class ProcessRun {
   }
 
   #spawnWithSockets(): ChildProcess {
-    const { program } = this.#options;
+    const { program, environment } = this.#options;
     // Windows, and images without a shell, have no way to join the two outputs: there they lose their order.
-    const child = existsSync(shell)
-      ? this.#spawn(withOneOutput(program), ['pipe', 'pipe', 'ignore'])
-      : this.#spawn(program, ['pipe', 'pipe', 'pipe']);
+    // A program that cannot start gets no shell either, which would turn the system's reason into an exit code.
+    const child =
+      existsSync(shell) && isExecutable(program.file, environment['PATH'])
+        ? this.#spawn(withOneOutput(program), ['pipe', 'pipe', 'ignore'])
+        : this.#spawn(program, ['pipe', 'pipe', 'pipe']);
     if (child.stdin !== null) this.#write(child.stdin);
     if (child.stdout !== null) this.#read(child.stdout);
     if (child.stderr !== null) this.#read(child.stderr);
@@ -168,7 +174,8 @@ class ProcessRun {
   #write(stream: Writable): void {
     this.#streams.push(stream);
     stream.on('error', (error) => {
-      this.#inputError = systemErrorText(error);
+      // Over a socket, even a short input fails if the process exits first. A pipe would have buffered it.
+      if (this.#options.input.length > pipeBufferBytes) this.#inputError = systemErrorText(error);
     });
     stream.end(this.#options.input);
   }
