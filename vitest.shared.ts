@@ -1,9 +1,11 @@
 import { availableParallelism } from 'node:os';
 import { engineProgramModule } from './tools/engine-program.mjs';
+import { testTempDir } from './tools/setup.mjs';
 import { isNightly } from './tools/suites.mjs';
 
 // Nx sets this, and it would change the output of the processes that tests start.
 delete process.env['FORCE_COLOR'];
+process.env['TMPDIR'] = testTempDir();
 
 /** `test('…', { tags: ['nightly'] }, …)` runs only in `npm run test:nightly`. `describe` takes the same option. */
 export const tags = [

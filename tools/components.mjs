@@ -24,6 +24,8 @@ export const serfBinaries = /** @type {const} */ ([
 ]);
 
 export const newestNodePath = cached('newest-node/node_modules/node/bin/node');
+export const bunPath = cached('runtimes/node_modules/.bin/bun');
+export const denoPath = cached('runtimes/node_modules/.bin/deno');
 export const chromiumPath = onPath('chromium');
 /** moto emulates AWS. */
 export const motoPath = firstExisting(cached('moto/bin/moto_server'), onPath('moto_server'));
@@ -47,6 +49,17 @@ export function newestNodeIsMissing() {
   return succeeds(newestNodePath, '--version')
     ? undefined
     : 'npm install --prefix .cache/newest-node node@26';
+}
+
+export function runtimesAreMissing() {
+  return succeeds(bunPath, '--version') && succeeds(denoPath, '--version')
+    ? undefined
+    : 'npm install --prefix .cache/runtimes bun@1 deno@2';
+}
+
+/** tools/like-macos.sh imitates a Mac in namespaces. */
+export function macImitationIsMissing() {
+  return labIsMissing() ?? missingPrograms({ bsdtar: 'libarchive-tools' });
 }
 
 export function shellsAreMissing() {

@@ -9,6 +9,8 @@ import { prepare, root } from './setup.mjs';
 const steps = {
   suites: () => npmRun(['test', 'all'], { NIGHTLY: 'yes' }),
   'newest-node': unitTestsOnNewestNode,
+  'like-macos': () =>
+    spawnSync('tools/like-macos.sh', ['npm', 'test'], { cwd: root, stdio: 'inherit' }).status === 0,
   'simulate-clusters': () => npmRun(['simulate', '--seeds=1000']),
   'simulate-rollouts': () => npmRun(['simulate', '--seeds=1000', '--rollouts']),
   fuzz: () => npmRun(['fuzz', '--seconds=600']),

@@ -2,12 +2,22 @@
 // It uses nothing but Node itself, because it runs before anything is installed.
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, realpathSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 
 export const root = dirname(dirname(fileURLToPath(import.meta.url)));
+
+/**
+ * The directory for the temporary files of tests, without symbolic links. That of macOS leaves no room for the path of a
+ * Unix socket, which has at most 103 bytes.
+ */
+export function testTempDir() {
+  const isTooLong = process.platform !== 'win32' && tmpdir().length > 45;
+  return realpathSync(isTooLong ? '/tmp' : tmpdir());
+}
 
 /** Installs and builds what has changed since the last time. */
 export async function prepare() {

@@ -4,10 +4,10 @@
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
-import { constants, setPriority, tmpdir } from 'node:os';
+import { constants, setPriority } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { prepare, root } from './setup.mjs';
+import { prepare, root, testTempDir } from './setup.mjs';
 import { isNightly, suites } from './suites.mjs';
 
 /** Each package is a Vitest project with the package's name. */
@@ -26,7 +26,7 @@ for (const notice of notices) console.log(notice);
 
 const total = { passed: 0, skipped: 0, nightly: 0, failures: [] };
 const processGroups = new Set();
-const tempDir = mkdtempSync(join(tmpdir(), 'tserf-test-'));
+const tempDir = mkdtempSync(join(testTempDir(), 'tserf-test-'));
 // Some tests work in it as another user.
 chmodSync(tempDir, 0o755);
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {

@@ -13,7 +13,17 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: [suites, newest-node, simulate-clusters, simulate-rollouts, fuzz, fuzz-commands, soak]
+        step:
+          [
+            suites,
+            newest-node,
+            like-macos,
+            simulate-clusters,
+            simulate-rollouts,
+            fuzz,
+            fuzz-commands,
+            soak,
+          ]
     uses: ./.github/workflows/ci.yml
     with:
       arguments: nightly ${{ matrix.step }}

@@ -1,3 +1,4 @@
+import { networkInterfaces } from 'node:os';
 import type { Form } from './normal-form.ts';
 
 /** A command line to run with Serf and tserf. */
@@ -176,7 +177,8 @@ export const startCases: readonly Case[] = [
     ['agent', '-config-file=FOLDER/event-limit.json'],
     ['agent', '-event-handler=foo=x'],
     ['agent', '-event-handler=user,=x'],
-    ['agent', '-iface=lo', '-bind=127.0.0.2'],
+    // The recordings are from Linux. On macOS, the interface is lo0.
+    ...('lo' in networkInterfaces() ? [['agent', '-iface=lo', '-bind=127.0.0.2']] : []),
     ['agent', '-bind=::1'],
     ['agent', '-advertise=1.2.3.4.5'],
     ['agent', '-bind=127.0.0.1:0', '-keyring-file=FOLDER/no-keys'],

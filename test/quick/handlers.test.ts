@@ -63,7 +63,7 @@ test('the example handlers update a list of web servers, deploy, and answer quer
     return call(tserf, 'query', ...flags, name);
   };
   const load = await query('load');
-  expect(load.stdout).toMatch(/Response from 'balancer': .* load average: /);
+  expect(load.stdout).toMatch(/Response from 'balancer': .* load averages?: /);
   const disk = await query('disk');
   expect(disk.stdout).toContain("Response from 'balancer': Filesystem ");
   const { stdout } = await call(tserf, 'info', `-rpc-addr=${rpc}`, '-format=json');
@@ -113,15 +113,22 @@ test('an agent with hanging scripts answers queries, leaves, and kills the scrip
   }
 });
 
+const hasProc = existsSync(`/proc/${process.pid}`);
+
+/** Empty without /proc, as on macOS. */
 function childrenOf(pid: number): number[] {
+  if (!hasProc) return [];
   return readdirSync('/proc')
     .filter((name) => /^\d+$/.test(name) && statOf(Number(name))?.[1] === String(pid))
     .map(Number);
 }
 
 function isRunning(pid: number): boolean {
-  const state = statOf(pid)?.[0];
-  return state !== undefined && state !== 'Z';
+  try {
+    return process.kill(pid, 0) && statOf(pid)?.[0] !== 'Z';
+  } catch {
+    return false;
+  }
 }
 
 /** The fields of /proc/PID/stat from the state on; `undefined` if the process does not exist. */

@@ -1,5 +1,5 @@
 import { EventEmitter } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -99,6 +99,9 @@ export async function silentListener(): Promise<AsyncDisposable & { readonly por
 /** Whether a process runs. One that has ended stays as a zombie until its parent collects it. */
 export function isRunning(pid: number): boolean {
   try {
+    process.kill(pid, 0);
+    // Without /proc, as on macOS, process 1 is an init that collects orphans at once.
+    if (!existsSync(`/proc/${process.pid}`)) return true;
     return !/^State:\s+Z/m.test(readFileSync(`/proc/${pid}/status`, 'utf8'));
   } catch {
     return false;

@@ -1,9 +1,9 @@
-import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { type AddressInfo, createServer as createTcpServer, type Server } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, test } from 'vitest';
 import { checkResultOf, checkSchema, runCheck } from '../../src/health/check.js';
+import { isRunning } from '../running.js';
 
 const { signal } = new AbortController();
 const servers: Server[] = [];
@@ -111,8 +111,7 @@ test('a command that hangs ends with everything that it has started', async () =
 
   expect(problem).toMatch(/timed out after 200ms.*child \d+/);
   const [, child] = /child (\d+)/.exec(problem) ?? [];
-  // Empty while its parent has not noticed the end.
-  expect(await readFile(`/proc/${child}/cmdline`, 'utf8').catch(() => '')).toBe('');
+  expect(isRunning(Number(child))).toBe(false);
 });
 
 test.each([

@@ -5,6 +5,7 @@ import { Client } from '@tserf/client';
 import { describe, expect, test, vi } from 'vitest';
 import { freePort } from '../../../../test/harness/ports.js';
 import type { AgentFlags } from '../../src/main/config/flags.js';
+import { loopback } from '../loopback.js';
 import {
   configured,
   eventually,
@@ -234,7 +235,7 @@ describe.concurrent('a failed start prints one line with the reason and a remedy
     ],
     [{ bind: '127.0.0.1:99999' }, /^Invalid bind address: address 99999: invalid port \(/],
     [{ bind: '1.2.3.4.5' }, /^Invalid bind address: lookup 1\.2\.3\.4\.5: no such host \(/],
-    [{ iface: 'lo', bind: '127.0.0.2' }, /^Interface 'lo' has no '127\.0\.0\.2' address \(/],
+    [{ iface: loopback, bind: '127.0.0.2' }, /^Interface 'lo0?' has no '127\.0\.0\.2' address \(/],
     [
       { advertise: '::1' },
       /^Invalid advertise address: address ::1: too many colons in address \(/,
@@ -288,11 +289,8 @@ describe.concurrent('a failed start prints one line with the reason and a remedy
       { 'tags-file': '/x', tag: ['a=b'] },
       `${setup}Tags config not allowed while using tag files (`,
     ],
-    [
-      { 'tags-file': '/proc/self' },
-      `${setup}Failed to read tags file: read /proc/self: is a directory (`,
-    ],
-    [{ 'tags-file': '/proc/version' }, `${setup}Failed to decode tags file: `],
+    [{ 'tags-file': '/usr' }, `${setup}Failed to read tags file: read /usr: is a directory (`],
+    [{ 'tags-file': '/etc/passwd' }, `${setup}Failed to decode tags file: `],
     [
       { 'keyring-file': '/x', encrypt: 'HvY8ubRZMgafUOWvrOadwOckVa1wN3QWAo46FVKbVN8=' },
       `${setup}Encryption key not allowed while using a keyring (`,

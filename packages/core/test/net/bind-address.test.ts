@@ -1,3 +1,4 @@
+import { networkInterfaces } from 'node:os';
 import { expect, test } from 'vitest';
 import { AddressError } from '../../src/common/host-port.js';
 import { interfaceBindAddress, resolveBindAddress } from '../../src/net/bind-address.js';
@@ -89,5 +90,8 @@ test('the message says why an interface cannot be used', () => {
   expect(() => interfaceBindAddress('tun9', bind, addresses)).toThrow(
     "Failed to find usable address for interface 'tun9'",
   );
-  expect(() => interfaceBindAddress('lo', bind, [])).toThrow("Interface 'lo' has no addresses");
+  const [existing = ''] = Object.keys(networkInterfaces());
+  expect(() => interfaceBindAddress(existing, bind, [])).toThrow(
+    `Interface '${existing}' has no addresses`,
+  );
 });

@@ -4,6 +4,7 @@ import { afterEach, describe, expect, test, vi } from 'vitest';
 import { type DiscoveryParts, discover } from '../../../src/discovery/mdns/discovery.js';
 import { queryFor, readFoundHosts } from '../../../src/discovery/mdns/message.js';
 import { defaultConfig } from '../../../src/main/config/agent-config.js';
+import { loopback } from '../../loopback.js';
 import { eventually } from '../../running.js';
 
 vi.setConfig({ testTimeout: 60_000 });
@@ -70,7 +71,7 @@ describe('discovery on the loopback interface', () => {
     await eventually(() => second.joined.length > 0);
 
     expect(second.joined).toEqual(['127.0.0.1:1001']);
-    expect(second.logged).toContain('INFO agent: Starting mDNS listener on interface lo');
+    expect(second.logged).toContain(`INFO agent: Starting mDNS listener on interface ${loopback}`);
     await eventually(() => second.logged.includes('INFO agent.mdns: Joined 1 hosts'));
     expect(stranger.joined).toEqual([]);
     expect(first.joined).toEqual([]);

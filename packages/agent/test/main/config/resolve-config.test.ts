@@ -9,6 +9,7 @@ import {
 } from '../../../src/main/config/agent-config.js';
 import type { AgentFlags } from '../../../src/main/config/flags.js';
 import { resolveConfig } from '../../../src/main/config/resolve-config.js';
+import { loopback } from '../../loopback.js';
 
 let dir: string;
 beforeAll(async () => {
@@ -147,14 +148,14 @@ describe('addresses', () => {
   });
 
   test('the address of an interface is used with the configured port, and printed', async () => {
-    const { config, notices } = await resolve({ iface: 'lo', bind: '0.0.0.0:9000' });
+    const { config, notices } = await resolve({ iface: loopback, bind: '0.0.0.0:9000' });
 
     expect(config.bind).toEqual({ host: '127.0.0.1', port: 9000 });
-    expect(notices).toEqual(["Using interface 'lo' address '127.0.0.1'"]);
+    expect(notices).toEqual([`Using interface '${loopback}' address '127.0.0.1'`]);
   });
 
   test('an address of the interface is used without a notice', async () => {
-    const { config, notices } = await resolve({ iface: 'lo', bind: '127.0.0.1:9000' });
+    const { config, notices } = await resolve({ iface: loopback, bind: '127.0.0.1:9000' });
 
     expect(config.bind).toEqual({ host: '127.0.0.1', port: 9000 });
     expect(notices).toEqual([]);
@@ -175,8 +176,8 @@ const samples: Readonly<Record<string, unknown>> = {
   tokens: [{ name: 'ci', sha256: 'a'.repeat(64), permissions: ['read'] }],
   // These accept some texts only.
   encrypt_key: 'YWJj',
-  interface: 'lo',
-  'mdns.interface': 'lo',
+  interface: loopback,
+  'mdns.interface': loopback,
   syslog_facility: 'LOCAL1',
   http_addr: '127.0.0.1:7380',
 };

@@ -7,6 +7,7 @@ import { settingRows } from '../../../src/main/config/agent-config.js';
 import type { AgentFlags } from '../../../src/main/config/flags.js';
 import { resolveConfig } from '../../../src/main/config/resolve-config.js';
 import { type ShowOptions, showConfig } from '../../../src/main/config/show-config.js';
+import { loopback } from '../../loopback.js';
 
 let dir: string;
 beforeEach(async () => {
@@ -58,7 +59,7 @@ describe('every value is shown with its origin', () => {
   });
 
   test('an address of an interface', async () => {
-    expect(await show({ iface: 'lo' })).toContain('\nbind: 127.0.0.1:7946 # -iface\n');
+    expect(await show({ iface: loopback })).toContain('\nbind: 127.0.0.1:7946 # -iface\n');
   });
 
   test('compression, which only the flag changes', async () => {
@@ -127,7 +128,7 @@ test('the output is a file with the same meaning', async () => {
   const flags: AgentFlags = {
     node: '007',
     tag: ['version=1.10', 'on=yes', 'empty='],
-    iface: 'lo',
+    iface: loopback,
     protocol: 4,
     advertise: '[::1]:5',
     join: ['10.0.0.5'],

@@ -17,7 +17,7 @@ beforeAll(() => {
 afterAll(() => rmSync(dir, { recursive: true }));
 
 const platforms: [string, NodeJS.Platform][] = [['sockets', 'darwin']];
-if (process.platform === 'linux') platforms.unshift(['pipes', 'linux']);
+if (existsSync('/proc/self/fd')) platforms.unshift(['pipes', 'linux']);
 
 describe.each(platforms)('over %s', (kind, platform) => {
   const { platform: own } = process;
@@ -75,7 +75,7 @@ describe.each(platforms)('over %s', (kind, platform) => {
     const { end, output } = await run('/nonexistent/command');
 
     expect(end).toEqual({ type: 'exited', code: 127 });
-    expect(output).toContain('not found');
+    expect(output).toMatch(/not found|No such file/);
   });
 
   test('a program without a shell gets its arguments as they are', async () => {
@@ -105,10 +105,16 @@ describe.each(platforms)('over %s', (kind, platform) => {
     });
   });
 
+  test('a short input that the process ignores is no error', async () => {
+    const runs = Array.from({ length: 20 }, () => run('exit', { input: Buffer.from('short') }));
+
+    for (const { inputError } of await Promise.all(runs)) expect(inputError).toBeUndefined();
+  });
+
   test('a megabyte of input arrives complete', async () => {
-    expect(await run('wc -c', { input: new Uint8Array(1_000_000) })).toMatchObject({
-      output: '1000000\n',
-    });
+    const { output } = await run('wc -c', { input: new Uint8Array(1_000_000) });
+
+    expect(output.trim()).toBe('1000000');
   });
 
   test('a process with a NUL byte in its environment is not started', async () => {
@@ -120,11 +126,7 @@ describe.each(platforms)('over %s', (kind, platform) => {
   test('an unknown program is not started', async () => {
     const { end } = await run('', { program: { file: '/nonexistent/program', args: [] } });
 
-    expect(end).toEqual(
-      kind === 'pipes'
-        ? { type: 'not started', reason: 'no such file or directory' }
-        : { type: 'exited', code: 127 },
-    );
+    expect(end).toEqual({ type: 'not started', reason: 'no such file or directory' });
   });
 
   test('output is read until every process that holds it has closed it', async () => {

@@ -1,0 +1,56 @@
+import { join } from 'node:path';
+import { afterAll, expect, test } from 'vitest';
+import { root } from '../../tools/setup.mjs';
+import { endAll, run } from '../harness/processes.ts';
+
+/* What a developer on a Mac runs first, under the conditions of tools/like-macos.sh. */
+
+afterAll(endAll);
+
+const likeMacos = (...command: string[]) =>
+  run(join(root, 'tools/like-macos.sh'), command, { NO_COLOR: '1' });
+
+test('the quick suites pass', { timeout: 600_000 }, async () => {
+  const vitest = [join(root, 'node_modules/vitest/vitest.mjs'), 'run', `--root=${root}`];
+
+  const { code, stdout, stderr } = await likeMacos(
+    process.execPath,
+    ...vitest,
+    '--project=quick',
+    '--project=answers',
+  );
+
+  expect(code, stdout + stderr).toBe(0);
+});
+
+test('an example runs with all its machines on 127.0.0.1', async () => {
+  const example = [join(root, 'tools/example.mjs'), 'observability'];
+
+  const { code, stdout, stderr } = await likeMacos(process.execPath, ...example);
+
+  expect(code, stdout + stderr).toBe(0);
+  expect(stdout).toContain('message in the chat: web on web-1: down');
+});
+
+test('an example that needs more addresses says how to add them, before it builds', async () => {
+  const example = [process.execPath, join(root, 'tools/example.mjs'), 'dns'];
+
+  const { code, stdout, stderr } = await likeMacos('env', '-u', 'TSERF_IS_BUILT', ...example);
+
+  expect({ code, stdout }).toEqual({ code: 1, stdout: '' });
+  expect(stderr).toContain('sudo ifconfig lo0 alias 127.1.0.$n');
+});
+
+test.for([
+  ['service-discovery', '2.50 says prices-3'],
+  ['feature-flags', 'web-3 has'],
+] as const)('the example %s runs', { tags: ['nightly'] }, async ([name, expected]) => {
+  const { code, stdout, stderr } = await likeMacos(
+    process.execPath,
+    join(root, 'tools/example.mjs'),
+    name,
+  );
+
+  expect(code, stdout + stderr).toBe(0);
+  expect(stdout).toContain(expected);
+});
