@@ -1,7 +1,7 @@
 // `npm run test:nightly` runs everything that is too slow for every change, which takes hours on two cores.
 // `npm run test:nightly -- fuzz soak` runs the named steps. A step that fails doesn't stop the others.
 import { spawnSync } from 'node:child_process';
-import { delimiter, dirname } from 'node:path';
+import { delimiter, dirname, join } from 'node:path';
 import { newestNodeIsMissing, newestNodePath } from './components.mjs';
 import { prepare, root } from './setup.mjs';
 
@@ -9,8 +9,7 @@ import { prepare, root } from './setup.mjs';
 const steps = {
   suites: () => npmRun(['test', 'all'], { NIGHTLY: 'yes' }),
   'newest-node': unitTestsOnNewestNode,
-  'like-macos': () =>
-    spawnSync('tools/like-macos.sh', ['npm', 'test'], { cwd: root, stdio: 'inherit' }).status === 0,
+  'like-macos': testsLikeMacos,
   'simulate-clusters': () => npmRun(['simulate', '--seeds=1000']),
   'simulate-rollouts': () => npmRun(['simulate', '--seeds=1000', '--rollouts']),
   fuzz: () => npmRun(['fuzz', '--seconds=600']),
@@ -43,6 +42,11 @@ function unitTestsOnNewestNode() {
   }
   const PATH = `${dirname(newestNodePath)}${delimiter}${process.env['PATH']}`;
   return npmRun(['test'], { PATH });
+}
+
+function testsLikeMacos() {
+  const script = join(root, 'tools/like-macos.sh');
+  return spawnSync(script, ['npm', 'test'], { cwd: root, stdio: 'inherit' }).status === 0;
 }
 
 /** Returns whether the script succeeded. */

@@ -36,7 +36,13 @@ describe.each(runtimes)('on $name', ({ name, command, flags }) => {
   test('@tserf/core joins an encrypted cluster, answers a query, receives an event and leaves', async () => {
     const seed = await Agent.start(tserf, { node: 'seed', flags: [`-encrypt=${key}`] });
     const snapshot = join(dir, 'snapshot');
-    const args = [...flags, join(import.meta.dirname, 'member.mjs'), seed.gossip, key, snapshot];
+    const args = [
+      ...flags,
+      join(import.meta.dirname, 'fixtures/member.mjs'),
+      seed.gossip,
+      key,
+      snapshot,
+    ];
     const guest = new Running(command, args, environment);
     await guest.printed(/started/);
 

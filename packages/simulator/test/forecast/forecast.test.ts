@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { forecast, type Plan, runForecast } from '../../src/index.js';
 
 const plan: Plan = {
@@ -57,4 +57,11 @@ test('a thread of its own gives the same result', async () => {
 
   expect(result).toEqual(forecast(plan));
   expect(phases).toHaveLength(4);
+});
+
+test('runs on a system that reports no available memory, as macOS nearly does', async () => {
+  const available = vi.spyOn(process, 'availableMemory').mockReturnValue(0);
+  onTestFinished(() => available.mockRestore());
+
+  await expect(runForecast({ ...plan, nodes: 3, join: 0 }, () => {})).resolves.toBeDefined();
 });
