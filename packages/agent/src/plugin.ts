@@ -115,6 +115,7 @@ export {
   printable,
   readJson,
   replaceFile,
+  shellPath,
   shellWord,
   systemErrorText,
   type Timer,

@@ -31,6 +31,7 @@ export {
   type QueryEventRecord,
   type QueryUpdate,
   type Received,
+  type ReloadReport,
   readHandlers,
   type Stats,
   type UserEventRecord,

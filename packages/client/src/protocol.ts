@@ -26,6 +26,7 @@ export {
   wireName,
 } from './calls/wire.js';
 export { ObjectReader } from './wire/object-reader.js';
+export { ownerTokenFile } from './wire/owner-token.js';
 export { isPrivateDir, privateDirs, privateSocketName } from './wire/sockets.js';
 
 export const protocolVersion = 1;
@@ -44,6 +45,7 @@ export const commandsWithReply: ReadonlySet<string> = new Set([
   'list-keys',
   'handler-request',
   'handlers',
+  'reload',
 ]);
 
 /** The error messages of an agent, in Serf's words (protocol/rpc §15). */

@@ -10,6 +10,7 @@ export { RunningQuery } from './cluster/query.js';
 export { RequestRefusal, Requests, requestPrefix } from './cluster/requests.js';
 export { readMetadata } from './common/ec2-metadata.js';
 export { errorCode, errorText, systemErrorText } from './common/error-text.js';
+export { isFilePath } from './common/file-path.js';
 export {
   type Check,
   type Finding,
@@ -53,7 +54,7 @@ export { remedyOf, textWithRemedy, withRemedy } from './common/remedy.js';
 export { isDirRefusal, replaceFile } from './common/replace-file.js';
 export { type RetryOptions, retry } from './common/retry.js';
 export { wireEvent, wireMember } from './common/serf-records.js';
-export { shellWord } from './common/shell-word.js';
+export { shellPath, shellWord } from './common/shell-word.js';
 export {
   abortable,
   after,

@@ -28,10 +28,11 @@ export class Access {
   readonly anonymous = new Permissions('a client without a token', () =>
     this.#anonymousPermissions(),
   );
-  /** Of a client that may open the Unix socket, or shows `rpc_auth`. */
+  /** Of a client that may open the Unix socket, or shows `rpc_auth` or the token of `newOwnerToken`. */
   readonly owner = new Permissions('the owner', () => ['all']);
   #config: AccessConfig;
   #hasPrivilegedPlugin = false;
+  #ownerDigest: string | undefined;
   /** By digest. */
   readonly #temporary = new Map<string, Permissions>();
   /** By the name of the caller, the oldest first. */
@@ -63,11 +64,19 @@ export class Access {
   rightsOf(token: string): Permissions | undefined {
     if (token === '') return undefined;
     const digest = digestOf(token);
-    if (digest === digestOf(this.#config.rpcAuth)) return this.owner;
+    if (digest === digestOf(this.#config.rpcAuth) || digest === this.#ownerDigest)
+      return this.owner;
     const entry = () => this.#config.tokens.find(({ sha256 }) => sha256 === digest);
     const name = entry()?.name;
     if (name === undefined) return this.#temporary.get(digest);
     return new Permissions(`token '${name}'`, () => entry()?.permissions ?? []);
+  }
+
+  /** Makes a token with the permissions of `owner`. It replaces the previous one, and is valid as long as the agent runs. */
+  newOwnerToken(): string {
+    const { token, sha256 } = newToken();
+    this.#ownerDigest = sha256;
+    return token;
   }
 
   /** Makes a token that is valid until it is revoked. It never allows more than `parent` may do at the time. */

@@ -1,7 +1,16 @@
 import { refusals } from '@tserf/client/protocol';
 import { printable } from '@tserf/core/internal';
 
-const plainKinds = ['all', 'read', 'monitor', 'join', 'leave', 'force-leave', 'keys'] as const;
+const plainKinds = [
+  'all',
+  'read',
+  'monitor',
+  'join',
+  'leave',
+  'force-leave',
+  'reload',
+  'keys',
+] as const;
 const namedKinds = ['event', 'query', 'respond', 'tags', 'plugin'] as const;
 
 type NamedKind = (typeof namedKinds)[number];

@@ -30,13 +30,14 @@ export async function* handlerProblems(
   settings: Settings,
   configs: readonly HandlerConfig[],
   isolatesPlugins: boolean,
+  isElsewhere: boolean,
 ): AsyncGenerator<ConfigError> {
   yield* eventHandlerProblems(settings);
   yield* sharedNames(settings);
   yield* patternProblems(settings);
   yield* scheduleProblems(configs);
   const answered = new Map<string, number>();
-  const shapes = loadShapes(configs, isolatesPlugins);
+  const shapes = loadShapes(configs, isolatesPlugins, isElsewhere);
   // An agent stops at the first problem, and then nothing awaits the others.
   void Promise.allSettled(shapes);
   for (const [index, handler] of configs.entries()) {
@@ -55,10 +56,16 @@ export async function pluginRoles(
 }
 
 /** Loads all plugins at once, because threads start slowly. The entry of a script is undefined. */
-function loadShapes(configs: readonly HandlerConfig[], isolatesPlugins: boolean) {
-  return configs.map(({ runs }) =>
-    isPlugin(runs) ? loadShape(isolatesPlugins ? { ...runs, threads: 1 } : runs) : undefined,
-  );
+function loadShapes(
+  configs: readonly HandlerConfig[],
+  isolatesPlugins: boolean,
+  isElsewhere = false,
+) {
+  return configs.map(({ runs }) => {
+    if (!isPlugin(runs)) return undefined;
+    const plugin = isElsewhere ? { ...runs, isElsewhere } : runs;
+    return loadShape(isolatesPlugins ? { ...plugin, threads: 1 } : plugin);
+  });
 }
 
 async function loadShape(plugin: PluginConfig): Promise<PluginShape> {

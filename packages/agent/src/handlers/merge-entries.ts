@@ -1,5 +1,6 @@
 import { dirname, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { isFilePath } from '@tserf/core/internal';
 import { type ConfigError, conflict } from '../config/config-error.js';
 import type { Layer, Origin } from '../config/origin.js';
 import type { SettingPath } from '../config/setting.js';
@@ -92,7 +93,7 @@ function identityOf({ entry: { use, name = '' }, index, origin }: Part): string 
   if (use === undefined) return String(index);
   const source = origin([]);
   const dir = source?.type === 'file' ? dirname(source.file) : '.';
-  return JSON.stringify([/^\.{0,2}\//.test(use) ? resolve(dir, use) : use, name]);
+  return JSON.stringify([isFilePath(use) ? resolve(dir, use) : use, name]);
 }
 
 function mergeParts(parts: readonly Part[], report: Report): HandlerSettings {

@@ -1,7 +1,10 @@
-import { constants } from 'node:fs';
+import { constants, existsSync } from 'node:fs';
 import { access, open } from 'node:fs/promises';
+import { win32 } from 'node:path';
 import { systemErrorText } from '@tserf/core/internal';
 import { fromDisk } from '../system/disk.js';
+import { CmdSyntaxError } from '../system/processes/windows.js';
+import { programOf } from './script-program.js';
 
 /** A command that begins with a path, without quotes or other signs that only a shell understands. */
 const leadingPath = /^\s*([\w.@+-]*\/[\w./@+-]*)(?=\s|$)/;
@@ -9,12 +12,16 @@ const leadingPath = /^\s*([\w.@+-]*\/[\w./@+-]*)(?=\s|$)/;
 /**
  * Explains why a script file cannot be started. The shell only says `not found` when the directory, the interpreter or the line
  * ends are wrong. Resolves to undefined when nothing is wrong, or when the command does not begin with a path.
+ *
+ * @param checksRelative False if the agent may run in another directory than this process.
  */
 export async function scriptProblem(
   script: string | readonly string[],
+  checksRelative = true,
 ): Promise<string | undefined> {
+  if (process.platform === 'win32') return windowsProblem(script, checksRelative);
   const file = typeof script === 'string' ? leadingPath.exec(script)?.[1] : script[0];
-  if (!file?.includes('/')) return undefined;
+  if (!file?.includes('/') || !(checksRelative || file.startsWith('/'))) return undefined;
   try {
     await fromDisk(file, () => access(file));
   } catch (error) {
@@ -27,6 +34,32 @@ export async function scriptProblem(
     return `${file}: not executable (chmod +x ${file})`;
   }
   return interpreterProblem(file);
+}
+
+/** The first word of a line for cmd.exe, with or without quotes. */
+const leadingWord = /^\s*(?:"([^"%]+)"|([^\s"%&|<>()^@,;=]+))(?=\s|$)/;
+
+function windowsProblem(script: string | readonly string[], checksRelative: boolean) {
+  try {
+    programOf(script);
+  } catch (error) {
+    if (!(error instanceof CmdSyntaxError)) throw error;
+    return `this script: ${error.message}`;
+  }
+  const [, quoted, plain] = typeof script === 'string' ? (leadingWord.exec(script) ?? []) : [];
+  const file = typeof script === 'string' ? (quoted ?? plain ?? '') : (script[0] ?? '');
+  if (file.endsWith('.sh'))
+    return `${file}: Windows runs no shell scripts by itself (write: bash ${file})`;
+  if (plain !== undefined && /^\.\.?\//.test(plain))
+    return `${file}: cmd.exe needs backslashes (write: ${file.replaceAll('/', '\\')})`;
+  const isAbsolute = win32.isAbsolute(file);
+  if (!isAbsolute && !(checksRelative && file.includes('\\'))) return undefined;
+  const extensions = ['', ...(process.env['PATHEXT'] ?? '').split(';')];
+  if (extensions.some((extension) => existsSync(file + extension))) return undefined;
+  const hint = isAbsolute
+    ? 'put a path with spaces in quotes'
+    : `the agent runs in ${process.cwd()}`;
+  return `${file}: no such file or directory (${hint})`;
 }
 
 /** Long enough for a `#!` line. */

@@ -8,9 +8,7 @@ import {
   type ProcessEnd,
   type ProcessOptions,
   type ProcessResult,
-  type Program,
   runProcess,
-  shellProgram,
 } from '../system/processes/run-process.js';
 import { HandlerError } from './handler-queue.js';
 import {
@@ -21,6 +19,7 @@ import {
   tagCollisions,
 } from './script-environment.js';
 import { scriptProblem } from './script-problem.js';
+import { programOf } from './script-program.js';
 
 /** A script that runs longer is worth a line (protocol/agent §15.3). */
 const slowMs = 1_000;
@@ -132,12 +131,6 @@ export class ScriptRunner {
       this.#host.log('WARN', text);
     }
   }
-}
-
-function programOf(script: Script['script']): Program {
-  if (typeof script === 'string') return shellProgram(script);
-  const [file = '', ...args] = script;
-  return { file, args };
 }
 
 /** A shell exits with 126 when it cannot execute a file, and with 127 when it does not find it. */

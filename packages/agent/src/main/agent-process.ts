@@ -1,3 +1,4 @@
+import type { ReloadReport } from '@tserf/client';
 import { JoinError } from '@tserf/core';
 import { remedyOf, within } from '@tserf/core/internal';
 import { ConfigError } from '../config/config-error.js';
@@ -138,13 +139,14 @@ export class AgentProcess {
           onLog: (record) => this.#log(record),
           httpApp: this.#httpApp,
           rpcListener,
+          reload: () => this.#reloadForClient(),
         },
       );
       const agent = await this.#starting;
       signal.throwIfAborted();
+      this.#reloader = this.#makeReloader(agent, { config, settings });
       // Only now: an agent that cannot start must not replace the file of one that runs.
       if (config.pidFile !== undefined) await writePidFile(config.pidFile);
-      this.#reloader = this.#makeReloader(agent, { config, settings });
       // Whoever reads the banner may join this agent at once.
       await agent.online;
       signal.throwIfAborted();
@@ -187,6 +189,13 @@ export class AgentProcess {
       console: this.#console,
       ending: ending.signal,
     });
+  }
+
+  async #reloadForClient(): Promise<ReloadReport> {
+    // RPC is served a moment before the start is complete.
+    await this.#startedAgent();
+    if (this.#reloader === undefined) throw new Error('the agent is shutting down');
+    return this.#reloader.reload();
   }
 
   /** Prepares the process before the first plugin is loaded, because its module may already do harm. */

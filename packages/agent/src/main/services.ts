@@ -4,6 +4,7 @@ import type { Agent as NodeAgent } from '../node/agent.js';
 import { isProviderAddress } from '../node/provider-address.js';
 import type { Service } from '../node/service.js';
 import type { RpcListener } from '../rpc/rpc-listener.js';
+import type { RpcServerOptions } from '../rpc/rpc-server.js';
 import type { AgentConfig } from './config/agent-config.js';
 
 /** A running agent. `startAgent` creates it. */
@@ -13,6 +14,7 @@ export type Agent = NodeAgent<AgentConfig>;
 interface ServiceParts {
   readonly rpcListener: RpcListener;
   readonly httpApp: StartHttpApp | undefined;
+  readonly reload: RpcServerOptions['reload'];
 }
 
 interface ServiceEntry {
@@ -48,9 +50,9 @@ export const services: readonly ServiceEntry[] = [
   },
   {
     isEnabled: () => true,
-    async load({ rpcListener }) {
+    async load({ rpcListener, reload }) {
       const { startRpc } = await import('../rpc/rpc-server.js');
-      return (agent) => startRpc(agent, rpcListener);
+      return (agent) => startRpc(agent, rpcListener, reload);
     },
   },
   {

@@ -43,6 +43,10 @@ export class SignalQueue {
     for (const name of Object.keys(signalWords) as AgentSignal[]) {
       this.#listeners.set(name, () => this.#push(name));
     }
+    // Windows reports a console that is being closed as SIGHUP, and Ctrl-Break as SIGBREAK.
+    if (process.platform === 'win32')
+      for (const name of ['SIGHUP', 'SIGBREAK'] as const)
+        this.#listeners.set(name, () => this.#push('SIGINT'));
     // Without a listener, Node opens its debugger to every user of the machine.
     this.#listeners.set('SIGUSR1', () => this.onMetricsRequest());
     for (const name of ignoredSignals) this.#listeners.set(name, () => {});

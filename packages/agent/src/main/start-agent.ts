@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import type { ReloadReport } from '@tserf/client';
 import type { Logger } from '@tserf/core';
 import { KeyringFileError, readKeyringFile } from '@tserf/core/internal';
 import { isPlugin } from '../handlers/handler-config.js';
@@ -28,6 +29,8 @@ export interface StartOptions {
   readonly httpApp?: StartHttpApp | undefined;
   /** The RPC port, if it is open already. */
   readonly rpcListener?: RpcListener | undefined;
+  /** Called for `tserf reload`, to read the configuration again and apply it. Without it, that command fails. */
+  readonly reload?: (() => Promise<ReloadReport>) | undefined;
 }
 
 /**
@@ -46,6 +49,7 @@ export async function startAgent(
   {
     onLog,
     httpApp,
+    reload,
     rpcListener = new RpcListener(options.rpcAddr ?? defaultConfig.rpcAddr),
   }: StartOptions = {},
 ): Promise<Agent> {
@@ -75,7 +79,7 @@ export async function startAgent(
       // The code of the services is loaded while the engine's thread starts.
       ...services
         .filter(({ isEnabled }) => isEnabled(config))
-        .map(({ load }) => load({ httpApp, rpcListener })),
+        .map(({ load }) => load({ httpApp, rpcListener, reload })),
     ]);
     agent = new NodeAgent<AgentConfig>({
       config,

@@ -4,6 +4,7 @@ import type { MemberEvent, Payload, QueryEvent, UserEvent } from '@tserf/core';
 import type { EventForm, ScheduleEvent } from '../node/events/event-pattern.js';
 import type { CallFunctions, Implementation } from './calls.js';
 import type { EventContext, HandlerContext } from './handler-context.js';
+import type { Platforms } from './platforms.js';
 
 type MaybePromise<T> = T | Promise<T>;
 
@@ -42,6 +43,11 @@ export interface HandlerDefinition<
   readonly protocol?: P;
   /** Such as `['member-join', 'user:deploy']`. */
   readonly on?: readonly EventForm[];
+  /**
+   * Where the plugin runs, as in the `os` field of package.json: `['linux', 'darwin']`, or `['!win32']`. Elsewhere, the agent and
+   * `tserf config check` refuse it. Default: everywhere.
+   */
+  readonly platforms?: Platforms | undefined;
   /** Set it if the plugin lets clients run code or change files. Where it is configured, TCP clients without a token may only read. */
   readonly privileged?: boolean | undefined;
   /**

@@ -3,13 +3,14 @@ import { resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
 import type { StandardSchemaV1 } from '@standard-schema/spec';
-import { errorCode, nearestWord, within } from '@tserf/core/internal';
+import { errorCode, isFilePath, nearestWord, within } from '@tserf/core/internal';
 import { resolve as resolveModule } from 'import-meta-resolve';
 import type { z } from 'zod';
 import { kindOf, typeText } from '../config/issue-text.js';
 import { shareInstallation, trustedParentUrl } from '../system/installation.js';
 import { placeIn, reasonOf } from '../system/reason-of.js';
 import type { HandlerDefinition } from './define-handler.js';
+import { excludedPlatform } from './platforms.js';
 import { definitionProblem, type PluginShape } from './plugin-shape.js';
 import { forbidExit } from './process-guard.js';
 
@@ -23,6 +24,8 @@ export interface PluginConfig {
   readonly with: unknown;
   /** How many threads of its own the plugin has. 0: it runs in the thread of the agent. */
   readonly threads: number;
+  /** It is only checked here, and will run on another machine, which may have another platform. */
+  readonly isElsewhere?: boolean;
 }
 
 /** A module that never ends to load would block the start of the agent, and every reload. A busy machine may need long. */
@@ -101,6 +104,12 @@ async function load(config: PluginConfig): Promise<LoadedPlugin> {
     return { file: '', definition: known, options: await checkOptions(known, config.with) };
   const url = moduleUrl(config.use, config.dir);
   const definition = await importPlugin(config.use.replace(versionSuffix, ''), url);
+  // Before the options, whose problems would only be symptoms.
+  const platform = config.isElsewhere ? undefined : excludedPlatform(definition.platforms);
+  if (platform !== undefined)
+    throw new PluginError(
+      `the plugin '${definition.name}' does not run on ${platform} (remove it from this node's configuration)`,
+    );
   const options = await checkOptions(definition, config.with);
   return { file: fileURLToPath(url), definition, options };
 }
@@ -193,12 +202,12 @@ function placeOf(error: unknown, url: string): string {
  * @throws {PluginError} that says what to install
  */
 export function moduleUrl(use: string, dir: string): string {
-  if (/^\.{0,2}\//.test(use)) {
+  if (isFilePath(use)) {
     const [version = ''] = versionSuffix.exec(use) ?? [];
     const file = resolve(dir, use.replace(versionSuffix, ''));
     if (!existsSync(file)) throw notInstalled(`there is no file ${file}`);
     if (statSync(file).isDirectory()) {
-      const example = `${use.replace(versionSuffix, '').replace(/\/$/, '')}/index.js`;
+      const example = `${use.replace(versionSuffix, '').replace(/[\\/]$/, '')}/index.js`;
       throw new PluginError(`'${use}' is a directory (name the module in it, such as ${example})`);
     }
     return pathToFileURL(file).href + version;

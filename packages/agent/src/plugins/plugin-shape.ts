@@ -5,6 +5,7 @@ import { agentPlugin } from '../node/declared-queries.js';
 import { eventForms, matchesEvent, parseEventPattern } from '../node/events/event-pattern.js';
 import { type ProtocolShape, protocolShape, signedRoles } from './calls.js';
 import type { HandlerDefinition, HandlerFunctions } from './define-handler.js';
+import { platformsProblem } from './platforms.js';
 
 const eventFunctions = ['onMembers', 'onUser', 'onQuery', 'onSchedule'] as const;
 const functionNames = [...eventFunctions, 'reconfigure', 'stop'] as const;
@@ -13,6 +14,7 @@ const definitionKeys = [
   'options',
   'protocol',
   'on',
+  'platforms',
   'privileged',
   'takesSignedCommands',
   'setup',
@@ -73,8 +75,8 @@ export function definitionProblem(definition: HandlerDefinition): string | undef
   const { takesSignedCommands } = definition;
   if (takesSignedCommands !== undefined && !Array.isArray(takesSignedCommands?.roles))
     return "'takesSignedCommands' must list its roles, such as { roles: ['backup.*'] }";
-  const inProtocol = protocolProblem(definition);
-  if (inProtocol !== undefined) return inProtocol;
+  const problem = platformsProblem(definition.platforms) ?? protocolProblem(definition);
+  if (problem !== undefined) return problem;
   if (on === undefined) return undefined;
   if (!Array.isArray(on)) return "'on' must be a list of events";
   const reserved = on.find((event) => String(event).startsWith('query:_serf_'));

@@ -1,4 +1,5 @@
 import { DecodeError } from '@msgpack/msgpack';
+import type { ReloadReport } from '@tserf/client';
 import {
   bool,
   bytes,
@@ -48,6 +49,8 @@ export interface Session {
   readonly host: Agent;
   readonly subscriptions: Subscriptions;
   readonly budget: Budget;
+  /** Undefined for an agent that was not started from flags and files. */
+  readonly reload: (() => Promise<ReloadReport>) | undefined;
   /** For lines that the client can cause at will. */
   readonly log: Log;
   /** Of this connection. For a client without all permissions: of all connections with its token. */
@@ -70,6 +73,7 @@ export const bodilessCommands: ReadonlySet<string> = new Set([
   'list-keys',
   'stats',
   'handlers',
+  'reload',
 ]);
 
 /** All commands (protocol/rpc §8). The connection has already checked the client's permissions: see `needed-permissions.ts`. */
@@ -237,8 +241,20 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
       ),
 
     handlers: (_request, { host }) => ({ reply: { Handlers: host.handlers() } }),
+
+    reload: (_request, { reload = refuseReload }) =>
+      attempt(reload, (report) => ({
+        Applied: report?.applied,
+        Errors: report?.errors,
+        NeedRestart: report?.needRestart,
+        Warnings: report?.warnings,
+      })),
   }),
 );
+
+async function refuseReload(): Promise<ReloadReport> {
+  throw new Error('this agent is embedded in an application, and has no files to reload');
+}
 
 function readPluginRequest(message: Fields): PluginRequest {
   const { Handler, Plugin, Request, Input, Bytes, SignedCommand } = message;

@@ -26,6 +26,7 @@ export function neededPermissions(
     case 'join':
     case 'leave':
     case 'force-leave':
+    case 'reload':
       return [command];
     case 'install-key':
     case 'use-key':

@@ -57,6 +57,7 @@ const clusterCommands: ReadonlySet<string> = new Set([
   'join',
   'leave',
   'force-leave',
+  'reload',
   'install-key',
   'use-key',
   'remove-key',
@@ -68,6 +69,7 @@ export interface RpcConnectionOptions {
   /** Until the client shows a token. */
   readonly permissions: Permissions;
   readonly budget: Budget;
+  readonly reload: Session['reload'];
   /** All of the server, including this one. */
   readonly connections: () => Iterable<RpcConnection>;
   readonly log: Log;
@@ -106,20 +108,31 @@ export class RpcConnection {
   #hasWarned = false;
   #isClosing = false;
   #isUploadRefused = false;
+  #isReloading = false;
   #requestCount = 0;
   /** The permissions at the last request, on which its streams may depend. */
   #usedPermissions: readonly Action[] = [];
   readonly #closed = new AbortController();
 
   constructor(socket: Socket, options: RpcConnectionOptions) {
-    const { host, budget, permissions, log, client, authTimeoutMs, stallTimeoutMs } = options;
+    const { host, budget, reload, permissions, log, client, authTimeoutMs, stallTimeoutMs } =
+      options;
     this.#socket = socket;
     this.#options = options;
     this.#outbox = new Outbox(socket);
     const subscriptions = new Subscriptions(host, this.#outbox, client);
     const held: Session['held'] = (what) =>
       this.#sharing.reduce((sum, each) => sum + each.#session.subscriptions[what], 0);
-    this.#session = { host, subscriptions, budget, held, permissions, log, hasShakenHands: false };
+    this.#session = {
+      host,
+      subscriptions,
+      budget,
+      reload,
+      held,
+      permissions,
+      log,
+      hasShakenHands: false,
+    };
 
     socket.on('data', (chunk) => {
       // Nothing more is read until this is answered, so a client that sends too much has to wait.
@@ -157,12 +170,10 @@ export class RpcConnection {
 
   /** Disconnects a client that has lost a permission, because its token has ended or the configuration has changed. */
   checkPermissions(): void {
-    if (
-      this.#isClosing ||
-      this.#usedPermissions.every((permission) => this.permissions.allows(permission))
-    )
-      return;
-    this.disconnect(`${this.permissions.name} has lost permissions`);
+    if (this.#isClosing || !this.#hasLostPermissions) return;
+    // A client whose own reload has restricted it still gets the answer.
+    if (this.#isReloading) this.#session.subscriptions.stopAll();
+    else this.disconnect(`${this.permissions.name} has lost permissions`);
   }
 
   /** Sends pending data, then disconnects. */
@@ -212,6 +223,10 @@ export class RpcConnection {
     if (!this.isReady) this.#strangerBytes += next?.size ?? 0;
     if (this.#strangerBytes <= strangerLimitBytes) return next;
     throw new DecodeError(`more than ${strangerLimitBytes} bytes without authentication`);
+  }
+
+  get #hasLostPermissions(): boolean {
+    return !this.#usedPermissions.every((permission) => this.permissions.allows(permission));
   }
 
   /** The connections that count together for the limits of streams and queries. */
@@ -280,7 +295,11 @@ export class RpcConnection {
     }
     if (command !== 'event') {
       await this.#events.settled;
-      return this.#answer(seq, await execute());
+      this.#isReloading = command === 'reload';
+      await this.#answer(seq, await execute());
+      if (this.#isReloading && this.#hasLostPermissions) this.close();
+      this.#isReloading = false;
+      return;
     }
     this.#events.add(execute(), (answer) => this.#answer(seq, answer));
     if (this.#events.isFull) await this.#events.settled;

@@ -1,4 +1,5 @@
 import type { Server, Socket } from 'node:net';
+import type { ReloadReport } from '@tserf/client';
 import { after, errorText, isLoopback, joinHostPort } from '@tserf/core/internal';
 import { Budget } from '../auth/budget.js';
 import { displaced } from '../auth/displaced.js';
@@ -7,6 +8,7 @@ import type { Agent } from '../node/agent.js';
 import type { Log } from '../system/log/log-record.js';
 import { limitedLog, RareLog } from '../system/log/rare-log.js';
 import { AgentStartError } from '../system/start-error.js';
+import { OwnerTokenFile } from './owner-token-file.js';
 import { RpcConnection } from './rpc-connection.js';
 import type { RpcListener } from './rpc-listener.js';
 import { RpcSocket } from './rpc-socket.js';
@@ -15,6 +17,8 @@ import type { RpcConfig } from './settings.js';
 export interface RpcServerOptions {
   /** Called for each client and for each command. */
   readonly count?: (what: 'accept' | 'command') => void;
+  /** Reloads the configuration files. Without it, the command `reload` fails. */
+  readonly reload?: (() => Promise<ReloadReport>) | undefined;
   /** See `RpcConnectionOptions`. Default: 10 s. */
   readonly authTimeoutMs?: number;
   /** See `RpcConnectionOptions`. Serf never disconnects a client, so this is long. */
@@ -34,9 +38,11 @@ const closeTimeoutMs = 1_000;
 export async function startRpc(
   agent: Agent<RpcConfig>,
   rpcListener: RpcListener,
+  reload: RpcServerOptions['reload'],
 ): Promise<RpcServer> {
   const { access, telemetry } = agent;
   const server = new RpcServer(rpcListener, agent, {
+    reload,
     count: (what) => telemetry.metrics.add(`agent.ipc.${what}`),
   });
   try {
@@ -68,6 +74,8 @@ export class RpcServer {
   readonly #budget = new Budget();
   readonly #guestLog: Log;
   #socket: Promise<RpcSocket | undefined> | undefined;
+  #tokenFile: OwnerTokenFile | undefined;
+  #hasTriedTokenFile = false;
   #stopWatching = () => {};
 
   constructor(listener: RpcListener, host: Agent<RpcConfig>, options: RpcServerOptions = {}) {
@@ -82,6 +90,7 @@ export class RpcServer {
   /** Sends pending answers, then disconnects all clients. Safe to call twice. */
   async stop(): Promise<void> {
     this.#stopWatching();
+    this.#tokenFile?.remove();
     for (const connection of this.#connections.values()) connection.close();
     const timeout = after(closeTimeoutMs, () => {
       for (const socket of this.#connections.keys()) socket.destroy();
@@ -93,10 +102,10 @@ export class RpcServer {
   async #start(): Promise<void> {
     const { access } = this.#host;
     await this.#listener.ready;
-    // Clients look for the socket once more when the port has answered.
-    await this.#openSocket();
+    // Clients look for the socket or the token file once more when the port has answered.
+    await this.#admitOwner();
     this.#stopWatching = access.onChange(() => {
-      void this.#openSocket();
+      void this.#admitOwner();
       for (const connection of this.#connections.values()) connection.checkPermissions();
     });
     this.#logFailures(this.#listener.server);
@@ -105,13 +114,37 @@ export class RpcServer {
     );
   }
 
-  /** Opens `rpc_socket`. Without one, opens a private socket when the agent's own user has no other way to get all permissions. */
+  /** Whether the agent's own user needs a private way to get all permissions. */
+  get #isOwnerRestricted(): boolean {
+    const { config, access } = this.#host;
+    return config.rpcAuth === '' && !access.anonymous.allows('all');
+  }
+
+  async #admitOwner(): Promise<void> {
+    if (process.platform === 'win32') this.#writeTokenFile();
+    else await this.#openSocket();
+  }
+
+  #writeTokenFile(): void {
+    if (this.#hasTriedTokenFile || !this.#isOwnerRestricted) return;
+    this.#hasTriedTokenFile = true;
+    const { access, log } = this.#host;
+    try {
+      this.#tokenFile = new OwnerTokenFile(this.#listener.address, access);
+      this.#logOwnerAccess(`Wrote a token for this user to ${this.#tokenFile.path}`);
+    } catch (error) {
+      const remedy = 'listen on 127.0.0.1, or add one from "tserf token new"';
+      log('WARN', `agent.ipc: Cannot write a token for this user: ${errorText(error)} (${remedy})`);
+    }
+  }
+
+  /** Opens `rpc_socket`, or a private socket if the owner needs one. */
   async #openSocket(): Promise<void> {
     if (this.#socket !== undefined) return;
     const { config, access, log } = this.#host;
     const accept = (socket: Socket) => this.#accept(socket, access.owner, 'socket');
     if (config.rpcSocket !== undefined) this.#socket = RpcSocket.open(config.rpcSocket, accept);
-    else if (config.rpcAuth === '' && !access.anonymous.allows('all'))
+    else if (this.#isOwnerRestricted)
       this.#socket = RpcSocket.openPrivate(this.#listener.address, accept).catch((error) => {
         const remedy = "set 'rpc_socket', or use a token";
         log('WARN', `agent.ipc: Cannot open a socket: ${errorText(error)} (${remedy})`);
@@ -120,11 +153,13 @@ export class RpcServer {
     const socket = await this.#socket;
     if (socket === undefined) return;
     this.#logFailures(socket.server);
+    this.#logOwnerAccess(`Listening on ${socket.path}`);
+  }
+
+  #logOwnerAccess(how: string): void {
+    const { access, log } = this.#host;
     const [permission = 'none'] = access.anonymous.list;
-    log(
-      'INFO',
-      `agent.ipc: Listening on ${socket.path}; permissions over TCP without a token: ${permission}`,
-    );
+    log('INFO', `agent.ipc: ${how}; permissions over TCP without a token: ${permission}`);
   }
 
   #logFailures(server: Server): void {
@@ -149,6 +184,7 @@ export class RpcServer {
       authTimeoutMs,
       stallTimeoutMs,
       budget: this.#budget,
+      reload: this.#options.reload,
       connections: () => this.#connections.values(),
       onCommand: () => count('command'),
     });

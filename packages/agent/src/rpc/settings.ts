@@ -1,4 +1,4 @@
-import type { ConfigOf, SettingTable } from '../config/setting.js';
+import type { ConfigOf, SettingsOf, SettingTable } from '../config/setting.js';
 
 export const rpcSettings = {
   rpc_addr: {
@@ -18,4 +18,5 @@ export const rpcSettings = {
   },
 } as const satisfies SettingTable;
 
+export type RpcSettings = SettingsOf<typeof rpcSettings>;
 export type RpcConfig = ConfigOf<typeof rpcSettings>;

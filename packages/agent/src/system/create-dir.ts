@@ -22,6 +22,8 @@ export function createDir(path: string, mode?: number): void {
 
 /** Whether an existing path belongs to another user and is in a public directory, such as /tmp. */
 export function isPlanted(path: string): boolean {
+  // Node.js cannot tell the owner there. Every user may create a directory in the root of a drive.
+  if (process.platform === 'win32') return /^[a-z]:\\node_modules$/i.test(path);
   const { uid } = lstatSync(path);
   return uid !== 0 && uid !== process.geteuid?.() && (statSync(dirname(path)).mode & 0o002) !== 0;
 }

@@ -18,5 +18,10 @@ function defaultDataDir({ STATE_DIRECTORY, XDG_STATE_HOME }: NodeJS.ProcessEnv):
 
 /** Names may contain any character, such as a slash. Half of a surrogate pair becomes a replacement character. */
 function dirName(name: string): string {
-  return encodeURIComponent(Buffer.from(name).toString()).replace(/^\./, '%2E');
+  const encoded = encodeURIComponent(Buffer.from(name).toString()).replace(/^\./, '%2E');
+  if (process.platform !== 'win32') return encoded;
+  return encoded.replace(refusedByWindows, (each) => `%${Buffer.from(each).toString('hex')}`);
 }
+
+/** An asterisk, a dot at the end, and the first letter of a device's name. */
+const refusedByWindows = /\*|\.$|^(?=(?:con|prn|aux|nul|com\d|lpt\d)(?:\.|$))./gi;

@@ -69,9 +69,10 @@ async function awaitSlowRead(path: string): Promise<void> {
  * @throws {Error} `the disk of PATH does not answer`; the directory is then deleted when the disk is back. Or why it cannot be deleted
  */
 export async function removeDir(path: string): Promise<void> {
-  const removal = new Promise<boolean>((resolve) =>
-    detach(execFile('rm', ['-rf', '--', path], (error) => resolve(error === null))),
-  );
+  const removal = new Promise<boolean>((resolve) => {
+    if (process.platform === 'win32') resolve(false);
+    else detach(execFile('rm', ['-rf', '--', path], (error) => resolve(error === null)));
+  });
   while ((await within(slowMs, removal, undefined)) === undefined) await refuseDead(path);
   // Windows has no `rm`. Node.js also has the better errors, and tries again if somebody still writes into the directory.
   if (!(await removal)) await rm(path, { recursive: true, force: true, maxRetries: 5 });
@@ -122,22 +123,24 @@ export async function diskUsage(path: string, limitMs = deadMs): Promise<Usage> 
 }
 
 function runDf(path: string): Promise<Usage> {
+  // The `df` of Git for Windows may be in PATH, and has another idea of `/`.
+  if (process.platform === 'win32') return statUsage(path);
   return new Promise((resolve, reject) => {
     const child = execFile('df', ['-Pk', '--', path], (error, output, problem) => {
       const [, total, , free] = /(\d+) +(\d+) +(\d+) +(?:\d+%|-)/.exec(output) ?? [];
       if (total !== undefined && free !== undefined)
         resolve({ used: (Number(total) - Number(free)) * 1_024, total: Number(total) * 1_024 });
-      // Windows and some images of containers do not have it.
-      else if (errorCode(error) === 'ENOENT')
-        statfs(path).then(
-          ({ bsize, blocks, bavail }) =>
-            resolve({ used: (blocks - bavail) * bsize, total: blocks * bsize }),
-          reject,
-        );
+      // Some container images don't have it.
+      else if (errorCode(error) === 'ENOENT') resolve(statUsage(path));
       else reject(new Error(problem.trim() || `df cannot read the disk of ${path}`));
     });
     detach(child);
   });
+}
+
+async function statUsage(path: string): Promise<Usage> {
+  const { bsize, blocks, bavail } = await statfs(path);
+  return { used: (blocks - bavail) * bsize, total: blocks * bsize };
 }
 
 /** A process that hangs must not keep the agent from ending. */

@@ -1,4 +1,5 @@
 import { basename } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { inspect } from 'node:util';
 import { printable } from '@tserf/core/internal';
 
@@ -25,8 +26,11 @@ export function withPlace(thrown: unknown, file: string): unknown {
 
 /** The line and column of a file where an error was thrown: `3:17`. */
 export function placeIn({ stack }: Error, file: string): string | undefined {
-  // The address of a module that was loaded again has a number.
-  const frames = String(stack).split(file).slice(1);
+  // Frames of ES modules have URLs. That of a module that was loaded again ends in a number.
+  const frames = String(stack)
+    .replaceAll(pathToFileURL(file).href, () => file)
+    .split(file)
+    .slice(1);
   return frames.map((frame) => /^(?:\?[\d.]+)?:(\d+:\d+)/.exec(frame)?.[1]).find(Boolean);
 }
 

@@ -65,6 +65,7 @@ describe('a client without a token', () => {
     ['join', (client) => client.join(['127.0.0.1:1'])],
     ['leave', (client) => client.leave()],
     ['force-leave', (client) => client.forceLeave('b')],
+    ['reload', (client) => client.reload()],
     ['tags', (client) => client.updateTags({})],
     ['tags:role', (client) => client.updateTags({ delete: ['role'] })],
     ['monitor', (client) => client.monitor()],

@@ -35,6 +35,18 @@ describe('a plugin that cannot be used is refused, and the old configuration sta
       'throw Object.assign(new Error("no /x.mts"), { code: "ERR_UNSUPPORTED_NODE_MODULES_TYPE_STRIPPING" });',
       / \(a package must contain JavaScript: compile it with tsc before you publish it\)$/,
     ],
+    [
+      'export default { name: "x", onUser() {}, platforms: ["aix"] };',
+      /^the plugin 'x' does not run on (Linux|macOS) \(remove it/,
+    ],
+    [
+      `export default { name: "x", onUser() {}, platforms: ["!${process.platform}"] };`,
+      /^the plugin 'x' does not run on /,
+    ],
+    [
+      'export default { name: "x", onUser() {}, platforms: ["windows"] };',
+      /'platforms' must list values of process\.platform/,
+    ],
     ['export const = 1;', /^cannot load '\.\/bad\.mjs': /],
     ['const a = 1;\nnothing();', /: nothing is not defined \(line 2\)$/],
     ['process.exit(0);', /^cannot load '\.\/bad\.mjs': a plugin must not call process\.exit/],

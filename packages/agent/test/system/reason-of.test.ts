@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { reasonOf } from '../../src/system/reason-of.js';
+import { placeIn, reasonOf } from '../../src/system/reason-of.js';
 
 const refused = new Error('connect ECONNREFUSED 127.0.0.1:80');
 
@@ -17,4 +17,12 @@ test.each([
   ['two\nlines', 'two\\nlines'],
 ])('%o is described in one line', (thrown, reason) => {
   expect(reasonOf(thrown)).toBe(reason);
+});
+
+test('the line of an error is found in a module whose path has a space', () => {
+  const error = Object.assign(new Error('x'), {
+    stack: 'Error: x\n    at file:///my%20app/a.mjs:3:17',
+  });
+
+  expect(placeIn(error, '/my app/a.mjs')).toBe('3:17');
 });

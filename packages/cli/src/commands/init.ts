@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { userInfo } from 'node:os';
+import { join, resolve, sep } from 'node:path';
 import { text as readAll } from 'node:stream/consumers';
 import type { AgentConfig } from '@tserf/agent';
 import type { CommandContext, Result } from '@tserf/command';
@@ -15,7 +16,7 @@ import {
   text,
 } from '@tserf/command';
 import { configDir } from '@tserf/command/signing';
-import { errorText, joinHostPort, shellWord } from '@tserf/core/internal';
+import { errorText, joinHostPort, shellPath } from '@tserf/core/internal';
 import { fingerprintOf, parseTrust, readTrustFiles } from '@tserf/signing';
 import { firstOperators } from '../init/first-operators.js';
 import { decodeInvitation, encodeInvitation, type Invitation } from '../init/invitation.js';
@@ -141,7 +142,7 @@ function print(
   secrets: string | undefined,
 ): Result {
   const isService = serviceUser(dir) !== undefined;
-  const start = isService ? 'systemctl restart tserf' : `tserf agent -config-dir=${shellWord(dir)}`;
+  const start = isService ? 'systemctl restart tserf' : `tserf agent -config-dir=${shellPath(dir)}`;
   const invitation = encodeInvitation(about);
   // Other users can read the arguments of a program, but echo is a part of the shell.
   const next = `echo ${invitation} | tserf init -join${isService ? ` && ${start}` : ''}`;
@@ -164,5 +165,19 @@ function print(
       `\nRun this${isService ? ' as root' : ''} on each further machine. It contains the key of the cluster, so keep it secret:\n  ${next}`,
     );
   const json = { dir, written, operators, invitation, start, next };
-  return { text: showText(lines.join('\n')), json };
+  return { text: showText(lines.join('\n')), json, note: showText(windowsNotes(dir).join('\n')) };
+}
+
+/** What the setup cannot do on Windows. */
+function windowsNotes(dir: string): string[] {
+  if (process.platform !== 'win32') return [];
+  const notes = [
+    'Note: "tserf push" cannot update operators and revoked_keys on Windows. When they change, copy them to this machine.',
+  ];
+  const { homedir, username } = userInfo();
+  if (!dir.toLowerCase().startsWith(homedir.toLowerCase() + sep))
+    notes.push(
+      `Warning: outside of your profile, other users may be able to read the key and change the files. To prevent that:\n  icacls ${shellPath(dir)} /inheritance:r /grant:r "${username}:(OI)(CI)F"`,
+    );
+  return notes;
 }

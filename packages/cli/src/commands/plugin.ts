@@ -9,7 +9,7 @@ import {
   printLine,
   showText,
 } from '@tserf/command';
-import { errorText } from '@tserf/core/internal';
+import { errorText, shellPath } from '@tserf/core/internal';
 import type { Catalog } from '../discovery/catalog.js';
 import { commandName } from '../discovery/manifest.js';
 import { pluginPackage, type Scaffold } from '../scaffold/plugin-package.js';
@@ -74,17 +74,17 @@ const newCommand = (catalog: Catalog) =>
   });
 
 function nextSteps(dir: string, { name, hasCommand, isTypeScript }: Scaffold): string {
-  const path = isAbsolute(dir) ? join(dir) : `./${join(dir)}`;
-  const module = `${path}/${isTypeScript ? 'dist/' : ''}index.js`;
+  const path = isAbsolute(dir) ? join(dir) : `.${sep}${join(dir)}`;
+  const module = [path, ...(isTypeScript ? ['dist'] : []), 'index.js'].join(sep);
   const lines = [
     '',
     isTypeScript ? 'Build it and run its tests:' : 'Run its tests:',
     '',
-    `  (cd ${path} && npm install && npm test)`,
+    `  (cd ${shellPath(path)} && npm install && npm test)`,
     '',
     'Try it in a small cluster:',
     '',
-    `  tserf dev -use=${module}`,
+    `  tserf dev -use=${shellPath(module)}`,
     '',
     'Or add it to the configuration of an agent, and start or reload the agent:',
     '',
@@ -97,7 +97,7 @@ function nextSteps(dir: string, { name, hasCommand, isTypeScript }: Scaffold): s
       '',
       `To get "tserf ${name}", install the package beside tserf. For a global installation:`,
       '',
-      `  npm install -g ${path}`,
+      `  npm install -g ${shellPath(path)}`,
     );
   return lines.join('\n');
 }

@@ -11,7 +11,7 @@ import {
 
 const permissionsFlag = list(
   'PERMISSIONS',
-  'What the token allows, separated by commas: read (the default), monitor, event[:NAME], query[:NAME], respond[:NAME], tags[:NAME], plugin[:NAME], join, leave, force-leave, keys or all.',
+  'What the token allows, separated by commas: read (the default), monitor, event[:NAME], query[:NAME], respond[:NAME], tags[:NAME], plugin[:NAME], join, leave, force-leave, reload, keys or all.',
 );
 
 const rightsOf = (given: readonly string[]) =>

@@ -2,7 +2,7 @@ import { statSync } from 'node:fs';
 import { parse } from 'node:path';
 import type { MemberRecord } from '@tserf/client';
 import type { ClusterEvent, ProfileName } from '@tserf/core';
-import { errorText, printable, within } from '@tserf/core/internal';
+import { errorText, isFilePath, printable, within } from '@tserf/core/internal';
 import { HOST } from './ports.js';
 
 /** The configuration of one agent. */
@@ -200,7 +200,7 @@ export function startInProcess(use: string | undefined): StartDevAgent {
 /** The file of a plugin with the time of its last change. Undefined for a package, and while an editor replaces the file. */
 function withVersion(use = ''): string | undefined {
   try {
-    return /^\.{0,2}\//.test(use) ? `${use}?${statSync(use).mtimeMs}` : undefined;
+    return isFilePath(use) ? `${use}?${statSync(use).mtimeMs}` : undefined;
   } catch {
     return undefined;
   }

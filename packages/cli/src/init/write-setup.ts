@@ -49,7 +49,9 @@ export async function writeSetup(
     ['config-push.yaml', pushYaml],
     ['agent.yaml', agentYaml(invitation, own, dir, user ? serviceState : dir)],
   ]);
-  if (handlers.some(({ use }) => use === pushPlugin)) files.delete('config-push.yaml');
+  // That plugin does not run on Windows.
+  if (process.platform === 'win32' || handlers.some(({ use }) => use === pushPlugin))
+    files.delete('config-push.yaml');
   for (const [name, text] of files) {
     const path = join(dir, name);
     const before = await textOf(path);

@@ -51,6 +51,7 @@ export const ownCommands = (catalog: () => Catalog): readonly CommandEntry[] =>
       'Tests whether all live members respond',
       () => import('../commands/reachability.js'),
     ],
+    reload: ['Makes the agent read its configuration again', () => import('../commands/reload.js')],
     rtt: ['Estimates the round trip time between two nodes', () => import('../commands/rtt.js')],
     simulate: [
       'Simulates a cluster of any size, to plan it',

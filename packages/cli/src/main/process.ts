@@ -2,6 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import type { Io } from '@tserf/command';
 import { errorText, pause } from '@tserf/core/internal';
 import { main } from './main.js';
+import { joinSplitFlags } from './powershell.js';
 
 /** What a shell reports for a program that SIGPIPE has ended. SIGPIPE ends Go programs, but not Node. */
 const BROKEN_PIPE = 128 + 13;
@@ -20,9 +21,10 @@ export async function runProcess(): Promise<void> {
   });
   // An operation must finish or clean up, even if nothing reads its steps any more.
   process.stderr.on('error', () => {});
+  const args = process.argv.slice(2);
   try {
     process.exitCode = await main(
-      process.argv.slice(2),
+      process.platform === 'win32' ? joinSplitFlags(args) : args,
       processIo(() => {
         mustWrite = false;
       }),
@@ -54,7 +56,7 @@ type WithExecve = typeof process & {
 function exitAtOnce(): never {
   const shell = '/bin/sh';
   const { execve } = process as WithExecve;
-  if (execve !== undefined && existsSync(shell))
+  if (execve !== undefined && process.platform !== 'win32' && existsSync(shell))
     execve(shell, ['sh', '-c', `exit ${process.exitCode ?? 0}`], {});
   // It would also wait for a file on a disk that hangs, for ever.
   if (isUsingDisk()) process.kill(process.pid, 'SIGKILL');

@@ -15,19 +15,21 @@ import {
   type MemberRecord,
   type Payload,
   type QueryUpdate,
+  type ReloadReport,
   readCoordinate,
   readEvent,
   readHandlers,
   readKeyReport,
   readMembers,
   readQueryUpdate,
+  readReloadReport,
   type Stats,
 } from './records.js';
 
 export interface ConnectOptions extends CallOptions {
   /**
    * `host:port` of the agent's RPC, or the path of its socket, beginning with `/` or `./`. Default: `/run/tserf/rpc.sock` if this user
-   * may open it, else `127.0.0.1:7373`. The private socket of an agent that this user has started is found by `host:port`.
+   * may open it, else `127.0.0.1:7373`. The private socket of an agent that this user has started (on Windows, its token) is found by `host:port`.
    */
   readonly address?: string | undefined;
   /** A token that the agent knows; empty for none. */
@@ -283,6 +285,14 @@ export class Client implements Asker, AsyncDisposable {
     return this.#call('handlers', undefined, options, (reply) =>
       readHandlers(fields(reply)['Handlers']),
     );
+  }
+
+  /**
+   * Makes the agent read its configuration files again, as SIGHUP does. Resolves when that has finished, also if the files are invalid:
+   * check `errors`. An agent of Serf refuses this and closes the connection.
+   */
+  reload(options?: CallOptions): Promise<ReloadReport> {
+    return this.#call('reload', undefined, options, readReloadReport);
   }
 
   /**

@@ -11,6 +11,7 @@ import {
   unsigned64,
 } from '../protocol.js';
 import { ObjectReader } from '../wire/object-reader.js';
+import { readOwnerToken } from '../wire/owner-token.js';
 import { clientClosed, RpcError } from '../wire/rpc-error.js';
 import { defaultAddress, isSocketPath, serviceSocketDir, socketsFor } from '../wire/sockets.js';
 import { checkRequest } from './check-request.js';
@@ -154,6 +155,7 @@ export class Connection implements Link {
       else if (!local && address === undefined)
         await checkPortOwner(connection.#socket, serviceSocketDir);
       if (authKey !== '') refuse(await connection.call('auth', { AuthKey: authKey }, attempt));
+      else await connection.#showOwnerToken(attempt);
       return connection;
     } catch (error) {
       await connection?.close();
@@ -161,6 +163,13 @@ export class Connection implements Link {
     } finally {
       stop();
     }
+  }
+
+  /** A token that a crashed agent has left is refused, and the client then continues without one. */
+  async #showOwnerToken(options: CallOptions): Promise<void> {
+    const { remoteAddress = '', remotePort = 0 } = this.#socket;
+    const token = readOwnerToken(remoteAddress, remotePort);
+    if (token !== undefined) await this.call('auth', { AuthKey: token }, options);
   }
 
   async call(command: string, body?: unknown, options?: CallOptions): Promise<Answer> {

@@ -291,3 +291,24 @@ function readGauge(record: unknown): GaugeRecord {
   const { name, value, labels } = fields(record);
   return { name: text(name), value: number(value), labels: map(labels, text) };
 }
+
+/** The result of reloading an agent's configuration. */
+export interface ReloadReport {
+  /** One line for each change that the agent has applied, such as `tags: role=db (was web)`. */
+  readonly applied: readonly string[];
+  /** The keys of changed settings that take effect only after a restart. */
+  readonly needRestart: readonly string[];
+  readonly warnings: readonly string[];
+  /** Why the agent has rejected the files, or single settings. */
+  readonly errors: readonly string[];
+}
+
+export function readReloadReport(reply: unknown): ReloadReport {
+  const { Applied, NeedRestart, Warnings, Errors } = fields(reply);
+  return {
+    applied: list(Applied, text),
+    needRestart: list(NeedRestart, text),
+    warnings: list(Warnings, text),
+    errors: list(Errors, text),
+  };
+}

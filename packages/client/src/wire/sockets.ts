@@ -52,7 +52,7 @@ export function socketsFor(address: string | undefined): string[] {
   const [, given = '', port = '7373'] =
     /^(\[.*\]|[^:]*)(?::(\d+))?$/.exec(address ?? defaultAddress) ?? [];
   const host = given === 'localhost' ? '127.0.0.1' : given.replace(/^\[|\]$/g, '');
-  if (!isIP(host)) return [];
+  if (!isIP(host) || process.platform === 'win32') return [];
   const wildcards = host.startsWith('127.') ? ['0.0.0.0', '::'] : host === '::1' ? ['::'] : [];
   const own = privateDirs()
     .filter(isPrivateDir)

@@ -11,6 +11,7 @@ import {
   type MemberRecord,
   type QueryUpdate,
   type Received,
+  type ReloadReport,
   type RequestOptions,
   RpcError,
 } from '@tserf/client';
@@ -78,6 +79,7 @@ export interface FakeAgentOptions {
   readonly joined?: number;
   readonly coordinates?: Readonly<Record<string, CoordinateRecord>>;
   readonly keyReport?: Partial<KeyReport>;
+  readonly reloadReport?: Partial<ReloadReport>;
   /** Returns the output of a declared request, or throws. The output is validated as by a real client. */
   readonly call?: (request: DeclaredRequest, input: never, options: RequestOptions) => unknown;
   /** Returns each member's output for a declared query, or a `CallError` for an error reply. Outputs are validated as by a real client. */
@@ -140,6 +142,14 @@ export function fakeAgent(options: FakeAgentOptions = {}): FakeAgent {
     query: (...asked) => answer('query', asked, updates),
     stats: () => answer('stats', [], options.stats ?? {}),
     handlers: () => answer('handlers', [], options.handlers ?? []),
+    reload: () =>
+      answer('reload', [], {
+        applied: [],
+        needRestart: [],
+        warnings: [],
+        errors: [],
+        ...options.reloadReport,
+      }),
     async call(request, input, how = {}) {
       await answer('call', [request.plugin, request.name, input], undefined);
       const output = await options.call?.(request, input as never, how);

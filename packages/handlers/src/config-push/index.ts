@@ -14,6 +14,8 @@ import { trustFileAt } from './trust-file.js';
 export default defineRolloutPlugin({
   kind,
   protocol,
+  // Files are named by POSIX paths, and their modes and owners protect secrets.
+  platforms: ['!win32'],
   options,
   files: { limitBytes: fileLimitBytes },
   async setup(context, rollouts) {

@@ -19,6 +19,8 @@ import type { unpack } from './unpack.js';
 /** Installs releases of apps on this node, and coordinates the deploys that `tserf deploy` starts on this agent. */
 export default defineRolloutPlugin({
   kind,
+  // A release is activated by renaming a symbolic link, and keeps the file modes of its archive.
+  platforms: ['!win32'],
   options: optionsSchema,
   files: { limitBytes: 4 * 1_024 ** 3, checkStart: checkArchiveStart },
   setup(context, rollouts) {

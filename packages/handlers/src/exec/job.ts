@@ -1,5 +1,5 @@
 import { type CommandOptions, reasonOf, runCommand, ShellCommandError } from '@tserf/agent/plugin';
-import type { ExecEnd, Poll } from './protocol.js';
+import type { ExecEnd, ExecTerms, Poll } from './protocol.js';
 
 /** The next part of a command's output. `end` comes with the last one. */
 export interface Page {
@@ -25,7 +25,7 @@ export class Job {
   #end: ExecEnd | undefined;
 
   constructor(
-    command: string,
+    command: ExecTerms['commandLine'],
     options: Omit<CommandOptions, 'signal'>,
     onEnd: (end: ExecEnd) => Promise<void>,
   ) {
@@ -56,7 +56,10 @@ export class Job {
     return { output, end: isAll ? this.#end : undefined };
   }
 
-  async #run(command: string, options: Omit<CommandOptions, 'signal'>): Promise<ExecEnd> {
+  async #run(
+    command: ExecTerms['commandLine'],
+    options: Omit<CommandOptions, 'signal'>,
+  ): Promise<ExecEnd> {
     const { signal } = this.#stopping;
     const failure = await runCommand(command, {
       ...options,

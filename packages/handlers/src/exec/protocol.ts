@@ -5,8 +5,8 @@ export const subject = { action: 'exec', resource: '' } as const;
 
 /** The fields that a signed command with the action `exec` adds. */
 export const termsSchema = z.object({
-  /** A line for the shell. */
-  commandLine: z.string(),
+  /** A line for the node's shell, or an executable and its arguments. Only the node knows how its shell quotes those. */
+  commandLine: z.union([z.string(), z.array(z.string()).min(1)]),
   timeoutMs: z.number().positive().optional(),
   /** An Ed25519 public key, in base64url, that the CLI has generated for this command. */
   ticketKey: z.string(),

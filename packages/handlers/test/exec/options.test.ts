@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { isAllowed } from '../../src/exec/options.js';
 
 const allow = ['ps ax | wc -l', 'df -h *', 'tail /var/log/*.log'];
@@ -23,3 +23,18 @@ test.each([
   'id;df -h /',
   'tail /var/log/../../x.log',
 ])('%j is refused', (command) => expect(isAllowed(command, allow)).toBe(false));
+
+test('an executable with arguments is matched as the line that a shell would need', () => {
+  expect(isAllowed(['df', '-h', '/'], allow)).toBe(true);
+  expect(isAllowed(['ps', 'ax', '|', 'wc', '-l'], allow)).toBe(false);
+});
+
+test('on Windows, a wildcard stands for no variable, flag or second argument', () => {
+  const { platform } = process;
+  Object.defineProperty(process, 'platform', { value: 'win32' });
+  onTestFinished(() => void Object.defineProperty(process, 'platform', { value: platform }));
+
+  const words = ['w3svc', '%SECRET%', '/y', 'a,b', 'a=b'];
+
+  expect(words.filter((word) => isAllowed(`net stop ${word}`, ['net stop *']))).toEqual(['w3svc']);
+});

@@ -95,6 +95,7 @@ export function defineRolloutPlugin<
   const { kind, options = z.strictObject({}) } = untyped;
   return defineHandler({
     name: kind.plugin,
+    platforms: untyped.platforms,
     privileged: true,
     takesSignedCommands: { roles: [`${kind.action}.*`], unless: 'unsigned' },
     options: withUnsigned(options),

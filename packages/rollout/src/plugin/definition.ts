@@ -1,4 +1,4 @@
-import type { HandlerContext, Schema } from '@tserf/agent/plugin';
+import type { HandlerContext, HandlerDefinition, Schema } from '@tserf/agent/plugin';
 import type { MemberEvent } from '@tserf/core';
 import type { FetchOptions } from '../content/fetch.js';
 import type { FileRef } from '../protocol/file-ref.js';
@@ -99,4 +99,6 @@ export interface RolloutPluginSettings<Options, C extends Content> {
   readonly options?: Schema<unknown, Options>;
   /** Without it, the plugin accepts no files. */
   readonly files?: FileSettings;
+  /** Where the plugin runs, as in `defineHandler`. Default: everywhere. */
+  readonly platforms?: HandlerDefinition['platforms'];
 }

@@ -76,7 +76,8 @@ export async function hostProblems(settings: Settings): Promise<ConfigError[]> {
         ([key, { type }]) => type === 'file' && key !== 'keyring_file' && key !== 'rpc_socket',
       )
       .map(([key]) => [key, settings[key], () => checkDir(String(settings[key]))] as const),
-    ['enable_syslog', enable_syslog, checkSyslog],
+    // `syslogProblems` has refused it on Windows.
+    ['enable_syslog', enable_syslog && process.platform !== 'win32', checkSyslog],
   ];
   const found = checks.map(([key, isSet, check]) => (isSet ? problemsOf([key], check) : []));
   found.push(...scriptProblems(settings), instanceProblems(settings));
@@ -100,15 +101,12 @@ function scriptProblems({ event_handlers = [], handlers = [] }: Settings) {
     handlers: handlers.map(({ script = '' }) => script),
   };
   return Object.entries(scripts).flatMap(([key, commands]) =>
-    commands
-      .map((command, index) => ({ command, index: String(index) }))
-      .filter(({ command }) => String(command).startsWith('/'))
-      .map(({ command, index }) =>
-        problemsOf([key as SettingKey, index], async () => {
-          const problem = await scriptProblem(command);
-          if (problem !== undefined) throw new Error(`cannot run ${problem}`);
-        }),
-      ),
+    commands.map((command, index) =>
+      problemsOf([key as SettingKey, String(index)], async () => {
+        const problem = await scriptProblem(command, false);
+        if (problem !== undefined) throw new Error(`cannot run ${problem}`);
+      }),
+    ),
   );
 }
 

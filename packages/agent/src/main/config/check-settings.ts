@@ -14,6 +14,7 @@ import { handlerProblems, pluginRoles, repeatedPlugin } from '../../handlers/che
 import { healthProblems, httpProblems } from '../../http/check-settings.js';
 import { secretKeysIn } from '../../node/provider-address.js';
 import { tagProblems } from '../../node/tags/check-settings.js';
+import { rpcProblems } from '../../rpc/check-settings.js';
 import { syslogProblems } from '../../system/syslog/check-settings.js';
 import { interfaceProblems } from './addresses.js';
 import type { SettingsLayer } from './agent-config.js';
@@ -39,11 +40,12 @@ export async function* settingsProblems(
 ): AsyncGenerator<ConfigError> {
   const settings = mergeLayers(layers);
   const handlers = isPartial ? [] : handlersOf(layers);
-  yield* handlerProblems(settings, handlers, isolatesPlugins);
+  yield* handlerProblems(settings, handlers, isolatesPlugins, isElsewhere);
   yield* discoveryProblems(settings);
   if (!isElsewhere) yield* interfaceProblems(settings);
   yield* valueProblems(settings);
-  yield* syslogProblems(settings);
+  yield* syslogProblems(settings, isElsewhere);
+  yield* rpcProblems(settings, isElsewhere);
   yield* httpProblems(settings);
   yield* healthProblems(settings);
   yield* operatorProblems(settings, isElsewhere);

@@ -55,7 +55,7 @@ export interface ConfigInUse {
 
 /**
  * Makes the configuration that a restart would give, except that addresses are not resolved again. An invalid log level is
- * reported to `notice` and does not change, as in Serf; any other problem is an error.
+ * reported to `rejected` and does not change, as in Serf; any other problem is an error.
  *
  * @throws {ConfigError}
  */
@@ -63,12 +63,13 @@ export async function reloadConfig(
   layers: readonly SettingsLayer[],
   inUse: AgentConfig,
   notice: (line: string) => void,
+  rejected = notice,
 ): Promise<ConfigInUse> {
   return locating(layers, async () => {
     let kept: Partial<AgentConfig> = {};
     for await (const problem of settingsProblems(layers)) {
       if (problem.path?.[0] !== 'log_level') throw problem;
-      notice(located(problem, layers).message);
+      rejected(located(problem, layers).message);
       kept = { logLevel: inUse.logLevel };
     }
     const joins = await joinLists(layers, refuse);

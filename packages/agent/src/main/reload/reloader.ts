@@ -1,3 +1,4 @@
+import type { ReloadReport } from '@tserf/client';
 import { printable } from '@tserf/core/internal';
 import { ConfigError } from '../../config/config-error.js';
 import { isPlugin } from '../../handlers/handler-config.js';
@@ -17,6 +18,15 @@ export interface ReloaderParts {
   readonly ending: AbortSignal;
 }
 
+type Notes = Readonly<Record<'warnings' | 'errors', string[]>>;
+
+const interrupted: ReloadReport = {
+  applied: [],
+  needRestart: [],
+  warnings: [],
+  errors: ['The agent is shutting down'],
+};
+
 /**
  * Reads the files again while the agent runs, applies the changes, and prints them together with the settings that need a
  * restart (protocol/agent §11). Reloads run one at a time; a request that arrives while another is waiting is merged
@@ -26,47 +36,56 @@ export class Reloader {
   readonly #parts: ReloaderParts;
   /** The next reload is compared with this configuration. */
   #inUse: ConfigInUse;
-  #last: Promise<void> = Promise.resolve();
-  #isWaiting = false;
+  #last: Promise<unknown> = Promise.resolve();
+  #waiting: Promise<ReloadReport> | undefined;
 
   constructor(inUse: ConfigInUse, parts: ReloaderParts) {
     this.#inUse = inUse;
     this.#parts = parts;
   }
 
-  /** Resolves when the reload has ended, also when it failed. */
-  reload(): Promise<void> {
-    if (this.#isWaiting) return this.#last;
-    this.#isWaiting = true;
-    this.#last = this.#last.then(() => {
-      this.#isWaiting = false;
+  /** Resolves when the reload has finished, also when it failed. */
+  reload(): Promise<ReloadReport> {
+    this.#waiting ??= this.#last.then(() => {
+      this.#waiting = undefined;
       return this.#reload();
     });
-    return this.#last;
+    this.#last = this.#waiting;
+    return this.#waiting;
   }
 
-  async #reload(): Promise<void> {
+  async #reload(): Promise<ReloadReport> {
     const { agent, console, ending } = this.#parts;
-    if (ending.aborted) return;
+    if (ending.aborted) return interrupted;
     console.output('Reloading configuration...');
-    const next = await this.#read();
-    if (next === undefined || ending.aborted) return;
+    const notes: Notes = { warnings: [], errors: [] };
+    const next = await this.#read(notes);
+    if (ending.aborted) return interrupted;
+    if (next === undefined) return { applied: [], needRestart: [], ...notes };
 
     console.minimum = next.config.logLevel;
     const failure = await agent.reload(next.config).then(
       () => undefined,
       (error: Error) => error,
     );
-    if (ending.aborted) return;
+    if (ending.aborted) return interrupted;
     if (failure !== undefined) {
-      console.output(`Failed to update tags: ${failure.message}`);
+      this.#note(notes.errors, `Failed to update tags: ${failure.message}`);
       this.#logFailure('Failed to update tags', failure);
     }
     const { changesBetween } = await import('./changes.js');
     const taken = { ...next.config, ...reloadableOf(agent.config) };
-    this.#report(changesBetween(this.#inUse, { ...next, config: taken }), failure !== undefined);
+    const changes = changesBetween(this.#inUse, { ...next, config: taken });
+    this.#report(changes, failure !== undefined);
     // Keeps the settings of the start, so that every reload names what still needs a restart.
     this.#inUse = { settings: this.#inUse.settings, config: agent.config };
+    return { ...changes, ...notes };
+  }
+
+  /** Prints a line, and keeps it for the report. */
+  #note(lines: string[], line: string): void {
+    this.#parts.console.output(line);
+    lines.push(line);
   }
 
   #report({ applied, needRestart }: ConfigChanges, hasFailed: boolean): void {
@@ -82,14 +101,19 @@ export class Reloader {
     console.info(`Nothing has changed${hint}`);
   }
 
-  async #read(): Promise<ConfigInUse | undefined> {
+  async #read({ warnings, errors }: Notes): Promise<ConfigInUse | undefined> {
     const { agent, readLayers, console } = this.#parts;
     try {
       const layers = await readLayers();
-      return await reloadConfig(layers, agent.config, (line) => console.output(line));
+      return await reloadConfig(
+        layers,
+        agent.config,
+        (line) => this.#note(warnings, line),
+        (line) => this.#note(errors, line),
+      );
     } catch (error) {
       if (!(error instanceof ConfigError)) throw error;
-      console.output(error.message);
+      this.#note(errors, error.message);
       console.output('Failed to reload configs');
       console.info('Nothing has changed');
       this.#logFailure('Failed to reload configs', error);

@@ -9,7 +9,7 @@ const killLimitMs = 1_000;
 
 /**
  * Ends every process of a group: SIGTERM, and SIGKILL after `graceMs`. Resolves when the group has ended, or when even
- * SIGKILL did not help. Windows has no process groups: there, only the process itself is ended.
+ * SIGKILL did not help. For Windows, see `killTree`.
  */
 export async function endGroup(leader: number, graceMs: number): Promise<void> {
   signalGroup(leader, 'SIGTERM');
@@ -37,7 +37,7 @@ async function hasEndedWithin(leader: number, limitMs: number): Promise<boolean>
 /** Returns whether the group exists. */
 function signalGroup(leader: number, signal: NodeJS.Signals | 0): boolean {
   try {
-    return process.kill(process.platform === 'win32' ? leader : -leader, signal);
+    return process.kill(-leader, signal);
   } catch {
     return false;
   }

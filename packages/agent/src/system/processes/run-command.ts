@@ -1,5 +1,12 @@
-import { formatGoDuration, isTimeout, shellWord, withSignal } from '@tserf/core/internal';
+import {
+  formatGoDuration,
+  isTimeout,
+  shellPath,
+  shellWord,
+  withSignal,
+} from '@tserf/core/internal';
 import { failureText, type ProcessOptions, runProcess, shellProgram } from './run-process.js';
+import { windowsProgram } from './windows.js';
 
 export interface CommandOptions extends Pick<ProcessOptions, 'onOutput'> {
   /** When aborted, the command and everything that it started are ended. */
@@ -49,14 +56,15 @@ const quotedCharacters = 1_000;
  * output and errors when it exits with status 0. Background processes that it leaves behind are ended, except daemons,
  * unless `leavesGroup` is set.
  *
+ * @param command A line for `/bin/sh`, or for cmd.exe on Windows; or an executable and its arguments, which arrive unchanged.
+ * @throws {Error} On Windows, if cmd.exe would change the command, such as one of several lines.
  * @throws {ShellCommandError} with a message such as `'nginx -t' failed (exit status 1): unknown directive "sever"`
  */
 export async function runCommand(
-  command: string,
+  command: string | readonly string[],
   { signal, timeoutMs, file, dir, environment, leavesGroup, onOutput }: CommandOptions,
 ): Promise<string> {
-  const script = file === undefined ? command : command.replaceAll('{}', () => quoted(file));
-  const program = shellProgram(script, dir);
+  const { script, program } = prepare(command, file, dir);
   return withSignal([signal], timeoutMs, async (limited) => {
     const options = {
       program,
@@ -78,9 +86,17 @@ export async function runCommand(
   });
 }
 
-/** Simple paths stay as they are, so that a command may have its own quotes around `{}`. */
-function quoted(path: string): string {
-  return process.platform === 'win32' ? `"${path}"` : shellWord(path);
+/** `script` is the command as a line, for messages. */
+function prepare(command: string | readonly string[], file?: string, dir?: string) {
+  if (typeof command === 'string') {
+    // Simple paths stay as they are, so that a command may have its own quotes around `{}`.
+    const script = file === undefined ? command : command.replaceAll('{}', () => shellPath(file));
+    return { script, program: shellProgram(script, dir) };
+  }
+  const words = command.map((word) => word.replaceAll('{}', (mark) => file ?? mark));
+  const script = words.map(shellWord).join(' ');
+  const isWindows = process.platform === 'win32';
+  return { script, program: isWindows ? windowsProgram(words, dir) : shellProgram(script, dir) };
 }
 
 function quotation(output: string): string {

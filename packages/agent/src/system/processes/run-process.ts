@@ -8,12 +8,8 @@ import { isExecutable } from './is-executable.js';
 import { OutputTail } from './output-tail.js';
 import { makePipes, type StandardPipes, shell } from './pipes.js';
 import { endGroup } from './process-group.js';
-
-/** A file name, which may be looked up in PATH, and the arguments. */
-export interface Program {
-  readonly file: string;
-  readonly args: readonly string[];
-}
+import type { Program } from './program.js';
+import { cmdProgram, killTree } from './windows.js';
 
 export interface ProcessOptions {
   readonly program: Program;
@@ -124,14 +120,19 @@ class ProcessRun {
   }
 
   abort(): void {
-    const pid = this.#child?.pid;
-    if (pid !== undefined && this.#options.hasOwnGroup) {
-      void endGroup(pid, graceMs).then(() => this.#finishSoon({ type: 'aborted' }));
+    if (this.#child?.pid !== undefined && this.#options.hasOwnGroup) {
+      void this.#stopGroup().then(() => this.#finishSoon({ type: 'aborted' }));
       return;
     }
     // The child must not keep the agent's process from ending.
     this.#child?.unref();
     this.#finish({ type: 'aborted' });
+  }
+
+  async #stopGroup(): Promise<void> {
+    const child = this.#child;
+    if (child?.pid === undefined) return;
+    await (process.platform === 'win32' ? killTree(child) : endGroup(child.pid, graceMs));
   }
 
   #spawnWithPipes(pipes: StandardPipes): ChildProcess {
@@ -156,7 +157,9 @@ class ProcessRun {
     // Windows, and images without a shell, have no way to join the two outputs: there they lose their order.
     // A program that cannot start gets no shell either, which would turn the system's reason into an exit code.
     const child =
-      existsSync(shell) && isExecutable(program.file, environment['PATH'])
+      process.platform !== 'win32' &&
+      existsSync(shell) &&
+      isExecutable(program.file, environment['PATH'])
         ? this.#spawn(withOneOutput(program), ['pipe', 'pipe', 'ignore'])
         : this.#spawn(program, ['pipe', 'pipe', 'pipe']);
     if (child.stdin !== null) this.#write(child.stdin);
@@ -165,10 +168,20 @@ class ProcessRun {
     return child;
   }
 
-  #spawn({ file, args }: Program, stdio: SpawnOptions['stdio']): ChildProcess {
+  #spawn(
+    { file, args, isVerbatim = false, dir }: Program,
+    stdio: SpawnOptions['stdio'],
+  ): ChildProcess {
     const { environment: env, hasOwnGroup } = this.#options;
     const detached = hasOwnGroup && process.platform !== 'win32';
-    return spawn(file, args, { stdio, env, detached, windowsHide: true });
+    return spawn(file, args, {
+      stdio,
+      env,
+      cwd: dir,
+      detached,
+      windowsHide: true,
+      windowsVerbatimArguments: isVerbatim,
+    });
   }
 
   #write(stream: Writable): void {
@@ -230,7 +243,7 @@ class ProcessRun {
     const { waitsForOutput, leavesGroup } = this.#options;
     const hasSucceeded = end.type === 'exited' && end.code === 0;
     if (pid === undefined || waitsForOutput || (leavesGroup && hasSucceeded)) this.#resolve(result);
-    else void endGroup(pid, graceMs).then(() => this.#resolve(result));
+    else void this.#stopGroup().then(() => this.#resolve(result));
   }
 }
 
@@ -244,12 +257,10 @@ function hasZeroByte(environment: ProcessOptions['environment']): boolean {
  *
  * @param directory where it runs; by default in that of the agent. The shell goes there, because Node.js would wait for ever for a directory on a
  *   disk that hangs
+ * @throws {CmdSyntaxError} On Windows, for a command of several lines.
  */
 export function shellProgram(script: string, dir?: string): Program {
-  if (process.platform === 'win32') {
-    const inDir = dir === undefined ? script : `cd /D "${dir}" && ${script}`;
-    return { file: 'cmd', args: ['/C', inDir] };
-  }
+  if (process.platform === 'win32') return cmdProgram(script, dir);
   if (dir === undefined) return { file: shell, args: ['-c', script] };
   return { file: shell, args: ['-c', `cd -- "$0" && exec ${shell} -c "$1"`, dir, script] };
 }

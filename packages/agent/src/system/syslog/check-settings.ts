@@ -25,7 +25,15 @@ export const facilities: Readonly<Record<string, number>> = {
   LOCAL7: 23,
 };
 
-export function* syslogProblems({ enable_syslog, syslog_facility }: SystemSettings): Problems {
+export function* syslogProblems(
+  { enable_syslog, syslog_facility }: SystemSettings,
+  isElsewhere: boolean,
+): Problems {
+  if (enable_syslog && !isElsewhere && process.platform === 'win32')
+    yield badValue(
+      ['enable_syslog'],
+      "Windows has no syslog (remove 'enable_syslog', and redirect the agent's output to a file)",
+    );
   const facility = (syslog_facility || logSettings.syslog_facility.default).toUpperCase();
   if (!enable_syslog || facility in facilities) return;
   const remedy = `choose one of ${Object.keys(facilities).join(' ')}`;

@@ -209,3 +209,40 @@ test('simultaneous signals are merged into a few reloads', async () => {
 
   expect(agent.stdout.match(/Reloading/g)?.length).toBeLessThan(10);
 });
+
+async function reloadByClient(text: string) {
+  await writeFile(file, text);
+  await using client = await Client.connect({ address: rpc });
+  return await client.reload();
+}
+
+test('a client that reloads learns what was applied, and what needs a restart', async () => {
+  await start('tags: { role: web }');
+
+  expect(await reloadByClient('tags: { role: db }\nrpc_auth: secret\nlog_level: loud')).toEqual({
+    applied: ['tags: role=db (was web)'],
+    needRestart: ['rpc_auth'],
+    warnings: [],
+    errors: [expect.stringContaining('Invalid log level')],
+  });
+  expect(await tags()).toEqual({ role: 'db' });
+});
+
+test('a client that reloads an invalid file gets the mistake, and nothing changes', async () => {
+  await start('tags: { role: web }');
+
+  expect(await reloadByClient('tags: { role: db }\nprofil: wan')).toMatchObject({
+    applied: [],
+    errors: [expect.stringContaining("did you mean 'profile'?")],
+  });
+  expect(await tags()).toEqual({ role: 'web' });
+});
+
+test('a client that loses permissions by its own reload gets the answer, and is then disconnected', async () => {
+  await start('');
+  await using client = await Client.connect({ address: rpc });
+  await writeFile(file, 'rpc_anonymous: read');
+
+  expect((await client.reload()).applied).toEqual(['rpc_anonymous: read (was auto)']);
+  await expect(client.members()).rejects.toMatchObject({ code: 'CLOSED' });
+});

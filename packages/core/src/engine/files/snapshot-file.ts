@@ -1,4 +1,4 @@
-import type { FileHandle } from 'node:fs/promises';
+import { type FileHandle, truncate } from 'node:fs/promises';
 import { systemErrorText } from '../../common/error-text.js';
 import { withRemedy } from '../../common/remedy.js';
 import { openToAppend, replaceFile } from '../../common/replace-file.js';
@@ -75,10 +75,10 @@ export class SnapshotFile implements SnapshotDisk {
   }
 
   async replace(text: string): Promise<void> {
+    // The handle would belong to the old file, and Windows cannot replace a file that is open.
+    await this.close();
     await replaceFile(this.#path, text, mode);
     this.#sizeBytes = Buffer.byteLength(text);
-    // The handle belongs to the replaced file.
-    await this.close();
   }
 
   async sync(): Promise<void> {
@@ -97,6 +97,7 @@ export class SnapshotFile implements SnapshotDisk {
     this.#sizeBytes = content.lastIndexOf('\n') + 1;
     const lines = content.toString('utf8', 0, this.#sizeBytes).split(lineEnd);
     for (const text of lines.slice(0, -1)) line(text.slice(0, longestLine));
-    if (content.length > this.#sizeBytes) await handle.truncate(this.#sizeBytes);
+    // On Windows, a handle that appends cannot truncate.
+    if (content.length > this.#sizeBytes) await truncate(this.#path, this.#sizeBytes);
   }
 }

@@ -1,5 +1,5 @@
 import { stat } from 'node:fs/promises';
-import { errorText, shellWord } from '@tserf/agent/plugin';
+import { errorText, shellPath } from '@tserf/agent/plugin';
 import { CommandError, text } from '@tserf/command';
 import { defineRolloutCommand } from '@tserf/rollout/commands';
 import type { Content } from '@tserf/rollout/protocol';
@@ -57,6 +57,6 @@ async function archiveAt(path: string): Promise<{ readonly path: string }> {
   });
   if (stats.isFile()) return { path };
   throw new CommandError(
-    `${path} is not a file (pack it: tar -czf release.tar.gz -C ${shellWord(path)} .)`,
+    `${path} is not a file (pack it: tar -czf release.tar.gz -C ${shellPath(path)} .)`,
   );
 }

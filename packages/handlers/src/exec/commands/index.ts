@@ -1,4 +1,4 @@
-import { memberSelector, shellWord } from '@tserf/agent/plugin';
+import { memberSelector } from '@tserf/agent/plugin';
 import {
   CommandError,
   countNodes,
@@ -52,8 +52,8 @@ export const command = defineAgentCommand({
       if (member.status === 'failed' && isSelected(member))
         ends.set(member.name, { result: 'failed', reason: 'the node is down' });
 
-    const commandLine = (args.length === 1 ? args : args.map(shellWord)).join(' ');
-    if (Buffer.byteLength(commandLine) > commandLimitBytes)
+    const commandLine = args.length === 1 ? args.join('') : [...args];
+    if (Buffer.byteLength(args.join(' ')) > commandLimitBytes)
       throw new CommandError(
         `it has more than ${commandLimitBytes} bytes (send a script with "tserf push")`,
       );

@@ -1,0 +1,30 @@
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { ownerTokenFile } from '@tserf/client/protocol';
+import type { Access } from '../auth/access.js';
+
+/** On Windows, the file by which clients of the agent's own user get all permissions. The token is new at each start. */
+export class OwnerTokenFile {
+  readonly path: string;
+  #isRemoved = false;
+
+  /** @throws {Error} If the address is not a loopback address, or the file cannot be written. */
+  constructor({ host, port }: { readonly host: string; readonly port: number }, access: Access) {
+    const path = ownerTokenFile(host, port);
+    if (path === undefined) throw new Error("'rpc_addr' is not a loopback address");
+    this.path = path;
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, access.newOwnerToken());
+  }
+
+  /** Call it before the port is closed: after that, the path may belong to the next agent. Safe to call twice. */
+  remove(): void {
+    if (this.#isRemoved) return;
+    this.#isRemoved = true;
+    try {
+      rmSync(this.path);
+    } catch {
+      // No other agent accepts this token.
+    }
+  }
+}

@@ -1,0 +1,71 @@
+import { type ChildProcess, execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { win32 } from 'node:path';
+import { shellPath } from '@tserf/core/internal';
+import type { Program } from './program.js';
+
+/** A command that cmd.exe would run differently from how it is written. */
+export class CmdSyntaxError extends Error {
+  override readonly name = 'CmdSyntaxError';
+}
+
+const taskkillLimitMs = 10_000;
+
+/**
+ * Runs a command line in cmd.exe.
+ *
+ * @throws {CmdSyntaxError} If it has several lines. cmd.exe would run the first one and report success.
+ */
+export function cmdProgram(script: string, dir?: string): Program {
+  const line = script.trim();
+  if (/[\r\n]/.test(line))
+    throw new CmdSyntaxError(
+      'on Windows, a command must be a single line (join the lines with &&, or put them in a .cmd file)',
+    );
+  // /s removes exactly the outer quotes. /d and /v:off override the registry's AutoRun commands and expansion of !NAME!.
+  const args = ['/d', '/v:off', '/s', '/c', `"${line}"`];
+  return { file: systemExecutable('cmd.exe'), args, isVerbatim: true, dir };
+}
+
+/**
+ * Runs an executable with its arguments unchanged. Batch files such as `npm`, and built-in commands such as `dir`, need cmd.exe.
+ *
+ * @throws {CmdSyntaxError} If it needs cmd.exe, and an argument has a character that no quoting protects there.
+ */
+export function windowsProgram(words: readonly string[], dir?: string): Program {
+  const [file = '', ...args] = words;
+  const executable = findExecutable(file, dir);
+  if (executable !== undefined) return { file: executable, args, dir };
+  if (words.some((word) => /["%\r\n]/.test(word)))
+    throw new CmdSyntaxError(
+      `'${file}' is not an .exe file, and cmd.exe cannot pass on an argument with a quote, a percent sign or a line break`,
+    );
+  return cmdProgram([file.replaceAll('/', '\\'), ...args].map(shellPath).join(' '), dir);
+}
+
+/**
+ * Kills a child process and its descendants. Windows has no process groups, and no signal that asks a process to exit. Once the child
+ * has exited, its descendants cannot be found, and its process id may belong to another process.
+ */
+export async function killTree(child: ChildProcess): Promise<void> {
+  if (child.exitCode !== null || child.signalCode !== null) return;
+  const args = ['/pid', String(child.pid), '/t', '/f'];
+  const options = { windowsHide: true, timeout: taskkillLimitMs };
+  await new Promise((resolve) =>
+    execFile(systemExecutable('taskkill.exe'), args, options, resolve),
+  );
+  // In case taskkill has failed.
+  child.kill();
+}
+
+/** Given only a name, Windows would look in the working directory first. */
+function systemExecutable(name: string): string {
+  return win32.join(process.env['SystemRoot'] ?? 'C:\\Windows', 'System32', name);
+}
+
+function findExecutable(file: string, workingDir = '.'): string | undefined {
+  const names = /\.(exe|com)$/i.test(file) ? [file] : [`${file}.com`, `${file}.exe`];
+  const searchPath = (process.env['PATH'] ?? '').replaceAll('"', '').split(';').filter(Boolean);
+  const dirs = /[\\/]/.test(file) ? [workingDir] : searchPath;
+  return dirs.flatMap((dir) => names.map((name) => win32.resolve(dir, name))).find(existsSync);
+}

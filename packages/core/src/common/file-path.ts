@@ -1,0 +1,7 @@
+/**
+ * Whether a text that may also name a package is the path of a file: `./a`, `../a` or `/a`, and on Windows also `.\a`, `C:\a` or
+ * `\\server\a`.
+ */
+export function isFilePath(text: string): boolean {
+  return (process.platform === 'win32' ? /^(\.{0,2}|[a-z]:)[\\/]/i : /^\.{0,2}\//).test(text);
+}
