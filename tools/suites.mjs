@@ -17,6 +17,7 @@ import {
   serversAreMissing,
   shellsAreMissing,
   swarmIsMissing,
+  windowsIsMissing,
 } from './components.mjs';
 
 /**
@@ -66,6 +67,7 @@ export const suites = [
   { name: 'pages', lane: 'parallel', missing: labIsMissing },
   { name: 'like-macos', lane: 'parallel', missing: macImitationIsMissing },
   { name: 'packages', lane: 'parallel' },
+  { name: 'windows', lane: 'parallel', missing: windowsIsMissing },
   { name: 'aws', lane: 'parallel', missing: () => awsIsMissing() ?? labIsMissing() },
   { name: 'user-data', lane: 'parallel', missing: () => awsIsMissing() ?? mountsAreMissing() },
   { name: 'quick', lane: 'parallel' },

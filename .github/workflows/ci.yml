@@ -55,3 +55,16 @@ jobs:
           --volume /tmp/micromamba-bin/micromamba:/usr/local/bin/micromamba:ro
           node:20-bookworm
           bash -c 'git config --global --add safe.directory /tserf && PATH="$PATH:/opt/go/bin" .ci/run $ARGUMENTS'
+
+  # The suite that .ci/run runs under Wine, on the real system.
+  windows:
+    if: ${{ !inputs.arguments }}
+    runs-on: windows-2025
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v5
+        with: { persist-credentials: false }
+      - uses: actions/setup-node@v5
+        with: { node-version: 22 }
+      - run: npm ci
+      - run: npx vitest run --project windows

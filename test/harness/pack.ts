@@ -1,5 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { root } from '../../tools/setup.mjs';
 import { run } from './processes.ts';
 
@@ -23,9 +23,20 @@ export function withDependencies(name: string): Published[] {
   return [...all];
 }
 
+/** On Windows, `npm` is a batch file, which needs a shell. */
+const [npmFile = '', ...npmArgs] =
+  process.platform === 'win32'
+    ? [process.execPath, join(dirname(process.execPath), 'node_modules/npm/bin/npm-cli.js')]
+    : ['npm'];
+
 /** Runs npm, and resolves to its output. Rejects if it fails. */
 export async function npm(...args: readonly string[]): Promise<string> {
-  const { code, stdout, stderr } = await run('npm', [...args, '--no-audit', '--no-fund']);
+  const { code, stdout, stderr } = await run(npmFile, [
+    ...npmArgs,
+    ...args,
+    '--no-audit',
+    '--no-fund',
+  ]);
   if (code !== 0) throw new Error(`npm ${args.join(' ')} failed:\n${stdout}${stderr}`);
   return stdout;
 }
