@@ -7,14 +7,17 @@ import {
   dockerIsMissing,
   kubernetesIsMissing,
   labIsMissing,
+  macImitationIsMissing,
   mountsAreMissing,
   newestNodeIsMissing,
   newestNodePath,
+  runtimesAreMissing,
   serfBinaries,
   serfIsMissing,
   serversAreMissing,
   shellsAreMissing,
   swarmIsMissing,
+  windowsIsMissing,
 } from './components.mjs';
 
 /**
@@ -62,7 +65,9 @@ export const suites = [
   },
   { name: 'compose', lane: 'parallel', missing: composeIsMissing },
   { name: 'pages', lane: 'parallel', missing: labIsMissing },
+  { name: 'like-macos', lane: 'parallel', missing: macImitationIsMissing },
   { name: 'packages', lane: 'parallel' },
+  { name: 'windows', lane: 'parallel', missing: windowsIsMissing },
   { name: 'aws', lane: 'parallel', missing: () => awsIsMissing() ?? labIsMissing() },
   { name: 'user-data', lane: 'parallel', missing: () => awsIsMissing() ?? mountsAreMissing() },
   { name: 'quick', lane: 'parallel' },
@@ -74,6 +79,7 @@ export const suites = [
     missing: newestNodeIsMissing,
   },
   { name: 'answers', lane: 'parallel' },
+  { name: 'runtimes', lane: 'parallel', missing: runtimesAreMissing },
   { name: 'shells', lane: 'parallel', missing: shellsAreMissing },
 
   { name: 'docker', lane: 'serial', missing: dockerIsMissing },

@@ -14,6 +14,7 @@ import { eventForms, keysWithoutEffect, parseEventPattern } from '../node/events
 import { isUnsignedWrite } from '../plugins/calls.js';
 import type { PluginConfig } from '../plugins/load-plugin.js';
 import type { PluginShape } from '../plugins/plugin-shape.js';
+import { otherRuntime } from '../system/runtime.js';
 import { EventHandlerError, parseEventHandler } from './event-handler.js';
 import { type HandlerConfig, isPlugin } from './handler-config.js';
 import { parseSchedule, ScheduleError } from './schedule/schedule.js';
@@ -29,13 +30,14 @@ export async function* handlerProblems(
   settings: Settings,
   configs: readonly HandlerConfig[],
   isolatesPlugins: boolean,
+  isElsewhere: boolean,
 ): AsyncGenerator<ConfigError> {
   yield* eventHandlerProblems(settings);
   yield* sharedNames(settings);
   yield* patternProblems(settings);
   yield* scheduleProblems(configs);
   const answered = new Map<string, number>();
-  const shapes = loadShapes(configs, isolatesPlugins);
+  const shapes = loadShapes(configs, isolatesPlugins, isElsewhere);
   // An agent stops at the first problem, and then nothing awaits the others.
   void Promise.allSettled(shapes);
   for (const [index, handler] of configs.entries()) {
@@ -54,10 +56,16 @@ export async function pluginRoles(
 }
 
 /** Loads all plugins at once, because threads start slowly. The entry of a script is undefined. */
-function loadShapes(configs: readonly HandlerConfig[], isolatesPlugins: boolean) {
-  return configs.map(({ runs }) =>
-    isPlugin(runs) ? loadShape(isolatesPlugins ? { ...runs, threads: 1 } : runs) : undefined,
-  );
+function loadShapes(
+  configs: readonly HandlerConfig[],
+  isolatesPlugins: boolean,
+  isElsewhere = false,
+) {
+  return configs.map(({ runs }) => {
+    if (!isPlugin(runs)) return undefined;
+    const plugin = isElsewhere ? { ...runs, isElsewhere } : runs;
+    return loadShape(isolatesPlugins ? { ...plugin, threads: 1 } : plugin);
+  });
 }
 
 async function loadShape(plugin: PluginConfig): Promise<PluginShape> {
@@ -229,6 +237,8 @@ export function* signatureProblems(
       code: 'MISSING_SETTING',
     };
   }
+  if (otherRuntime !== undefined && threads > 0)
+    yield { key: ['thread'], reason: `threads need Node.js, but this is ${otherRuntime}` };
   if (verifiesItself && threads > 0)
     yield { key: ['thread'], reason: `${plugin} cannot verify signed commands in a thread` };
   const unsigned = protocol.calls.filter(isUnsignedWrite).map((call) => `'${call.name}'`);

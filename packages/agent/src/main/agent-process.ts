@@ -1,3 +1,4 @@
+import type { ReloadReport } from '@tserf/client';
 import { JoinError } from '@tserf/core';
 import { remedyOf, within } from '@tserf/core/internal';
 import { ConfigError } from '../config/config-error.js';
@@ -9,6 +10,7 @@ import type { StartHttpApp } from '../http/app.js';
 import { guardProcess } from '../plugins/process-guard.js';
 import { RpcListener } from '../rpc/rpc-listener.js';
 import { isAtLeast, type LogRecord } from '../system/log/log-record.js';
+import { otherRuntime } from '../system/runtime.js';
 import { AgentStartError } from '../system/start-error.js';
 import type { Syslog } from '../system/syslog/syslog.js';
 import type { SettingsLayer } from './config/agent-config.js';
@@ -30,6 +32,8 @@ const leaveLimitMs = 3_000;
 
 /** How long an engine that does not respond may delay the end of the process. */
 const shutdownLimitMs = 3_000;
+
+const runtimeWarning = `Warning: the agent is made for Node.js. On ${otherRuntime}, some plugins may not work.`;
 
 /** The remedy when no address of `start_join` answered, for whatever reason. */
 const noneAnswered =
@@ -125,6 +129,7 @@ export class AgentProcess {
       this.#console.minimum = config.logLevel;
       if (config.enableSyslog) this.#syslog = await this.#openSyslog(config);
       signal.throwIfAborted();
+      if (otherRuntime !== undefined) this.#console.output(runtimeWarning);
       this.#console.output('Starting Serf agent...');
       // The container image sets this variable, so that its health check works with any command line.
       const healthAddr = config.healthAddr || (process.env['TSERF_HEALTH_ADDR'] ?? '');
@@ -134,13 +139,17 @@ export class AgentProcess {
           onLog: (record) => this.#log(record),
           httpApp: this.#httpApp,
           rpcListener,
+          reload: () => this.#reloadForClient(),
         },
       );
       const agent = await this.#starting;
       signal.throwIfAborted();
+      this.#reloader = this.#makeReloader(agent, { config, settings });
       // Only now: an agent that cannot start must not replace the file of one that runs.
       if (config.pidFile !== undefined) await writePidFile(config.pidFile);
-      this.#reloader = this.#makeReloader(agent, { config, settings });
+      // Whoever reads the banner may join this agent at once.
+      await agent.online;
+      signal.throwIfAborted();
       this.#showBanner(agent);
       if (this.#ownsProcess && process.pid === 1) agent.log('WARN', pidOneWarning);
       await this.#startJoin(agent);
@@ -180,6 +189,13 @@ export class AgentProcess {
       console: this.#console,
       ending: ending.signal,
     });
+  }
+
+  async #reloadForClient(): Promise<ReloadReport> {
+    // RPC is served a moment before the start is complete.
+    await this.#startedAgent();
+    if (this.#reloader === undefined) throw new Error('the agent is shutting down');
+    return this.#reloader.reload();
   }
 
   /** Prepares the process before the first plugin is loaded, because its module may already do harm. */

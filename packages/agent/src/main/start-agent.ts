@@ -1,6 +1,8 @@
 import { join } from 'node:path';
+import type { ReloadReport } from '@tserf/client';
 import type { Logger } from '@tserf/core';
 import { KeyringFileError, readKeyringFile } from '@tserf/core/internal';
+import { isPlugin } from '../handlers/handler-config.js';
 import type { StartHttpApp } from '../http/app.js';
 import { Agent as NodeAgent } from '../node/agent.js';
 import { EventLoop } from '../node/events/event-loop.js';
@@ -27,11 +29,13 @@ export interface StartOptions {
   readonly httpApp?: StartHttpApp | undefined;
   /** The RPC port, if it is open already. */
   readonly rpcListener?: RpcListener | undefined;
+  /** Called for `tserf reload`, to read the configuration again and apply it. Without it, that command fails. */
+  readonly reload?: (() => Promise<ReloadReport>) | undefined;
 }
 
 /**
  * Starts an agent: a node of the cluster and the services beside it, such as the RPC server. It joins no other node by
- * itself. Several agents may run in one process.
+ * itself. Several agents may run in one process. An agent with plugins stays offline until their `setup` has run: see `agent.online`.
  *
  * ```ts
  * const agent = await startAgent({ node: 'web-1', bind: { host: '127.0.0.1', port: 7946 } });
@@ -45,6 +49,7 @@ export async function startAgent(
   {
     onLog,
     httpApp,
+    reload,
     rpcListener = new RpcListener(options.rpcAddr ?? defaultConfig.rpcAddr),
   }: StartOptions = {},
 ): Promise<Agent> {
@@ -64,15 +69,17 @@ export async function startAgent(
     await tags.restoreDown(downFile, (changes) => cluster.updateTags(changes));
     await logKeyring(config, log);
     log('INFO', 'agent: Serf agent starting');
+    // Plugins may set tags in `setup`, such as `drain`, without which no peer must see this node.
+    const startOffline = config.handlers.some(({ runs }) => isPlugin(runs));
     const [cluster, ...starts] = await Promise.all([
       startCluster(
         { ...config, tags: tags.current },
-        { onEvent: (event) => events.take(event), logger: engineLogger(log) },
+        { onEvent: (event) => events.take(event), logger: engineLogger(log), startOffline },
       ),
       // The code of the services is loaded while the engine's thread starts.
       ...services
         .filter(({ isEnabled }) => isEnabled(config))
-        .map(({ load }) => load({ httpApp, rpcListener })),
+        .map(({ load }) => load({ httpApp, rpcListener, reload })),
     ]);
     agent = new NodeAgent<AgentConfig>({
       config,
@@ -85,6 +92,7 @@ export async function startAgent(
       rpcListener,
     });
     for (const start of starts) agent.addService(await start(agent));
+    if (startOffline) agent.goOnlineAfterSetup();
     return agent;
   } catch (error) {
     // The log lines of the shutdown would hide the reason.
