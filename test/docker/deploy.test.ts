@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ContainerResource } from '../../packages/handlers/src/deploy/container-resource.js';
 import { optionsSchema } from '../../packages/handlers/src/deploy/options.js';
-import { writeSpec } from '../../packages/rollout/src/protocol/spec.js';
+import { testSpec } from '../../packages/handlers/test/shared/rollouts.js';
 import type { AcceptedSpec, StepContext } from '../../packages/rollout/src/resource/resource.js';
 import { docker } from '../harness/docker.ts';
 import { makeShellImage, shellImage } from '../harness/docker-images.ts';
@@ -69,9 +69,7 @@ function open(): ContainerResource {
 }
 
 function specFor(version: string, content: AcceptedSpec['content'] = {}): AcceptedSpec {
-  const plan = { canary: 1, batch: '1', maxFailures: 0 };
-  const about = { id: version, number: 1, atMs: 0, resource: app, to: {}, by: 'ada', plan };
-  return { ...writeSpec({ ...about, version, content }), content };
+  return { ...testSpec({ resource: app, version, content }), content };
 }
 
 const page = async () => (await fetch(`http://127.0.0.1:${port}/`)).text();
@@ -87,7 +85,9 @@ test('a container is replaced by the next version, and runs again when that fail
   expect(one.content).toEqual({ digest: expect.stringMatching(/^sha256:/) });
 
   await resource.prepare(one, context);
+  expect(await resource.isEmpty()).toBe(true);
   await change(one);
+  expect(await resource.isEmpty()).toBe(false);
   await healthy();
   await resource.prune([one]);
   expect(await page()).toBe('1.0\n');

@@ -53,6 +53,7 @@ function startAgent(node: string, settings: object): Promise<Agent> {
   const dir = join(workshop, node);
   const options = {
     dir: join(dir, 'flags'),
+    service: 'shop',
     health: { command: `! grep -s 100 ${flagFile(node)}`, every: '1s' },
     health_timeout: '2s',
     healthy_for: '1s',

@@ -85,7 +85,7 @@ test('a release that ends after three seconds reaches only one node', async () =
 
   expect(code).toBe(1);
   expect(result.nodes, site.report(result)).toMatchObject([
-    { name: 'web-1', state: 'failed', reason: expect.stringContaining('1.0 runs again') },
+    { name: 'web-1', state: 'failed', reason: expect.stringContaining('rolled back to 1.0') },
     { name: 'web-2', state: 'waiting' },
   ]);
   await site.serves('1.0 good morning', 'web-1', 'web-2');

@@ -1,8 +1,12 @@
 import { randomUUID } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { leaseProtocol } from '@tserf/agent/plugin';
 import { Cluster } from '@tserf/core';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { sha256Of } from '../../packages/rollout/src/protocol/file-ref.ts';
+import { RolloutKey } from '../../packages/rollout/src/protocol/rollout-key.ts';
+import { type Envelope, specIdOf } from '../../packages/rollout/src/protocol/spec.ts';
 import { TestKey } from '../../packages/signing/test/keys.ts';
 import { eventually } from '../harness/eventually.ts';
 import { askMembers, memberQuery } from './rollout-wire.ts';
@@ -12,18 +16,21 @@ const site = new Site();
 const bob = TestKey.make(site.folder, 'bob');
 const everywhere = ['-to=role=web', '-batch=3', '-canary=0'];
 let evil: Cluster;
-/** The signed specs for 1.0 and 1.1, as any member can get them. */
-let first: string;
-let current: string;
+/** The committed specs for 1.0 and 1.1, as any member can get them. */
+let first: Envelope;
+let current: Envelope;
+/** The rollout key of the specs that the member makes up. */
+const key = new RolloutKey();
 
 beforeAll(async () => {
   await site.start(['web-1', 'web-2']);
   const join = [site.agent('web-1').gossip];
   evil = await Cluster.start({ node: 'evil', bind: '127.0.0.1:0', profile: 'local', join });
+  const committed = async () => ask('specs', { ids: await ask('specIds', { offset: 0 }) });
   await site.deploy('web-1', '1.0', ...everywhere);
-  [first] = (await ask({ type: 'specs', offset: 0 })).specs;
+  [first] = await committed();
   await site.deploy('web-1', '1.1', ...everywhere);
-  [current] = (await ask({ type: 'specs', offset: 0 })).specs;
+  [current] = await committed();
 });
 
 afterAll(async () => {
@@ -31,76 +38,84 @@ afterAll(async () => {
   await site.end();
 });
 
-async function ask(message: object, node = 'web-2') {
+async function ask(query: string, input: object, { node = 'web-2', plugin = 'deploy' } = {}) {
   const options = { filterNodes: [node], isDirect: true, timeoutMs: 30_000 };
-  const [reply] = await askMembers(evil, memberQuery('deploy', 'message'), message, options);
+  const name = memberQuery(plugin, query);
+  const [reply] = await askMembers(evil, name, { protocol: 1, ...input }, options);
   return reply?.output;
 }
 
-/** Acts as a coordinator: has web-2 do a step, and claims that the spec has succeeded. Resolves to the reason why the step failed. */
-async function force(spec: string, step: string, isReconcile: boolean) {
-  const lease = { resource: 'shop', rollout: randomUUID(), coordinator: 'evil', isReconcile };
-  let seq = 0;
-  let fencingToken = '';
-  const send = async (fields: object) => {
-    seq += 1;
-    const report = (await ask({ ...lease, seq, fencingToken, ...fields })).reports.shop;
-    fencingToken = report.fencingToken;
-    return report;
-  };
-  let reason: string | undefined;
-  await eventually(async () => {
-    const { step: done } = await send({ type: 'work', spec, step });
-    expect(done).toMatchObject({ key: `${lease.rollout} ${step}` });
-    expect(done.result).not.toBe('running');
-    reason = done.reason;
-  }, generous);
-  await send({ type: 'end', spec });
-  return reason;
+/** Acts as a coordinator: takes the lease of web-2, and asks it to admit a spec. Resolves to the reason why it does not. */
+async function admit(envelope: Envelope): Promise<string | undefined> {
+  const id = specIdOf(envelope.spec);
+  const agent = { plugin: leaseProtocol.plugin };
+  const scope = { keys: [`resource:deploy:${sha256Of('shop').slice(0, 32)}`], services: [] };
+  const holder = { id, coordinator: 'evil', description: '', sinceMs: 0, isPreemptible: false };
+  const { offer: token } = await ask('survey', scope, agent);
+  expect(await ask('acquire', { ...scope, token, holder }, agent)).toMatchObject({
+    status: 'granted',
+  });
+  const proof = key.prove(id, { type: 'admit', node: 'web-2', fencingToken: token });
+  const reply = await ask('admit', { envelope, fencingToken: token, proof });
+  await ask('release', { token, peers: [] }, agent);
+  return reply.message;
+}
+
+/** Claims that the rollout of a spec has succeeded. Resolves to the reason why web-2 does not believe that. */
+async function commit(envelope: Envelope): Promise<string | undefined> {
+  const proof = key.prove(specIdOf(envelope.spec), { type: 'commit' });
+  return (await ask('commit', { envelope: { ...envelope, commit: proof } })).message;
 }
 
 /** The fields of a new spec for 1.0. */
 function backTo(fields: object = {}, atMs = Date.now()) {
-  const time = { atMs, number: atMs, expiresMs: atMs + 300_000 };
-  const { receiptSha256: _, ...old } = JSON.parse(first.split('\n')[0] ?? '');
-  return { ...old, id: randomUUID(), ...time, ...fields };
+  const fresh = { id: randomUUID(), atMs, expiresMs: atMs + 300_000, rolloutKey: key.publicKey };
+  return { ...JSON.parse(first.spec.command), ...fresh, ...fields };
 }
 
-const byAda = (fields: object, atMs?: number) => () => site.ada.order(backTo(fields, atMs));
+function envelopeOf(signedText: string): Envelope {
+  const [command = '', signature] = signedText.split('\n');
+  return { spec: { command, signature } };
+}
+
+const byAda = (fields: object, atMs?: number) => envelopeOf(site.ada.order(backTo(fields, atMs)));
 const otherFile = { content: { file: { sha256: 'e'.repeat(64) } }, isKept: true };
+const unchanged = { states: [{ version: '1.1', desired: '1.1' }] };
+const status = () => ask('status', { resource: 'shop', limit: 1 });
 
-test.for<[string, () => string]>([
-  ['is not signed', () => JSON.stringify(backTo())],
-  ['is not in the operators file', () => bob.order(backTo())],
-  ['does not match', () => byAda({})().replace('"1.0"', '"1.1"')],
-  ["for the trust domain 'staging'", byAda({ cluster: 'staging' })],
-  ['for something else', byAda({ action: 'event' })],
-  ['for something else', byAda({ resource: 'blog' })],
-  ['not for this node', byAda({ to: { role: 'db' } }, Date.now())],
-  ['in the future', byAda({}, Date.now() + 3_600_000)],
-  ['differs from its timestamp', byAda({ number: Date.now() + 900_000 })],
-  ['has signed the content', () => `${byAda(otherFile)()}\n${first}`],
-  ['for these nodes', () => `${byAda({ isRollback: true, to: {} })()}\n${first}`],
-])('a member cannot have a node carry out a spec: %s', async ([reason, spec]) => {
-  for (const isReconcile of [false, true])
-    expect(await force(spec(), 'apply', isReconcile)).toContain(reason);
+test.for<[string, () => Envelope]>([
+  ['is not signed', () => envelopeOf(JSON.stringify(backTo()))],
+  ['is not in the operators file', () => envelopeOf(bob.order(backTo()))],
+  ['does not match', () => envelopeOf(site.ada.order(backTo()).replace('"1.0"', '"1.1"'))],
+  ["for the trust domain 'staging'", () => byAda({ cluster: 'staging' })],
+  ['for something else', () => byAda({ action: 'event' })],
+  ['in the future', () => byAda({}, Date.now() + 3_600_000)],
+  ['has signed the content', () => ({ ...byAda(otherFile), original: first.spec })],
+  ['for these nodes', () => ({ ...byAda({ isRollback: true, to: {} }), undoes: first.spec })],
+])('a member can have a spec neither admitted nor committed: %s', async ([reason, envelope]) => {
+  expect(await admit(envelope())).toContain(reason);
+  expect(await commit(envelope())).toContain(reason);
 
-  expect((await ask({ type: 'status', resource: 'shop' })).resources).toMatchObject([
-    { version: '1.1', desired: '1.1' },
-  ]);
+  expect(await status()).toMatchObject(unchanged);
+});
+
+test('a node does not admit a spec for other nodes, or for another app', async () => {
+  expect(await admit(byAda({ to: { role: 'db' } }))).toContain('not for this node');
+  expect(await admit(byAda({ resource: 'blog' }))).toContain('has no app blog');
 });
 
 test('a member cannot use real specs to bring an old release back, also after a restart', async () => {
-  const late = site.ada.order(backTo({}, Date.now() - 3_600_000));
+  const late = byAda({}, Date.now() - 3_600_000);
   await site.agent('web-2').kill();
   await site.start(['web-2']);
-  await eventually(async () => expect(await ask({ type: 'status' })).toBeDefined(), generous);
+  await eventually(async () => expect(await status()).toBeDefined(), generous);
 
-  expect(await force(late, 'apply', false)).toContain('expired');
-  expect(await force(first, 'apply', false)).toMatch(/used before|expired/);
-  expect(await force(first, 'apply', true)).toContain('a newer spec requires 1.1');
-  expect(await force(current, 'undo', false)).toMatch(/used before|expired/);
-  expect(await force(current, 'undo', true)).toContain('cannot roll back');
+  expect(await admit(late)).toContain('a newer spec requires 1.1');
+  for (const envelope of [first, current])
+    expect(await admit(envelope)).toContain("not signed by the rollout's coordinator");
+  await ask('commit', { envelope: first });
+
+  expect(await status()).toMatchObject(unchanged);
   await site.serves('1.1 hello', 'web-1', 'web-2');
 });
 
@@ -117,13 +132,14 @@ test('a spec that has failed stays failed, whatever a member says', async () => 
   );
 
   expect(result.result).toBe('failed');
-  const { specs } = await ask({ type: 'tried', resource: 'shop', rollout: result.id }, 'web-1');
-  expect(await force(specs[0], 'apply', true)).toBe('the command has not succeeded');
+  const { spec } = await ask('progress', { rollout: result.id, offset: 0 }, { node: 'web-1' });
+  expect(await commit(spec.envelope)).toContain("not signed by the rollout's coordinator");
+  expect(await status()).toMatchObject(unchanged);
 });
 
 test('a new node gets a rollback, and records who has signed it', async () => {
   for (const _ of ['rollback', 'the same again'])
-    expect(await site.run('web-2', 'deploy', 'rollback', 'shop')).toMatchObject({ code: 0 });
+    expect(await site.run('web-2', 'deploy', 'rollback', 'shop', '1.0')).toMatchObject({ code: 0 });
   await site.start(['web-3']);
 
   await site.serves('1.0 hello', 'web-1', 'web-2', 'web-3');

@@ -118,7 +118,7 @@ export class Site {
   /** Runs `deploy` or `push` against an agent. */
   async run(name: string, ...args: readonly string[]) {
     const rpc = `-rpc-addr=${this.agent(name).rpc}`;
-    const isOrder = /^(deploy|push) (?!status|unlock|key|.*-identity)/.test(args.join(' '));
+    const isOrder = /^(deploy|push) (?!status|key|.*-identity)/.test(args.join(' '));
     const identity = isOrder ? [`-identity=${this.ada.path}`] : [];
     const { code, stdout, stderr } = await call(tserf, ...args, ...identity, '-format=json', rpc);
     return {
@@ -220,7 +220,7 @@ export class Site {
       ...shop,
       ...commands,
     };
-    const greeting = { ...service, path: '/greeting', reload: restart, ...shop };
+    const greeting = { ...service, service: 'shop', path: '/greeting', reload: restart, ...shop };
     const config = {
       profile: 'local',
       data_dir: join(root, 'data'),

@@ -3,7 +3,7 @@ import { setMaxListeners } from 'node:events';
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, test } from 'vitest';
 import { FileTransfer } from '../../src/content/file-transfer.js';
 import { FakeNetwork } from './fake-network.js';
 
@@ -308,16 +308,14 @@ test('deletes all files except those that are wanted or new', async () => {
   expect(old.sha256).not.toBe(kept.sha256);
 });
 
-test('a long list of silent sources does not prolong a fetch beyond a minute', async () => {
+test('a long list of silent sources does not keep a fetch from the member that has the file', async () => {
   const web = await member('web');
   const db = await member('db');
   const ref = await web.add([randomBytes(1)]);
-  vi.useFakeTimers({ toFake: ['performance'] });
-  onTestFinished(() => void vi.useRealTimers());
   const from = Array.from({ length: 100 }, (_, index) => `silent-${index}`);
-  for (const name of from) network.answer(name, async () => void vi.advanceTimersByTime(5_000));
+  for (const name of from) network.answer(name, async () => undefined);
 
-  await expect(db.fetch(ref, { from, signal })).rejects.toThrow('no live member has');
+  await expect(db.fetch(ref, { from, signal })).resolves.toContain(ref.sha256);
 
-  expect(network.asked.length).toBeLessThanOrEqual(13);
+  expect(network.asked.filter((text) => text.startsWith('silent'))).toHaveLength(1);
 });
