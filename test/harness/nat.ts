@@ -22,6 +22,8 @@ export class Nat {
   readonly recorded = { datagrams: [] as Uint8Array[], streams: [] as Uint8Array[][] };
   /** While true, the NAT drops all traffic in both directions. */
   isCut = false;
+  /** The NAT drops what arrives with this protocol, as a firewall does. */
+  blocked: 'udp' | 'tcp' | undefined;
   /** Datagrams from these ports are dropped. Streams do not show who opened them, so all are refused meanwhile. */
   refused: ReadonlySet<number> = new Set();
   /** The process that has these ports. If it is known, only its streams are refused. */
@@ -45,7 +47,7 @@ export class Nat {
   private constructor(innerPort: number) {
     this.#innerPort = innerPort;
     this.#outer.on('message', (bytes, { address, port }) => {
-      if (this.isCut || this.refused.has(port)) return;
+      if (this.isCut || this.blocked === 'udp' || this.refused.has(port)) return;
       this.forwarded += 1;
       this.recorded.datagrams.push(bytes);
       const inner = this.#mappingFor(address, port);
@@ -79,7 +81,8 @@ export class Nat {
   async #join(outside: Socket): Promise<void> {
     outside.on('error', () => {});
     const isRefused = () => this.refusedPid === undefined || mayBeFrom(this.refusedPid, outside);
-    if (this.isCut || (this.refused.size > 0 && (await isRefused())) || outside.destroyed) {
+    const isBlocked = this.isCut || this.blocked === 'tcp';
+    if (isBlocked || (this.refused.size > 0 && (await isRefused())) || outside.destroyed) {
       outside.destroy();
       return;
     }

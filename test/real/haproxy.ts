@@ -16,14 +16,15 @@ export class Haproxy {
   readonly #socket: string;
   #process: Running | undefined;
 
-  constructor(folder: string) {
+  /** @param pool Further options of the handler. */
+  constructor(folder: string, pool: object = { service: 'shop' }) {
     this.#folder = folder;
     this.#socket = join(folder, 'haproxy.sock');
     this.config = join(folder, 'haproxy.cfg');
     const haproxy = { socket: this.#socket, backend: 'web', state: join(folder, 'web.state') };
     this.plugin = {
       use: '@tserf/handlers/load-balancer',
-      with: { select: { role: 'web' }, port: 'http', haproxy },
+      with: { select: { role: 'web' }, port: 'http', haproxy, ...pool },
     };
   }
 

@@ -35,6 +35,10 @@ export interface NodeSettings {
   readonly shop?: object;
   /** Options of the app alone. */
   readonly commands?: object;
+  /** Further apps. `shop: undefined` removes that one. */
+  readonly apps?: object;
+  /** Default: `local`. */
+  readonly profile?: 'lan' | 'wan';
   /** Rules for pushed files, in addition to the one of all nodes. */
   readonly files?: readonly object[];
   /** With `log`, the node also carries out orders without a signature. */
@@ -194,6 +198,8 @@ export class Site {
       handlers = [],
       shop = {},
       commands,
+      apps,
+      profile = 'local',
       files = [],
       advertise,
       seeds = [...this.#ports.values()].map(({ gossip }) => `127.0.0.1:${gossip}`),
@@ -220,16 +226,23 @@ export class Site {
       ...shop,
       ...commands,
     };
-    const greeting = { ...service, service: 'shop', path: '/greeting', reload: restart, ...shop };
+    const greeting = {
+      ...service,
+      service: 'shop',
+      path: '/greeting',
+      service: 'shop',
+      reload: restart,
+      ...shop,
+    };
     const config = {
-      profile: 'local',
+      profile,
       data_dir: join(root, 'data'),
       operators,
       trust_domain: 'test',
       signatures,
       retry_join: seeds,
       handlers: [
-        { use: '@tserf/handlers/deploy', with: { apps: { shop: app } } },
+        { use: '@tserf/handlers/deploy', with: { apps: { shop: app, ...apps } } },
         { use: '@tserf/handlers/config-push', with: { root, files: [greeting, ...files] } },
         ...handlers,
       ],
