@@ -228,7 +228,6 @@ export class Site {
     };
     const greeting = {
       ...service,
-      service: 'shop',
       path: '/greeting',
       service: 'shop',
       reload: restart,
