@@ -6,7 +6,7 @@ import { PNG } from 'pngjs';
 import { describe, expect, test } from 'vitest';
 import { desktop, phone } from './chromium.ts';
 import { SampleAgent } from './sample-agent.ts';
-import { sampleCluster } from './sample-cluster.ts';
+import { pausedCluster, type Sample, sampleCluster } from './sample-cluster.ts';
 import { click, overflowPixels, settle, withChromium } from './tabs.ts';
 
 /* After a change of the look, record the screenshots anew and look at them: RECORD=yes npx vitest run test/browser/looks */
@@ -16,7 +16,7 @@ const newTab = withChromium();
 interface Scene {
   readonly name: string;
   readonly view?: string;
-  readonly size?: number;
+  readonly sample?: () => Sample;
   readonly act?: (page: Page, agent: SampleAgent) => unknown;
   /** A text that appears last. */
   readonly shows: string;
@@ -24,10 +24,11 @@ interface Scene {
 
 const scenes: readonly Scene[] = [
   { name: 'overview', shows: '23 of 24 nodes are up' },
-  { name: 'overview-1000', size: 1_000, shows: '999 of 1,000 nodes are up' },
+  { name: 'overview-1000', sample: () => sampleCluster(1_000), shows: '999 of 1,000 nodes are up' },
   { name: 'map', view: 'map', shows: 'reached all 23 nodes' },
   { name: 'timeline', view: 'timeline', shows: '1 node failed' },
   { name: 'releases', view: 'releases', shows: '4 of 7 nodes have it' },
+  { name: 'paused', view: 'releases', sample: pausedCluster, shows: 'Paused after the canaries' },
   { name: 'node', view: 'node?name=db-2', shows: 'Health checks' },
   {
     name: 'query',
@@ -41,8 +42,8 @@ const scenes: readonly Scene[] = [
   {
     name: 'dialog',
     view: 'releases',
-    act: (page) => click(page, 'Stop the rollout…'),
-    shows: 'Stop and roll back',
+    act: (page) => click(page, 'Cancel the rollout…'),
+    shows: 'Cancel and roll back',
   },
   { name: 'lost', act: (_, agent) => agent.stop(), shows: 'has not answered' },
 ];
@@ -53,9 +54,9 @@ describe.each([
 ] as const)('on a $device', ({ device, options, themes }) => {
   test.each(scenes)(
     '$name looks as recorded, fits the width, and passes axe in both themes',
-    async ({ name, view, size, act, shows }) => {
+    async ({ name, view, sample = sampleCluster, act, shows }) => {
       const page = await newTab({ ...options, colorScheme: themes[0] });
-      const agent = await SampleAgent.start(page, sampleCluster(size));
+      const agent = await SampleAgent.start(page, sample());
 
       await page.goto(agent.url(view));
       await page.locator('h1').waitFor();

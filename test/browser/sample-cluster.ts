@@ -57,6 +57,45 @@ export function sampleCluster(size = 24): Sample {
   return { state, entries, detail };
 }
 
+/** The same cluster on another day: the rollout of shop is paused, that of api was canceled, and two nodes of api are behind. */
+export function pausedCluster(): Sample {
+  const sample = sampleCluster();
+  const [api, shop] = sample.state.resources as [Resource, Resource];
+  const canaryIs = (state: 'done' | 'undone', { nodes }: Resource): Rollout['nodes'] =>
+    nodes.map(({ name }, index) => ({ name, state: index === 0 ? state : 'waiting' }));
+  shop.rollout = {
+    ...rolloutOf('web', '2.8.1', 9, canaryIs('done', shop)),
+    pausedUntil: minutesAgo(-52),
+  };
+  shop.nodes = shop.nodes.map((node, index) => ({
+    ...node,
+    version: index === 0 ? '2.8.1' : '2.8.0',
+    state: 'current',
+  }));
+  api.rollout = {
+    ...rolloutOf('api', '5.13', 191, canaryIs('undone', api)),
+    end: { at: minutesAgo(190), result: 'canceled', reason: 'canceled by ben@laptop' },
+  };
+  const behind = { version: '5.11', desired: '5.12', state: 'behind' } as const;
+  api.nodes = [
+    ...api.nodes.slice(0, 3),
+    {
+      ...behind,
+      name: 'api-4',
+      reconciliation: 'failed',
+      problem: 'the hook before_start exited with 1',
+      output: 'migrate: cannot connect to db-2',
+    },
+    {
+      ...behind,
+      name: 'api-5',
+      reconciliation: 'waiting',
+      problem: 'waiting for the reconciliation of api on api-4',
+    },
+  ];
+  return sample;
+}
+
 function nodeOf({ name, role }: { name: string; role: string }, index: number): Node {
   const site = index % 3;
   const hasFailed = name === 'web-7';
@@ -89,6 +128,8 @@ function rolloutOf(
   nodes: Rollout['nodes'],
 ): Rollout {
   const plan = { canary: 1, batch: Math.ceil(nodes.length / 4), maxFailures: 1 };
+  const counts: Rollout['counts'] = {};
+  for (const { state } of nodes) counts[state] = (counts[state] ?? 0) + 1;
   const origin = { by: 'ada@laptop', at: minutesAgo(minutes), coordinator: 'lb-1' };
   return {
     id: `rollout-${version}`,
@@ -96,8 +137,8 @@ function rolloutOf(
     version,
     to: { role },
     plan,
-    nodes,
-    away: [],
+    counts,
+    nodes: nodes.slice(0, 200),
     ...origin,
   };
 }
@@ -105,7 +146,6 @@ function rolloutOf(
 function specOf(role: string, version: string, previous: string): Resource['spec'] {
   return {
     id: `spec-${version}`,
-    number: 2,
     version,
     previous,
     to: { role },
@@ -114,11 +154,13 @@ function specOf(role: string, version: string, previous: string): Resource['spec
   };
 }
 
+const skipped = { name: 'web-7', state: 'skipped', reason: 'it has failed' } as const;
+
 function shop(names: readonly string[]): Resource {
   const steps = names.map((name, index): Rollout['nodes'][number] =>
     name === 'web-4'
-      ? { name, state: 'failed', phase: '', reason, output }
-      : { name, state: index < 0.7 * names.length ? 'done' : 'working', phase: '' },
+      ? { name, state: 'failed', reason, output }
+      : { name, state: index < 0.7 * names.length ? 'done' : 'applying' },
   );
   return {
     name: 'shop',
@@ -128,17 +170,17 @@ function shop(names: readonly string[]): Resource {
       name,
       version: state === 'done' ? '2.8.1' : '2.8.0',
       desired: '2.8.0',
-      state: state === 'working' ? 'changing' : 'current',
+      state: state === 'applying' ? 'changing' : 'current',
     })),
-    rollout: { ...rolloutOf('web', '2.8.1', 9, steps), away: ['web-7'] },
+    rollout: rolloutOf('web', '2.8.1', 9, [...steps, skipped]),
   };
 }
 
 function api(names: readonly string[]): Resource {
   const steps = names.map((name, index): Rollout['nodes'][number] =>
     index === 0
-      ? { name, state: 'failed', phase: '', reason: 'no space left on device' }
-      : { name, state: 'waiting', phase: '' },
+      ? { name, state: 'failed', reason: 'no space left on device' }
+      : { name, state: 'waiting' },
   );
   return {
     name: 'api',

@@ -3,7 +3,7 @@ import type { Page } from 'playwright-core';
 import { expect, test } from 'vitest';
 import { phone } from './chromium.ts';
 import { SampleAgent } from './sample-agent.ts';
-import { type Sample, sampleCluster } from './sample-cluster.ts';
+import { pausedCluster, type Sample, sampleCluster } from './sample-cluster.ts';
 import { click, expectText, overflowPixels, patience, settle, withChromium } from './tabs.ts';
 
 const newTab = withChromium();
@@ -109,14 +109,14 @@ test('a cluster without resources names the command of each rollout kind', async
 
 test.each([
   [
-    'Stop the rollout…',
-    'deploy unlock shop',
-    'Stop and roll back',
-    ['api/stop', { kind: 'deploy', resource: 'shop', rollout: 'rollout-2.8.1' }],
+    'Cancel the rollout…',
+    'deploy cancel -rollout=rollout- shop',
+    'Cancel and roll back',
+    ['api/cancel', { kind: 'deploy', resource: 'shop', rollout: 'rollout-2.8.1' }],
   ],
   [
     'Roll back to 5.11…',
-    'deploy rollback api',
+    'deploy rollback api 5.11',
     'Roll back on 5 nodes',
     ['api/rollback', { kind: 'deploy', resource: 'api', spec: 'spec-5.12' }],
   ],
@@ -141,6 +141,34 @@ test.each([
   expect(agent.posts).toEqual([post]);
 });
 
+test('a paused rollout can be promoted', async () => {
+  const { page, agent } = await open('releases', pausedCluster());
+
+  await click(page, 'Promote…');
+  await expectText(page.locator('dialog code')).toContain('tserf deploy promote -rollout=');
+  await click(page, 'Roll out to 6 nodes');
+
+  await expectText(page.locator('dialog')).toBe('');
+  expect(agent.posts).toEqual([
+    ['api/promote', { kind: 'deploy', resource: 'shop', rollout: 'rollout-2.8.1' }],
+  ]);
+});
+
+test('the releases say why a reconciliation has failed or is waiting', async () => {
+  const { page } = await open('releases', pausedCluster());
+
+  await expectText(page.getByLabel('api', { exact: true })).toMatch(
+    /5\.13 was canceled .* 5\.12 failed on api-4 .* cannot connect to db-2 .* 5\.12 is waiting on api-5/,
+  );
+});
+
+test('a large rollout counts the nodes that it does not list', async () => {
+  const { page } = await open('releases', sampleCluster(1_000));
+
+  await expectText(page.locator('h1')).toContain('688 of 983 nodes have it');
+  await expectText(page.getByLabel('shop', { exact: true })).toContain('Done 688 489 not listed');
+});
+
 test('an action that fails says why', async () => {
   const { page, agent } = await open('releases');
   agent.failure = 'another rollout runs';
@@ -159,7 +187,7 @@ test('an action that is not allowed shows the reason and the command instead of 
   await click(page, 'Roll back to 5.11…');
 
   await expectText(page.locator('dialog')).toMatch(
-    /Commands must be signed\. tserf deploy rollback api Close$/,
+    /Commands must be signed\. tserf deploy rollback api 5.11 Close$/,
   );
 });
 

@@ -74,19 +74,19 @@ test('any agent shows the failed node, the failing check and the broken release'
   expect(await (await fetch(url)).text()).toContain('page.js');
 }, 240_000);
 
-test('a rollout that has failed can be restarted and stopped', async () => {
+test('a rollout that has failed can be restarted and canceled', async () => {
   const rollout = (await shop()).rollout?.id;
   expect(await post('restart', { rollout }, '')).toMatchObject({ status: 403 });
 
   expect(await post('restart', { rollout })).toEqual({ status: 200, hasChanged: true });
   expect(await post('restart', { rollout })).toMatchObject({ status: 409 });
-  await shopBecomes({ rollout: { by: 'dashboard@lb-1', nodes: [{ state: 'working' }, {}] } });
+  await shopBecomes({ rollout: { by: 'dashboard@lb-1', nodes: [{ state: 'applying' }, {}] } });
 
-  expect(await post('stop', { rollout: (await shop()).rollout?.id })).toMatchObject({
+  expect(await post('cancel', { rollout: (await shop()).rollout?.id })).toMatchObject({
     hasChanged: true,
   });
   const node = { version: '1.1', state: 'current' };
-  await shopBecomes({ rollout: { end: { result: 'interrupted' } }, nodes: [node, node] });
+  await shopBecomes({ rollout: { end: { result: 'canceled' } }, nodes: [node, node] });
 }, 240_000);
 
 test('a double click rolls back once', async () => {

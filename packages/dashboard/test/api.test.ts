@@ -163,11 +163,11 @@ test('shows the details of another node, and ignores what it cannot read', async
 test('an agent without the plugin shows a rollout whose coordinator is gone', async () => {
   const name = 'dark-mode';
   const by = 'ada@laptop';
-  const spec = { id: 'o', number: 1, version: '1', to: { name: '.*' }, by, at: 1 };
+  const spec = { id: 'o', version: '1', to: { name: '.*' }, by, at: 1 };
   const view = {
     kind,
     resources: [{ name, spec, here: { version: '1', state: 'current' } }],
-    lastEnded: 'r',
+    history: { rollouts: 'digest' },
   };
   const ended = {
     id: 'r',
@@ -180,14 +180,18 @@ test('an agent without the plugin shows a rollout whose coordinator is gone', as
     endedMs: 3,
     result: 'failed',
     reason: 'disk is full',
-    nodes: ['db/1'],
+    nodes: { count: 12, names: ['db/1'] },
   };
   const { json, request } = await pair(withPlugin('flags', { view, history: [ended] }));
 
   const resource = {
     kind: { ...kind, plugin: 'flags' },
     nodes: [{ name: 'web-1', desired: '1', state: 'unknown' }, { state: 'current' }],
-    rollout: { version: '2', nodes: [{ name: 'db/1', reason: 'disk is full' }] },
+    rollout: {
+      version: '2',
+      counts: { failed: 12 },
+      nodes: [{ name: 'db/1', reason: 'disk is full' }],
+    },
   };
   await vi.waitFor(
     async () => expect((await json('/api/state')).resources).toMatchObject([resource]),
@@ -199,8 +203,8 @@ test('an agent without the plugin shows a rollout whose coordinator is gone', as
   expect(await refusal.text()).toContain('use an agent that has this plugin');
 });
 
-test('a reader does not see the output of a failed step', async () => {
-  const node = { name: 'web-1', state: 'failed', phase: '', output: 'password=secret' };
+test('a reader does not see the output of a failed step or reconciliation', async () => {
+  const node = { name: 'web-1', state: 'failed', output: 'password=secret' };
   const rollout = {
     id: 'r',
     action: 'update',
@@ -208,18 +212,23 @@ test('a reader does not see the output of a failed step', async () => {
     by: 'ada',
     coordinator: 'web-1',
     at: 1,
-    away: [],
+    to: {},
+    plan: { canary: 1, batch: 1, maxFailures: 0 },
+    counts: { failed: 1 },
     nodes: [node],
     end: { at: 2, result: 'failed' },
   };
-  const view = { kind, resources: [{ name: 'dark-mode', rollout }] };
+  const here = { desired: '1', state: 'behind', reconciliation: 'failed', output: 'key=secret' };
+  const view = { kind, resources: [{ name: 'dark-mode', here, rollout }], history: {} };
   const { json, request } = await serve({ tokens, ...withPlugin('flags', { view }) });
   const { events } = follow(await request('/api/changes'));
 
   await vi.waitFor(() => expect(JSON.stringify(events)).toContain('output is hidden'), patient);
 
   expect(JSON.stringify([events, await json('/api/state')])).not.toContain('secret');
-  expect(JSON.stringify(await json('/api/state', as('ci')))).toContain('secret');
+  expect((await json('/api/state', as('ci'))).resources).toMatchObject([
+    { nodes: [here], rollout: { nodes: [node] } },
+  ]);
 });
 
 test('a token allows what it allows over RPC, also for the history from before a restart', async () => {

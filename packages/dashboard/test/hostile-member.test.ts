@@ -9,11 +9,11 @@ import type { QueryHost } from '../src/server/view/survey.js';
 /** An agent whose members send these replies. An undefined reply is never sent, and `db` never replies. */
 function hostWith(
   names: readonly string[],
-  reply: (query: string, from: string) => unknown,
+  reply: (query: string, from: string, input: { ids?: string[] }) => unknown,
 ): QueryHost {
-  async function* ask(query: { name: string }, _: unknown, { nodes = names } = {}) {
+  async function* ask(query: { name: string }, input: object, { nodes = names } = {}) {
     for (const from of nodes) {
-      const output = reply(query.name, from);
+      const output = reply(query.name, from, input);
       if (output !== undefined) yield { from, status: 'ok', output };
     }
   }
@@ -29,10 +29,10 @@ const kind = { command: 'flag', noun: 'flag' };
 const evilNodes = (length: number) => Array.from({ length }, (_, index) => `evil-${index}`);
 
 test('patterns in reported specs are compiled only up to a total cost', async () => {
-  const spec = { number: 1, version: '1', by: '', at: 0, to: { name: 'db|a{1000}b{1000}c{1000}' } };
+  const spec = { version: '1', by: '', at: 0, to: { name: 'db|a{1000}b{1000}c{1000}' } };
   const resources = [...'abcdef'].map((name) => ({ name, spec: { ...spec, id: name } }));
   const view = new KindView(
-    hostWith(['evil'], () => ({ kind, resources })),
+    hostWith(['evil'], () => ({ kind, resources, history: {} })),
     'db',
     'flags',
   );
@@ -43,31 +43,63 @@ test('patterns in reported specs are compiled only up to a total cost', async ()
   expect(view.resources.map(({ nodes }) => nodes.length)).toEqual([1, 1, 1, 0, 0, 0]);
 });
 
-test('large reports and histories are kept only up to a total size', async () => {
+test('large reports are kept only up to a total size', async () => {
   const names = evilNodes(20);
-  const nodes = Array(250).fill('x'.repeat(4_000));
-  const resources = nodes.map((name) => ({ name }));
-  const about = {
-    action: 'reconcile',
-    version: '',
-    by: '',
-    coordinator: '',
-    result: 'failed',
-    resource: '',
-  };
-  let count = 0;
-  const host = hostWith(names, (query) => {
-    count += 1;
-    if (query === 'view') return { kind, resources, lastEnded: `${count}` };
-    return [{ ...about, id: `${count}`, beganMs: 0, endedMs: count, nodes }];
-  });
+  const resources = Array(250).fill({ name: 'x'.repeat(4_000) });
+  const host = hostWith(names, () => ({ kind, resources, history: {} }));
   const view = new KindView(host, 'db', 'flags');
 
   await view.reports.ask();
-  await view.fetchHistories();
 
   expect(names.filter((name) => view.reports.of(name))).toHaveLength(7);
-  expect(view.entries).toHaveLength(3);
+});
+
+/** Members whose histories have these IDs, which are also the times. Each ID that they send an entry for is added to `sent`. */
+function withHistories(histories: Record<string, readonly number[] | undefined>, reason = '') {
+  const sent: string[] = [];
+  const host = hostWith(Object.keys(histories), (query, from, { ids = [] }) => {
+    const history = { reconciliations: histories[from]?.join() ?? from };
+    if (query === 'view') return { kind, resources: [], history };
+    if (query === 'historyIds') return histories[from]?.map(String);
+    sent.push(...ids);
+    const entry = { action: 'reconcile', result: 'failed', reason, nodes: { count: 0, names: [] } };
+    return ids.map((id) => ({ ...entry, id, beganMs: 0, endedMs: Number(id) }));
+  });
+  const view = new KindView(host, 'db', 'flags');
+  async function poll(rounds: number): Promise<void> {
+    await view.reports.ask();
+    for (let round = 0; round < rounds; round += 1) await view.fetchHistories();
+  }
+  return { view, sent, poll };
+}
+
+test('each history entry is transferred once, however many members have it', async () => {
+  const histories = { a: [1, 2, 3], b: [1, 2, 3], c: [2, 3, 4] };
+  const { view, sent, poll } = withHistories(histories);
+
+  await poll(2);
+  for (const history of Object.values(histories)) history.push(5);
+  await poll(2);
+
+  expect(sent).toEqual(['1', '2', '3', '4', '5']);
+  expect(view.entries).toHaveLength(5);
+});
+
+test('histories are kept only up to a total size', async () => {
+  const { view, poll } = withHistories({ evil: [1, 2, 3, 4, 5, 6] }, 'x'.repeat(1_000_000));
+
+  await poll(1);
+
+  expect(view.entries.map(({ at }) => at)).toEqual([4, 5, 6]);
+});
+
+test('members that never send their histories do not starve the others', async () => {
+  const silent = Object.fromEntries(evilNodes(40).map((name) => [name, undefined]));
+  const { view, poll } = withHistories({ ...silent, good: [1] });
+
+  await poll(3);
+
+  expect(view.entries).toHaveLength(1);
 });
 
 test('invented rollout kinds displace neither those of this node nor common ones', () => {

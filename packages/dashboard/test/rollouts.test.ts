@@ -1,0 +1,98 @@
+import { fileURLToPath } from 'node:url';
+import { handlerConfig } from '@tserf/agent';
+import { Client } from '@tserf/client';
+import { Operator, type Plan, requestsOf, rolloutProtocol } from '@tserf/rollout/protocol';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { type Change, historySchema, stateSchema } from '../src/api/schemas.js';
+import { follow, serve } from './served-agent.js';
+
+vi.setConfig({ testTimeout: 120_000 });
+
+const patient = { timeout: 60_000, interval: 100 };
+const plan: Plan = { canary: 1, batch: '1', maxFailures: 0 };
+const use = fileURLToPath(new URL('fixtures/dial.ts', import.meta.url));
+
+/** An agent with the dashboard and the real rollout engine. */
+async function startNode(node: string, broken: readonly string[] = []) {
+  const handlers = [handlerConfig({ name: 'dial', use, with: { unsigned: true, broken } })];
+  const { agent, json, request } = await serve({ node, handlers });
+  const client = await Client.connect({ address: `127.0.0.1:${agent.rpcAddress?.port}` });
+  onTestFinished(() => client.close());
+  const requests = requestsOf(rolloutProtocol('dial'), (call, input) => client.call(call, input));
+  const { token } = agent.access.grant('test', ['read', 'monitor', 'plugin:dial']);
+  const headers = { authorization: `Bearer ${token}` };
+  const operator = new Operator({ requests, by: 'ada' });
+  return {
+    request,
+    join: async (other: { readonly address: string }) => void (await agent.join([other.address])),
+    address: `127.0.0.1:${agent.bindAddress.port}`,
+    async rollOut(version: string, pace = plan) {
+      const change = { type: 'update', resource: 'volume', version, content: {}, to: {} } as const;
+      return (await operator.submit(change, pace, { waits: true })).rollout;
+    },
+    /** Resolves to the resource when it matches. */
+    shows: (part: object) =>
+      vi.waitFor(async () => {
+        const [resource] = stateSchema.parse(await json('/api/state', headers)).resources;
+        expect(resource).toMatchObject(part);
+        return resource;
+      }, patient),
+    async post(path: string, fields: object) {
+      const response = await request(
+        `/api/${path}`,
+        { kind: 'dial', resource: 'volume', ...fields },
+        headers,
+      );
+      return response.ok ? response.json() : response.status;
+    },
+    timeline: async () =>
+      historySchema.parse(await json('/api/history?kind=release,event')).entries,
+  };
+}
+
+test('a paused rollout can be canceled, restarted, promoted and rolled back', async () => {
+  const [one, two] = await Promise.all([startNode('one'), startNode('two')]);
+  await two.join(one);
+  await one.rollOut('1');
+  const paused = { pausedUntil: expect.any(Number), counts: { done: 1, waiting: 1 } };
+  const first = await one.rollOut('2', { ...plan, pauseMs: 600_000 });
+  await two.shows({ rollout: paused });
+
+  expect(await two.post('cancel', { rollout: first })).toEqual({ hasChanged: true });
+  await two.shows({ rollout: { end: { result: 'canceled' }, counts: { undone: 1 } } });
+  expect(await two.post('cancel', { rollout: first })).toEqual({ hasChanged: false });
+
+  expect(await two.post('restart', { rollout: first })).toEqual({ hasChanged: true });
+  const second = (await two.shows({ rollout: { ...paused, coordinator: 'two' } }))?.rollout?.id;
+  expect(await two.post('promote', { rollout: first })).toBe(409);
+  expect(await two.post('promote', { rollout: second })).toEqual({ hasChanged: true });
+  await two.shows({ spec: { id: second }, rollout: { end: { result: 'succeeded' } } });
+  expect(await two.post('cancel', { rollout: second })).toBe(409);
+
+  expect(await two.post('rollback', { spec: second })).toEqual({ hasChanged: true });
+  await two.shows({ spec: { version: '1' }, nodes: [{ version: '1' }, { version: '1' }] });
+});
+
+test('a failed reconciliation shows its output, and appears once in the timeline', async () => {
+  const [one, late] = await Promise.all([startNode('one'), startNode('late', ['1'])]);
+  const { events } = follow<Change>(await one.request('/api/changes'));
+  await one.shows({ spec: { id: await one.rollOut('1') } });
+
+  await late.join(one);
+
+  const failure = {
+    name: 'late',
+    reconciliation: 'failed',
+    problem: expect.stringContaining('the dial is stuck'),
+    output: 'password=secret',
+  };
+  await one.shows({ nodes: expect.arrayContaining([expect.objectContaining(failure)]) });
+  const entries = [
+    { kind: 'release', type: 'failed', action: 'reconcile', nodes: ['late'] },
+    { kind: 'release', type: 'succeeded', action: 'update' },
+    { kind: 'release', type: 'started' },
+  ];
+  await vi.waitFor(async () => expect(await one.timeline()).toMatchObject(entries), patient);
+  const streamed = events.flatMap(({ entries = [] }) => entries);
+  expect(streamed.filter(({ kind }) => kind === 'event')).toEqual([]);
+});
