@@ -155,7 +155,7 @@ async function slowestAnswer({ rpc }: Agent, end: Promise<unknown>): Promise<num
   let slowestMs = 0;
   while (!isOver) {
     const fromMs = performance.now();
-    await client.call(kind.protocol.requests.progress, { resource: 'shop' });
+    await client.call(kind.protocol.requests.signing, { resource: 'shop' });
     slowestMs = Math.max(slowestMs, performance.now() - fromMs);
     await sleep(askEveryMs);
   }

@@ -77,8 +77,8 @@ export interface RolloutHost {
   clockMs(): number;
   /** A monotonic clock, in milliseconds. */
   nowMs(): number;
-  /** Rejects when the plugin stops. */
-  pause(ms: number): Promise<void>;
+  /** Rejects when the plugin stops. Once `work` has settled, nobody waits for it anymore, and it may resolve early. */
+  pause(ms: number, work?: Promise<unknown>): Promise<void>;
   /** Aborted when the plugin stops. */
   readonly signal: AbortSignal;
   /** From 0 to 1. */
@@ -114,7 +114,7 @@ export function orTimeout<Result>(
   ms: number,
   work: Promise<Result>,
 ): Promise<Result | undefined> {
-  return Promise.race([work, host.pause(ms).then(() => undefined)]);
+  return Promise.race([work, host.pause(ms, work).then(() => undefined)]);
 }
 
 export function liveNames(host: RolloutHost): string[] {

@@ -1,12 +1,13 @@
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import { type HandlerContext, pause, problemText, reasonOf, writingTo } from '@tserf/agent/plugin';
+import { type HandlerContext, problemText, reasonOf, writingTo } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 import type { HistoryEntry } from '../protocol/history.js';
 import type { RolloutKind } from '../protocol/kind.js';
 import { DeclaredServices } from './declared-services.js';
 import type { RolloutContext } from './definition.js';
 import type { Network } from './network.js';
+import { pausesUntil } from './pauses.js';
 import { StateFiles } from './state-files.js';
 
 /** Maximum length of the text of an event, which has little room. */
@@ -57,10 +58,7 @@ export async function openHost(
     report: (problems) => context.problem(problemText(problems)),
     clockMs: () => Date.now(),
     nowMs: () => performance.now(),
-    async pause(ms) {
-      await pause(ms, signal);
-      signal.throwIfAborted();
-    },
+    pause: pausesUntil(signal),
     random: () => Math.random(),
     newId: () => randomUUID(),
     write: (name, text) => writingTo(dir, state.write(name, text)),

@@ -166,7 +166,6 @@ async function start(
     },
     queries: { ...functions.queries, ...queryFunctions(kind, engine, transfer) },
     onMembers(event: MemberEvent) {
-      network.membersChanged();
       if (event.type === 'member-join') engine.membersJoined(event.members.map(({ name }) => name));
       functions.onMembers?.(event);
     },

@@ -16,18 +16,19 @@ const replyLimitMs = 3_000;
 /** How many members are asked at the same time: a thousand replies at once would get lost. */
 const parallelLimit = 100;
 
-/** The list of members is copied at most this often, because a rollout looks up each of its nodes many times. */
-const membersMaxAgeMs = 100;
-
 type Query = Protocol['queries'][string];
 
 /** Sends the engine's messages to single members. */
 export class Network {
   readonly #context: HandlerContext;
   readonly #queries: RolloutProtocol['queries'];
-  /** Separate limits, so that renewals of leases never wait behind polls. */
-  readonly #limits = { plugin: pLimit(parallelLimit), agent: pLimit(parallelLimit) };
-  #members: { atMs: number; list: readonly Member[]; byName: Map<string, Member> } | undefined;
+  /** The reply to a poll is delayed on purpose, so nothing else waits behind polls. Renewals of leases wait behind nothing else. */
+  readonly #limits = {
+    poll: pLimit(parallelLimit),
+    plugin: pLimit(parallelLimit),
+    agent: pLimit(parallelLimit),
+  };
+  #members: { list: readonly Member[]; byName: Map<string, Member> } | undefined;
 
   constructor(context: HandlerContext, { queries }: RolloutProtocol) {
     this.#context = context;
@@ -35,19 +36,19 @@ export class Network {
   }
 
   members(): readonly Member[] {
-    return this.#snapshot().list;
+    return this.#context.members();
   }
 
   member(name: string): Member | undefined {
-    return this.#snapshot().byName.get(name);
+    return this.#byName().get(name);
   }
 
-  membersChanged(): void {
-    this.#members = undefined;
-  }
-
-  readonly ask: RolloutHost['ask'] = (member, name, input) =>
-    this.#limits.plugin(() => this.#send(member, this.#queries[name], input));
+  readonly ask: RolloutHost['ask'] = (member, name, input) => {
+    const send = () => this.#send(member, this.#queries[name], input);
+    // A client that follows a rollout must not queue behind the messages to its thousands of targets.
+    if (member === this.#context.self.name) return send();
+    return this.#limits[name === 'poll' ? 'poll' : 'plugin'](send);
+  };
 
   readonly askAgent: RolloutHost['askAgent'] = (member, name, input) =>
     this.#limits.agent(() => this.#send(member, leaseProtocol.queries[name], input));
@@ -77,12 +78,11 @@ export class Network {
     return { failure: isIncompatible ? 'incompatible' : 'silent' };
   }
 
-  #snapshot() {
-    const atMs = performance.now();
-    if (this.#members === undefined || atMs - this.#members.atMs > membersMaxAgeMs) {
-      const list = this.#context.members();
-      this.#members = { atMs, list, byName: new Map(list.map((each) => [each.name, each])) };
-    }
-    return this.#members;
+  /** A rollout looks up each of its nodes many times. The agent returns the same list until a member changes. */
+  #byName(): ReadonlyMap<string, Member> {
+    const list = this.#context.members();
+    if (this.#members?.list !== list)
+      this.#members = { list, byName: new Map(list.map((each) => [each.name, each])) };
+    return this.#members.byName;
   }
 }

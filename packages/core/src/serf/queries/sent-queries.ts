@@ -268,7 +268,11 @@ export class SentQueries {
 
   #receivers(request: QueryRequest): Set<string> {
     const matches = memberFilter(request);
-    const members = this.#parts.members.all();
+    const known = this.#parts.members;
+    // A rollout sends thousands of queries to single members, so these must not look at all the others.
+    const { filterNodes } = request;
+    const members =
+      filterNodes.length > 0 ? filterNodes.flatMap((name) => known.get(name) ?? []) : known.all();
     return new Set(
       members.filter((each) => each.status === 'alive' && matches(each)).map(({ name }) => name),
     );
