@@ -115,7 +115,7 @@ test('nodes that were away, and new ones, get the release and its files before a
     async () => expect((await members()).get('web-2')?.status).toBe('failed'),
     generous,
   );
-  await site.deploy('balancer', '2.1', '-batch=1', toWeb);
+  await site.deploy('balancer', '2.1', '-batch=1', '-allow-downtime', toWeb);
   const traffic = new Traffic(haproxy.port);
 
   await site.start(['web-2']);

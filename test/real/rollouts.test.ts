@@ -27,7 +27,7 @@ test('an agent that has missed a deploy shows the right status as soon as it has
   await site.start(['web-1', 'web-2']);
   await site.deploy('web-1', '1.0', '-canary=0', '-batch=2');
   await site.agent('web-2').kill();
-  await site.deploy('web-1', '1.1');
+  await site.deploy('web-1', '1.1', '-allow-downtime');
 
   await site.start(['web-2']);
   const { result } = await site.run('web-2', 'deploy', 'status', 'shop');

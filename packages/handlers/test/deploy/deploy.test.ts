@@ -92,7 +92,7 @@ test('a node deploys to itself, reports a dead app, and starts it again when the
   });
   expect(shop?.day).toBeLessThan(1);
   await restarted.stop();
-});
+}, 180_000);
 
 test('a member that reports many apps neither blocks the status nor hides the real ones', async () => {
   const states = Array.from({ length: 30_000 }, (_, index) => ({

@@ -1,7 +1,7 @@
 import { RpcError } from '@tserf/client';
 import type { HistoryEntry } from '@tserf/rollout/protocol';
 import { expect, test } from 'vitest';
-import { agentWith, rollout } from './fake-coordinator.js';
+import { agentWith, progress, rollout } from './fake-coordinator.js';
 import { run } from './run.js';
 
 const current = { name: 'web-1', version: '1.2', desired: '1.2', isCurrent: true };
@@ -73,6 +73,18 @@ test('status names a running rollout, also in its JSON', async () => {
       ],
     },
   ]);
+});
+
+test('status says how to go on with a paused rollout', async () => {
+  const agent = agentWith({
+    statusWithOutput: [pageOf({ ...current, leasedTo: rollout })],
+    progress: [progress([], { pausedUntilMs: 1 })],
+  });
+
+  const { stdout } = await run(['deploy', 'status'], agent);
+
+  expect(stdout).toContain('  web-1  1.2\nPaused after the canary.');
+  expect(stdout).toContain('tserf deploy promote shop');
 });
 
 test('the history is sorted by time, in columns', async () => {

@@ -17,7 +17,7 @@ import { controlTexts, findRollout, rolloutFlag, unlockResult } from './control.
 import type { RolloutCommandDefinition, Update, UpdateContext } from './definition.js';
 import { defaultPauseMs, paceFlags, updateFlags } from './flags.js';
 import { followRollout } from './follow.js';
-import { askStatus, statusResult } from './status.js';
+import { askPauses, askStatus, statusResult } from './status.js';
 import { Submitter } from './submit.js';
 
 type Definition = RolloutCommandDefinition<FlagTable, Content>;
@@ -171,7 +171,8 @@ function statusCommand(kind: RolloutKind, definition: Definition): Command {
     examples: example(kind, definition, 'status', `Show one ${kind.noun}.`),
     failure: 'Error asking for the status',
     async run({ args: [resource] }, client) {
-      return statusResult(await askStatus(client, kind, resource), resource);
+      const status = await askStatus(client, kind, resource);
+      return statusResult(status, resource, await askPauses(client, kind, status));
     },
   });
 }

@@ -70,7 +70,7 @@ export async function followRollout(
       waitMs = Math.min(pollMs.longest, 2 * waitMs)
     ) {
       const progress = await poll();
-      const hint = progress && !isCanceling ? pauseText(progress, commandFor) : undefined;
+      const hint = progress && !isCanceling ? pauseText(progress, kind) : undefined;
       if (progress !== undefined) show?.(progress, hint);
       if (show === undefined && hint !== undefined && !wasPaused) printLine(io.stderr, hint);
       wasPaused ||= hint !== undefined;

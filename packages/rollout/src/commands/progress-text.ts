@@ -1,5 +1,6 @@
 import type { Io } from '@tserf/command';
 import { alignColumns, countNodes, printLine, showText, showValue } from '@tserf/command';
+import type { RolloutKind } from '../protocol/kind.js';
 import type { NodeProgress, NodeState, Progress } from '../protocol/progress.js';
 
 /** What the operator reads when a node does not say what it is doing. */
@@ -74,10 +75,11 @@ export function openRolloutView({
 
 /** What to do about a paused rollout; undefined if it is not paused. */
 export function pauseText(
-  { pausedUntilMs }: Progress,
-  commandFor: (verb: string) => string,
+  { pausedUntilMs, resource }: Progress,
+  { command }: Pick<RolloutKind, 'command'>,
 ): string | undefined {
   if (pausedUntilMs === undefined) return undefined;
+  const commandFor = (verb: string) => `tserf ${command} ${verb} ${showValue(resource)}`;
   const time = new Date(pausedUntilMs).toLocaleTimeString('en-US', { hourCycle: 'h23' });
   return [
     `Paused after the canary. Unless it is promoted by ${time}, the rollout is canceled.`,

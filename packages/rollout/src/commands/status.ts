@@ -11,7 +11,7 @@ import { readStatus } from '../client/requests.js';
 import type { RolloutKind } from '../protocol/kind.js';
 import type { Status } from '../protocol/status.js';
 import { statusJson } from './json.js';
-import { shortId } from './progress-text.js';
+import { pauseText, shortId } from './progress-text.js';
 import { requestsVia } from './submit.js';
 
 type NodeStatus = Status[number]['nodes'][number];
@@ -29,21 +29,41 @@ export function askStatus(
   });
 }
 
+/** What to do about each paused rollout, by resource. */
+export async function askPauses(
+  client: RpcClient,
+  kind: RolloutKind,
+  status: Status,
+): Promise<ReadonlyMap<string, string>> {
+  const pauses = new Map<string, string>();
+  for (const { resource, nodes } of status) {
+    const rollout = rolloutOf(nodes);
+    if (rollout === undefined) continue;
+    // The client may lack the permission, or the coordinator may be dead. The status is complete without it.
+    const progress = await requestsVia(client, kind)
+      .progress({ ...rollout, offset: 0 })
+      .catch(() => null);
+    const text = progress && pauseText(progress, kind);
+    if (text) pauses.set(resource, text);
+  }
+  return pauses;
+}
+
 /** The output of `status`, for one resource or for all. The exit code is 1 unless every node is in sync. */
-export function statusResult(all: Status, resource: string | undefined): Result {
+export function statusResult(all: Status, resource: string | undefined, pauses: ReadonlyMap<string, string>): Result {
   const status = all
     .map((each) => ({ ...each, nodes: each.nodes.filter(isInvolved) }))
     .filter(({ nodes }) => nodes.length > 0);
   const none = `No node has ${resource === undefined ? 'anything' : showValue(resource)}`;
   return {
-    text: status.map(resourceText).join('\n\n') || none,
+    text: status.map((each) => resourceText(each, pauses.get(each.resource))).join('\n\n') || none,
     json: statusJson(status),
     exitCode: status.every(({ nodes }) => nodes.every(isInSync)) ? 0 : 1,
   };
 }
 
-function resourceText({ resource, nodes }: Status[number]): string {
-  const rollout = nodes.find(({ leasedTo }) => leasedTo !== undefined)?.leasedTo;
+function resourceText({ resource, nodes }: Status[number], pause: string | undefined): string {
+  const rollout = rolloutOf(nodes);
   const state =
     rollout === undefined
       ? `in sync on ${nodes.filter(isInSync).length} of ${countNodes(nodes.length)}`
@@ -63,7 +83,11 @@ function resourceText({ resource, nodes }: Status[number]): string {
         : [];
       return [line, ...printed.map((each) => `    | ${each}`)];
     });
-  return [showValue(`${resource}: ${state}`), ...lines].join('\n').replace(/ +$/gm, '');
+  return [showValue(`${resource}: ${state}`), ...lines, ...(pause ? [pause] : [])].join('\n').replace(/ +$/gm, '');
+}
+
+function rolloutOf(nodes: readonly NodeStatus[]): NodeStatus['leasedTo'] {
+  return nodes.find(({ leasedTo }) => leasedTo !== undefined)?.leasedTo;
 }
 
 /** The other nodes would accept the resource, but neither have it nor should have it. */
