@@ -108,6 +108,11 @@ test('the history is sorted by time, in columns', async () => {
         omitted: 0,
         entries: [
           entry(24, { action: 'rollback', version: '1.6' }),
+          entry(26, {
+            result: 'canceled',
+            reason: 'canceled by bob',
+            nodes: { count: 0, names: [] },
+          }),
           entry(25, { action: 'reconcile', version: '1.6', nodes: { count: 1, names: ['web-3'] } }),
         ],
       },
@@ -118,7 +123,7 @@ test('the history is sorted by time, in columns', async () => {
           entry(23, {
             resource: '/a',
             result: 'failed',
-            reason: 'invalid',
+            reason: 'web-1: invalid',
             nodes: { count: 1, names: ['web-1'] },
           }),
         ],
@@ -132,6 +137,7 @@ test('the history is sorted by time, in columns', async () => {
     'Dec 23 02:10  ada@laptop  push /a 1.7          failed on web-1: invalid',
     'Dec 24 02:10  ada@laptop  rollback shop → 1.6  succeeded on 2 nodes',
     'Dec 25 02:10  reconcile   shop 1.6             succeeded on web-3',
+    'Dec 26 02:10  ada@laptop  deploy shop 1.7      canceled by bob',
     '',
   ]);
 });

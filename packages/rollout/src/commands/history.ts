@@ -10,7 +10,7 @@ import {
   showValue,
   withAgent,
 } from '@tserf/command';
-import type { HistoryEntry } from '../protocol/history.js';
+import { briefReason, type HistoryEntry } from '../protocol/history.js';
 import { rolloutProtocol, rolloutTrait } from '../protocol/kind.js';
 import { verifyFlags } from './audit/verify-flags.js';
 import { historyJson } from './json.js';
@@ -77,7 +77,8 @@ async function show(client: RpcClient, sinceMs: number): Promise<Result> {
 }
 
 function lineOf(entry: Entry): readonly string[] {
-  const { endedMs, by, command, action, resource, version, result, reason, nodes } = entry;
+  const { endedMs, by, command, action, resource, version, result, nodes } = entry;
+  const reason = briefReason(entry);
   const isReconcile = action === 'reconcile';
   const target = [resource, version].filter((part) => part !== '');
   const what = {
@@ -88,7 +89,9 @@ function lineOf(entry: Entry): readonly string[] {
   const where = nodes.count === 1 ? nodes.names[0] : countNodes(nodes.count);
   const outcome = nodes.count === 0 ? result : `${result} on ${where}`;
   const why = reason === undefined ? '' : `: ${reason}`;
-  return [timeText(endedMs), isReconcile ? action : by, what, outcome + why].map(showValue);
+  // Such as "canceled by ada".
+  const end = nodes.count === 0 && reason?.startsWith(`${result} `) ? reason : outcome + why;
+  return [timeText(endedMs), isReconcile ? action : by, what, end].map(showValue);
 }
 
 /** In local time, such as `Dec 24 02:10`. */

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { type HandlerContext, problemText, reasonOf, writingTo } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
-import type { HistoryEntry } from '../protocol/history.js';
+import { briefReason, type HistoryEntry } from '../protocol/history.js';
 import type { RolloutKind } from '../protocol/kind.js';
 import { DeclaredServices } from './declared-services.js';
 import type { RolloutContext } from './definition.js';
@@ -68,7 +68,8 @@ export async function openHost(
 /** Logs the result of a rollout or reconciliation, and sends the event `COMMAND-succeeded` or `COMMAND-failed`. */
 function announceResult(context: HandlerContext, { command }: RolloutKind, entry: HistoryEntry) {
   const { log } = context;
-  const { action, resource, version, result, reason, nodes, by } = entry;
+  const { action, resource, version, result, nodes, by } = entry;
+  const reason = briefReason(entry);
   const what = {
     update: `${resource} ${version}`,
     rollback: `rollback of ${resource} to ${version}`,

@@ -42,3 +42,9 @@ export type HistoryDigests = Readonly<z.output<typeof historyDigestsSchema>>;
 export function logOf({ action }: HistoryEntry): HistoryLog {
   return action === 'reconcile' ? 'reconciliations' : 'rollouts';
 }
+
+/** The reason for a line that already says "failed on web-1", without repeating that name. */
+export function briefReason({ reason, nodes }: HistoryEntry): string | undefined {
+  const prefix = `${nodes.names[0]}: `;
+  return nodes.count === 1 && reason?.startsWith(prefix) ? reason.slice(prefix.length) : reason;
+}

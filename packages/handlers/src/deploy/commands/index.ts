@@ -8,11 +8,11 @@ import { kind } from '../protocol.js';
 /** Any first word that is not a subcommand is the name of an app. */
 export const command = defineRolloutCommand(kind, {
   description: [
-    'Installs a release of an app on the nodes whose deploy plugin offers it, a batch at a time. If a node fails, all nodes return to the release that they had. Nodes that are away, or join later, get the release by themselves. The agent coordinates the deploy, which continues when this command exits. Exits with 0 when all nodes that took part run the release.',
+    'Installs a release of an app on the nodes whose deploy plugin offers it, a batch at a time. It stops before it would take the last node that serves the app. If a node fails, all nodes return to the release that they had. Nodes that are away, or join later, get the release by themselves. The agent coordinates the deploy, which continues when this command exits. Exits with 0 when all live targets run the release.',
     'A release that the nodes have kept, and one in a container, needs no -artifact.',
   ],
   flags: {
-    artifact: text('FILE', 'The release: a .tar.gz file, or its http or https address.'),
+    artifact: text('FILE', 'The release: a .tar.gz file, or its http or https URL.'),
     checksum: text(
       'sha256:HEX',
       'The SHA-256 that the artifact must have, or the digest of the image.',
