@@ -252,3 +252,21 @@ test('a paused rollout can be canceled and promoted on any agent, and holds up o
   expect(await Promise.all([promoted, queued])).toMatchObject([{ code: 0 }, { code: 0 }]);
   expect((await run('a', 'status')).stdout).toBe('top: in sync on 2 of 2 nodes\n  a  3\n  b  3\n');
 }, 120_000);
+
+test('a resource is not checked while its service has no release, and its rollout succeeds', async () => {
+  const check = () => Promise.reject(new Error('nothing listens'));
+  const health = { timeoutMs: 0, healthyForMs: 0, check, output: async () => '' };
+  const app = { service: 'shop', activate() {}, isEmpty: () => true };
+  const withApp = defineRolloutPlugin({
+    kind: plainKind,
+    resourceNames: () => ['app'],
+    resource: (name) => (name === 'app' ? app : { service: 'shop', activate() {}, health }),
+  });
+  const options = { unsigned: true };
+  await using cluster = await TestCluster.start(withApp, { nodes: ['a'], options });
+  const env = cluster.node('a').env();
+
+  const result = await invokeCommand(defineRolloutCommand(plainKind), ['file', '1'], { env });
+
+  expect(result.stdout).toContain('file 1 succeeded on 1 node');
+}, 60_000);

@@ -27,7 +27,8 @@ beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), 'tserf-container-'));
   containers = new Set();
   vi.useFakeTimers({ toFake: ['performance'] });
-  vi.mocked(runCommand).mockImplementation(async (command) => {
+  vi.mocked(runCommand).mockImplementation(async (given) => {
+    const command = String(given);
     if (containers === undefined) throw new Error('cannot connect to Docker');
     if (command.startsWith('docker create')) containers.add('shop[.]tserf-next');
     if (command.startsWith('docker rename')) containers = new Set(['shop']);
