@@ -20,6 +20,8 @@ export interface MachineOptions {
 /** What survives a crash. */
 class Disk {
   isFull = false;
+  /** It may lack what its agent knows. */
+  wasFull = false;
   readonly state = { deploy: new Map<string, string>(), files: new Map<string, string>() };
   /** When each version arrived. */
   readonly content = new Map<string, number>();

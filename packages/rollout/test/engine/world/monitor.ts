@@ -55,6 +55,11 @@ export class Monitor {
     this.#world = world;
   }
 
+  /** Call it every few seconds. */
+  noteNetwork(): void {
+    if (this.#world.isSplit) this.splitMs = this.#world.clock.nowMs;
+  }
+
   isAborted(rollout: string): boolean {
     return this.#abortedMs.has(rollout);
   }
@@ -149,6 +154,7 @@ export class Monitor {
     if (rollout === undefined || trace === undefined || decidedMs === undefined)
       return world.violate('a change that no coordinator has asked for', nameOf(service));
     change.rollout = rollout.id;
+    this.noteNetwork();
     if (step.isRollingBack) world.count('undo');
     const undoesFirstRelease = plugin === 'deploy' && spec === undefined;
     if (!rollout.plan.allowDowntime && !undoesFirstRelease)

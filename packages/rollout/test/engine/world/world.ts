@@ -45,6 +45,14 @@ export class World {
     return machine;
   }
 
+  /** Whether two running agents cannot ask each other, or do not know that they can. */
+  get isSplit(): boolean {
+    const running = this.machines.filter(({ agent }) => agent !== undefined);
+    const isImpaired = ({ side, isDeafTo, missing }: Machine) =>
+      side !== running[0]?.side || isDeafTo.size > 0 || [...missing.keys()].some(({ agent }) => agent);
+    return running.some(isImpaired);
+  }
+
   drainMsOf(service: string): number | undefined {
     return this.#options.undrained?.includes(service) ? undefined : second;
   }

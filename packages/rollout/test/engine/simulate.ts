@@ -1,0 +1,190 @@
+import { reasonOf } from '@tserf/agent/plugin';
+import { controlVerbs } from '../../src/protocol/control.js';
+import type { RolloutRef } from '../../src/protocol/status.js';
+import { Client } from './world/client.js';
+import { Clock, minute, second } from './world/clock.js';
+import { Convergence } from './world/convergence.js';
+import { Faults } from './world/faults.js';
+import { type MachineOptions, type PluginName, pluginNames } from './world/machine.js';
+import { resourceOf } from './world/service.js';
+import { World } from './world/world.js';
+
+const troubledMs = 8 * minute;
+
+/** Long enough for the backoff of a node whose reconciliation has failed several times. */
+const settleLimitMs = 40 * minute;
+
+const lookMs = 5 * second;
+
+export interface SimulationResult {
+  /** The broken invariants, with the first occurrence of each. */
+  readonly violations: Readonly<Record<string, string>>;
+  /** How often each kind of thing has happened, such as `update succeeded` or `fault: crash`. */
+  readonly counts: ReadonlyMap<string, number>;
+}
+
+/**
+ * Runs operators against a random cluster in which everything goes wrong for a while. Then the faults end, all nodes must converge, and
+ * one more deploy must succeed. The same seed always tells the same story.
+ *
+ * @param tell Gets each line of the story.
+ */
+export function simulate(seed: number, tell?: (line: string) => void): Promise<SimulationResult> {
+  return new Simulation(seed, tell).run();
+}
+
+class Simulation {
+  readonly #world: World;
+  readonly #convergence: Convergence;
+  readonly #services: readonly string[];
+  #versions = 0;
+  #isTroubled = true;
+
+  constructor(seed: number, tell: ((line: string) => void) | undefined) {
+    const dice = new Clock(-seed);
+    this.#services = dice.chance(0.5) ? ['shop'] : ['shop', 'blog'];
+    const machines = randomMachines(dice, this.#services);
+    const isSigned = seed % 4 !== 0;
+    const undrained = this.#services.filter(() => dice.chance(0.3));
+    this.#world = new World({ seed, machines, isSigned, undrained, tell });
+    this.#convergence = new Convergence(this.#world);
+    // Signed commands need clocks that agree within five minutes.
+    for (const machine of this.#world.machines)
+      if (dice.chance(0.3)) machine.clockErrorMs = dice.between(-1, 1) * (isSigned ? 2 : 60) * minute;
+    for (const machine of machines) this.#world.tell(JSON.stringify(machine));
+  }
+
+  async run(): Promise<SimulationResult> {
+    const world = this.#world;
+    const { clock } = world;
+    await clock.run(5 * second);
+    const firstDeploys = this.#services.map((service) => this.#mustDeploy(service));
+    await world.finish(Promise.all(firstDeploys));
+
+    const faults = new Faults(world);
+    faults.onDataLoss = (machine) => this.#convergence.losingData(machine);
+    this.#keepOperating();
+    await this.#watch(troubledMs);
+    this.#isTroubled = false;
+    faults.heal();
+    world.tell('all faults have ended');
+
+    await this.#watch(30 * second);
+    await this.#settle();
+    world.network.loss = 0;
+    await world.finish(this.#mustDeploy('shop'));
+    await this.#settle();
+    return { violations: Object.fromEntries(world.violations), counts: world.counts };
+  }
+
+  async #watch(ms: number): Promise<void> {
+    for (let passedMs = 0; passedMs < ms; passedMs += lookMs) {
+      await this.#world.clock.run(lookMs);
+      this.#world.monitor.noteNetwork();
+      this.#convergence.look();
+    }
+  }
+
+  async #settle(): Promise<void> {
+    const world = this.#world;
+    const endMs = world.clock.nowMs + settleLimitMs;
+    while (this.#convergence.unsettled().length > 0 && world.clock.nowMs < endMs)
+      await this.#watch(lookMs);
+    for (const [invariant, detail] of this.#convergence.unsettled()) world.violate(invariant, detail);
+  }
+
+  async #mustDeploy(service: string): Promise<void> {
+    const client = new Client(this.#world.machine('ops'));
+    const started = client.update(service, this.#newVersion(), { plan: { batch: '50%' } });
+    const end = await client.follow(started).then(
+      ({ end }) => end,
+      (error) => ({ result: 'error', reason: reasonOf(error) }),
+    );
+    if (end?.result !== 'succeeded')
+      this.#world.violate('a deploy without faults fails', `${end?.result}: ${end?.reason}`);
+  }
+
+  /** Often several people act at the same time. */
+  #keepOperating(): void {
+    const { clock } = this.#world;
+    clock.after(clock.between(5, 80) * second, () => {
+      if (!this.#isTroubled) return;
+      do void this.#command();
+      while (clock.chance(0.3));
+      this.#keepOperating();
+    });
+  }
+
+  async #command(): Promise<void> {
+    const world = this.#world;
+    const { clock } = world;
+    const plugin: PluginName = clock.chance(0.65) ? 'deploy' : 'files';
+    const resource = resourceOf(plugin, clock.pick(this.#services));
+    const machine = clock.pick(world.machines.filter(({ plugins }) => plugins.includes(plugin)));
+    const client = new Client(machine, plugin);
+    if (clock.chance(0.2)) client.clockErrorMs = clock.between(-20, 20) * second;
+    try {
+      const rollout = await (clock.chance(0.15) ? client.rollback(resource) : this.#update(client, resource));
+      world.tell(`${machine.name} has started ${rollout.rollout.slice(0, 6)} for ${resource}`);
+      this.#intervene(client, resource, rollout);
+      this.#convergence.reported(await client.follow(rollout));
+    } catch (error) {
+      const isBug = error instanceof TypeError || error instanceof RangeError || Object(error).issues;
+      if (isBug) world.violate('a command throws', reasonOf(error));
+      else world.count('command refused', `${resource} on ${machine.name}: ${reasonOf(error)}`);
+    }
+  }
+
+  #update(client: Client, resource: string): Promise<RolloutRef> {
+    const world = this.#world;
+    const { clock } = world;
+    const version = this.#newVersion(clock.chance(0.2) ? 'bad' : 'v');
+    const plan = {
+      batch: clock.pick(['1', '25%', '50%', '100%']),
+      maxFailures: clock.pick([0, 0, 1]),
+      allowDowntime: clock.chance(0.05),
+      pauseMs: clock.chance(0.15) ? 30 * second : undefined,
+    };
+    const to = clock.pick([{}, { role: 'web' }, { role: 'web' }, { role: 'web', zone: 'a' }]);
+    world.tell(`command: ${resource} ${version} ${JSON.stringify({ to, ...plan })}`);
+    let hasWaited = false;
+    const onWait = () => {
+      if (!hasWaited) world.count('command queued', `${resource} ${version}`);
+      hasWaited = true;
+      if (!this.#isTroubled) throw new Error('the operator has given up');
+    };
+    return client.update(resource, version, { to, plan, waits: clock.chance(0.85), onWait });
+  }
+
+  /** Promotes most rollouts that pause, and cancels or unlocks a few at any time. */
+  #intervene({ operator }: Client, resource: string, rollout: RolloutRef): void {
+    const world = this.#world;
+    const { clock } = world;
+    for (const verb of controlVerbs) {
+      if (!clock.chance({ promote: 0.8, cancel: 0.1, unlock: 0.05 }[verb])) continue;
+      clock.after((verb === 'promote' ? clock.between(12, 35) : clock.between(0, 25)) * second, () =>
+        operator.control(verb, resource, rollout).then(
+          () => world.count(verb, rollout.rollout.slice(0, 6)),
+          // The rollout may be over, or its coordinator down.
+          () => undefined,
+        ),
+      );
+    }
+  }
+
+  #newVersion(prefix = 'v'): string {
+    this.#versions += 1;
+    return `${prefix}${this.#versions}`;
+  }
+}
+
+/** Mostly few servers, because that is where the last one matters. Some lack a plugin or an app. */
+function randomMachines(dice: Clock, services: readonly string[]): MachineOptions[] {
+  const servers = Array.from({ length: dice.pick([2, 2, 3, 3, 4, 5, 8]) }, (_, index) => ({
+    name: `web-${index + 1}`,
+    tags: { role: 'web', zone: index % 2 === 0 ? 'a' : 'b' },
+    services: services.filter((service) => index === 0 || service === 'shop' || dice.chance(0.7)),
+    plugins: index === 0 || dice.chance(0.7) ? pluginNames : [dice.pick(pluginNames)],
+  }));
+  return [...servers, { name: 'ops', tags: { role: 'ops' }, services: [], plugins: pluginNames }];
+}

@@ -1,0 +1,130 @@
+import { resourceKey } from '../../../src/leases/keys.js';
+import type { Progress } from '../../../src/protocol/progress.js';
+import { compare, remember, type Spec } from '../../../src/protocol/spec.js';
+import { minute } from './clock.js';
+import type { Machine, PluginName } from './machine.js';
+import { isBad, pluginOf, resourceOf, type Service } from './service.js';
+import type { World } from './world.js';
+
+/** One resource on one machine whose agent is running. */
+interface Place {
+  readonly machine: Machine;
+  readonly service: Service;
+  readonly plugin: PluginName;
+  readonly resource: string;
+  /** The newest spec for this machine that any live member stores. */
+  readonly desired: Spec | undefined;
+}
+
+/** Checks what the engine must do sooner or later. */
+export class Convergence {
+  readonly #world: World;
+  /** The specs whose success was reported to an operator. */
+  #promised: Spec[] = [];
+  /** Since when each machine could have fetched a spec, by their names. */
+  #ableSinceMs = new Map<string, number>();
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  reported({ end, spec }: Progress): void {
+    if (end?.result === 'succeeded' && end.code === undefined) this.#promised.push(spec);
+  }
+
+  /** A success may be forgotten together with the last disk that has it. */
+  losingData(lost: Machine): void {
+    const isOn = ({ disk }: Machine, { resource, rolloutKey }: Spec) =>
+      disk.state[pluginOf(resource)].get('specs')?.includes(rolloutKey);
+    this.#promised = this.#promised.filter((spec) =>
+      this.#world.machines.some((machine) => machine !== lost && isOn(machine, spec)),
+    );
+  }
+
+  /** Call it every few seconds. */
+  look(): void {
+    const world = this.#world;
+    const { nowMs } = world.clock;
+    const ableSinceMs = new Map<string, number>();
+    for (const place of this.#places()) {
+      const { machine, service, resource, desired } = place;
+      if (desired === undefined) continue;
+      if (world.monitor.isAborted(desired.id))
+        world.violate('a failed rollout becomes the desired state', `${resource} ${desired.version}`);
+      if (world.monitor.hasFetched(service, desired) || !this.#canFetch(place, desired)) continue;
+      const key = `${resource} ${desired.version} (${desired.id.slice(0, 6)}) on ${machine.name}`;
+      const sinceMs = this.#ableSinceMs.get(key) ?? nowMs;
+      ableSinceMs.set(key, sinceMs);
+      if (nowMs - sinceMs > minute) world.violate('a node does not start to fetch', key);
+    }
+    this.#ableSinceMs = ableSinceMs;
+  }
+
+  /** What has not settled yet, as pairs of an invariant and a detail. */
+  unsettled(): [string, string][] {
+    const problems: [string, string][] = [];
+    for (const machine of this.#world.machines) {
+      for (const name of machine.agent?.services.drained ?? [])
+        if (machine.service(name).installed.deploy !== undefined)
+          problems.push(['the drain tag is left behind', `${name} on ${machine.name}`]);
+      for (const plugin of machine.plugins) {
+        const { store, coordinator, executors } = machine.engine(plugin).parts;
+        const where = `${plugin} on ${machine.name}`;
+        if (coordinator.rollouts.some(({ end }) => !end) || executors.all.some(({ isRunning }) => isRunning))
+          problems.push(['a rollout or a step never ends', where]);
+        if (this.#engines(plugin).some(({ parts }) => parts.store.digest !== store.digest))
+          problems.push(['members disagree', where]);
+        for (const spec of this.#promised.filter(({ resource }) => pluginOf(resource) === plugin))
+          if (remember(store.of(spec.resource), spec) !== store.of(spec.resource))
+            problems.push(['a reported success is forgotten', `${spec.version} in ${where}`]);
+      }
+    }
+    for (const place of this.#places()) {
+      const { machine, service, plugin, resource, desired } = place;
+      const installed = service.installed[plugin];
+      const detail = `${resource} on ${machine.name} is ${installed}, not ${desired?.version}`;
+      if (isBad(installed)) problems.push(['a bad version stays', detail]);
+      if (desired && installed !== desired.version && !this.#mustWait(place, desired))
+        problems.push(['a node stays behind', detail]);
+    }
+    return problems;
+  }
+
+  #canFetch({ machine, service, plugin, resource }: Place, desired: Spec): boolean {
+    if (service.installed[plugin] === desired.version || this.#world.isSplit) return false;
+    const executor = machine.engine(plugin).parts.executors.find(resource);
+    // A rollout that has the resource decides what comes next, and a failure has its backoff.
+    const isLeased = machine.agent?.leases.holderOf([resourceKey(machine.engine(plugin).parts.host, resource)]);
+    if (isLeased || executor?.isRunning || executor?.failure) return false;
+    return machine.agent?.contentOf(plugin).holders(desired).length !== 0;
+  }
+
+  /** Whether a node rightly lacks its version: the content is lost, or the service cannot spare the node or cannot run there. */
+  #mustWait({ machine, service, plugin }: Place, desired: Spec): boolean {
+    if (machine.agent?.contentOf(plugin).holders(desired).length === 0) return true;
+    if (plugin === 'files' && service.installed.deploy === undefined) return true;
+    const others = this.#world.machines.flatMap((other) =>
+      other === machine ? [] : (other.services.get(service.name) ?? []),
+    );
+    return service.isServing && others.length > 0 && !others.some(({ isServing }) => isServing);
+  }
+
+  #engines(plugin: PluginName) {
+    return this.#world.machines.flatMap(({ agent }) => agent?.engines.get(plugin) ?? []);
+  }
+
+  #places(): Place[] {
+    const running = this.#world.machines.filter(({ agent }) => agent?.isStarted);
+    return running.flatMap((machine) =>
+      machine.plugins.flatMap((plugin) =>
+        [...machine.services.values()].map((service) => {
+          const resource = resourceOf(plugin, service.name);
+          const specs = this.#engines(plugin).flatMap(
+            ({ parts }) => parts.store.desiredFor(machine.as('alive'), resource) ?? [],
+          );
+          return { machine, service, plugin, resource, desired: specs.sort(compare).at(-1) };
+        }),
+      ),
+    );
+  }
+}

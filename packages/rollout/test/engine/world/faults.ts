@@ -1,0 +1,181 @@
+import { RolloutKey } from '../../../src/protocol/rollout-key.js';
+import { type Envelope, specIdOf } from '../../../src/protocol/spec.js';
+import { minute, second } from './clock.js';
+import type { Machine } from './machine.js';
+import type { Query } from './network.js';
+import type { World } from './world.js';
+
+interface Fault {
+  /** The average time between two occurrences. */
+  readonly everyMs: number;
+  /** Returns how to end the fault, if it lasts. */
+  inject(machine: Machine): (() => void) | undefined | void;
+}
+
+/** Injects random faults into a world until `heal`. Each seed leaves some kinds out, so that the others have room to interact. */
+export class Faults {
+  /** Called before a machine loses what it has not saved, or its disk. */
+  onDataLoss: (machine: Machine) => void = () => {};
+  readonly #world: World;
+  readonly #recorded: Query[] = [];
+  readonly #endings = new Set<() => void>();
+  #isHealed = false;
+
+  constructor(world: World) {
+    const { clock, network } = world;
+    this.#world = world;
+    network.loss = clock.pick([0, 0.01, 0.05]);
+    network.drops = (query) => {
+      const isRoutine = ['digest', 'poll', 'renew', 'survey'].includes(query.name);
+      if (!isRoutine || clock.chance(0.02)) this.#recorded.push(query);
+      return false;
+    };
+    for (const [name, fault] of Object.entries(this.#catalog()))
+      if (clock.chance(0.7)) this.#repeat(name, fault);
+  }
+
+  /** Ends all faults, and starts the machines that are down. */
+  heal(): void {
+    this.#isHealed = true;
+    for (const end of this.#endings) end();
+    for (const machine of this.#world.machines) {
+      for (const service of machine.services.values()) service.sicken(undefined);
+      machine.start();
+    }
+  }
+
+  #repeat(name: string, fault: Fault): void {
+    const world = this.#world;
+    const { clock } = world;
+    clock.after(clock.between(0, 2 * fault.everyMs), () => {
+      if (this.#isHealed) return;
+      const machine = clock.pick(world.machines);
+      world.count(`fault: ${name}`, machine.name);
+      const undo = fault.inject(machine);
+      if (undo !== undefined) {
+        const end = () => {
+          if (!this.#endings.delete(end)) return;
+          world.tell(`the end of: ${name} ${machine.name}`);
+          undo();
+        };
+        this.#endings.add(end);
+        clock.after(this.#durationMs(), end);
+      }
+      this.#repeat(name, fault);
+    });
+  }
+
+  #durationMs(): number {
+    const { clock } = this.#world;
+    return (clock.chance(0.4) ? clock.between(1, 10) : clock.between(10, 180)) * second;
+  }
+
+  #catalog(): Record<string, Fault> {
+    const world = this.#world;
+    const { clock, machines } = world;
+    const crash = (machine: Machine, ms: number) => {
+      if (machine.disk.wasFull) this.onDataLoss(machine);
+      machine.crash(ms);
+    };
+    return {
+      crash: { everyMs: 2 * minute, inject: (machine) => crash(machine, this.#durationMs()) },
+      restart: {
+        everyMs: 4 * minute,
+        inject: (machine) => {
+          if (machine.disk.wasFull) this.onDataLoss(machine);
+          machine.leave(clock.between(1, 15) * second);
+        },
+      },
+      'power cut': {
+        everyMs: 20 * minute,
+        inject() {
+          for (const machine of machines) crash(machine, clock.between(10, 50) * second);
+        },
+      },
+      'recreated machine': {
+        everyMs: 4 * minute,
+        inject: (machine) => {
+          this.onDataLoss(machine);
+          machine.recreate(clock.chance(0.7) ? clock.between(0.5, 4) * second : minute);
+        },
+      },
+      partition: {
+        everyMs: 5 * minute,
+        inject() {
+          world.partition(machines.filter(() => clock.chance(0.4)));
+          world.tell(`cut off: ${machines.flatMap(({ name, side }) => (side ? name : []))}`);
+          return () => world.partition([]);
+        },
+      },
+      'blocked port': {
+        everyMs: 5 * minute,
+        inject(machine) {
+          for (const other of clock.chance(0.5) ? machines : [clock.pick(machines)])
+            if (other !== machine) machine.isDeafTo.add(other);
+          return () => machine.isDeafTo.clear();
+        },
+      },
+      'full disk': {
+        everyMs: 6 * minute,
+        inject({ disk }) {
+          disk.isFull = true;
+          disk.wasFull = true;
+          return () => {
+            disk.isFull = false;
+          };
+        },
+      },
+      'unhealthy service': {
+        everyMs: 1.5 * minute,
+        inject({ services, agent }) {
+          const watched = [...services.values()].filter(({ name }) => agent?.services.isWatched(name));
+          if (watched.length === 0) return undefined;
+          const service = clock.pick(watched);
+          const isLasting = clock.chance(0.6);
+          service.sicken(isLasting ? 'lasting' : 'until restarted');
+          world.tell(`${service.name} is sick${isLasting ? '' : ' until restarted'}`);
+          return isLasting ? () => service.sicken(undefined) : undefined;
+        },
+      },
+      'drained node': {
+        everyMs: 3 * minute,
+        inject(machine) {
+          machine.isDrained = true;
+          return () => {
+            machine.isDrained = false;
+          };
+        },
+      },
+      'changed tags': {
+        everyMs: 5 * minute,
+        inject(machine) {
+          if ('zone' in machine.tags) machine.tags = { ...machine.tags, zone: clock.pick(['a', 'b']) };
+        },
+      },
+      replay: { everyMs: 5 * second, inject: () => this.#replay() },
+      'forged commit': { everyMs: 30 * second, inject: (machine) => this.#forgeCommit(machine) },
+    };
+  }
+
+  #replay(): void {
+    const { clock, network } = this.#world;
+    const recorded = clock.chance(0.5) ? this.#recorded : this.#recorded.slice(-30);
+    if (recorded.length > 0) void network.deliver(clock.pick(recorded));
+  }
+
+  /** A member without the rollout's key claims that a failed rollout has succeeded. */
+  #forgeCommit(to: Machine): void {
+    const { clock, network, monitor } = this.#world;
+    const envelopeOf = ({ input }: Query) => input['envelope'] as Envelope;
+    const failed = this.#recorded.filter(
+      (query) => query.name === 'admit' && monitor.isAborted(specIdOf(envelopeOf(query).spec)),
+    );
+    if (failed.length === 0) return;
+    const query = clock.pick(failed);
+    const envelope = envelopeOf(query);
+    const ownKey = new RolloutKey(clock.bytes(32).toString('base64url'));
+    const forged = ownKey.prove(specIdOf(envelope.spec), { type: 'commit' });
+    const commit = clock.pick([undefined, query.input['proof'], forged]);
+    void network.deliver({ ...query, to, name: 'commit', input: { envelope: { ...envelope, commit } } });
+  }
+}
