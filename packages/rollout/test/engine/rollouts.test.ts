@@ -1,22 +1,315 @@
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
+import { Client } from './world/client.js';
 import { minute, second } from './world/clock.js';
-import { runningCluster } from './world/cluster.js';
+import { runningCluster, statesOf } from './world/cluster.js';
 
-test.for([true, false])(
-  'a deploy, a rollback and a reconciliation (signed: %s)',
-  async (isSigned) => {
-    const { world, clock, web, deploy, rollback, versions } = await runningCluster(3, { isSigned });
-
+describe('rollback', () => {
+  test.for([true, false])('leads to the previous version, also when repeated (signed: %s)', async (isSigned) => {
+    const { deploy, rollback, versions } = await runningCluster(3, { isSigned });
     expect((await deploy('2')).end).toEqual({ result: 'succeeded', atMs: expect.any(Number) });
-    expect(versions()).toEqual(['2', '2', '2']);
-    expect((await deploy('bad')).end).toMatchObject({ result: 'failed' });
     await deploy('3');
-    expect((await rollback()).end).toMatchObject({ result: 'succeeded' });
-    expect(versions()).toEqual(['2', '2', '2']);
 
-    web[1].recreate(second);
-    await world.until(() => web[1].service().isServing, minute);
-    await clock.run(minute);
+    for (const _ of ['first', 'repeated']) {
+      expect((await rollback()).end?.result).toBe('succeeded');
+      expect(versions()).toEqual(['2', '2', '2']);
+    }
+  });
+
+  test.for([
+    ['a new version', '3', {}, '2'],
+    ['the same version again', '2', {}, '1'],
+    ['other content under the same name', '2', { size: 1 }, '2'],
+  ] as const)('after %s leads to what ran before it', async ([, version, content, back]) => {
+    const { world, client, deploy } = await runningCluster(1);
+    await deploy('2');
+    const change = { type: 'update', resource: 'shop', version, content, to: {} } as const;
+
+    const turn = await world.finish(client.requests.turn({ change, by: 'ada' }));
+
+    expect(turn).toMatchObject({ draft: { before: { version: back, content: {} } } });
+  });
+
+  test('does nothing after a deploy that was rolled back automatically, unless it names the version', async () => {
+    const { world, web, deploy, rollback, versions } = await runningCluster(2);
+    await deploy('2');
+    await deploy('bad');
+
+    await expect(rollback()).rejects.toThrow('nothing to roll back: shop bad did not succeed');
+    await expect(world.finish(new Client(web[1]).rollback('shop'))).rejects.toThrow('nothing to roll back');
+    expect(versions()).toEqual(['2', '2']);
+
+    await rollback('1');
+    expect(versions()).toEqual(['1', '1']);
+  });
+
+  test('undoes the last spec, even if an earlier one came from a clock that is an hour ahead', async () => {
+    const { world, client, deploy, rollback, versions } = await runningCluster(3, { isSigned: false });
+    client.clockErrorMs = 60 * minute;
+    await world.finish(client.follow(client.update('shop', '2')));
+    client.clockErrorMs = 0;
+    await deploy('3', { to: { zone: 'b' } });
+    expect(versions()).toEqual(['2', '3', '3']);
+
+    await rollback();
+
     expect(versions()).toEqual(['2', '2', '2']);
+  });
+});
+
+describe('a node that dies', () => {
+  test('just before the rollout is skipped', async () => {
+    const { web, deploy } = await runningCluster(3);
+    web[1].crash();
+
+    const progress = await deploy('2');
+
+    expect(progress.end?.result).toBe('succeeded');
+    expect(statesOf(progress)).toMatchObject({ 'web-1': 'done', 'web-3': 'done' });
+  });
+
+  test.for([
+    ['crash', 2],
+    ['crash', 3],
+    ['leave', 3],
+  ] as const)('(%s) while it waits for its turn is skipped and named, with %i servers', async ([how, size]) => {
+    const { world, web, begin, versions } = await runningCluster(size);
+    const rollout = begin('shop', '2');
+    await world.until(() => versions()[0] === '2');
+
+    web[1][how]();
+    const progress = await world.finish(rollout);
+
+    expect(progress.end?.result).toBe('succeeded');
+    expect(progress.nodes[1]).toMatchObject({ name: 'web-2', state: 'skipped' });
+    web[1].start();
+    await world.until(() => versions().every((version) => version === '2'), minute);
+  });
+
+  test('during its step has failed as soon as the cluster knows', async () => {
+    const { world, web, ops, begin, latest } = await runningCluster(3);
+    void begin('shop', '2');
+    await world.until(() => !web[0].service().isServing);
+
+    web[0].crash();
+    await world.until(() => ops.member('web-1')?.status === 'failed');
+
+    await world.until(() => latest()?.nodes[0]?.state === 'failed', 4 * second);
+  });
+
+  test('with most others interrupts the rollout, and the rest returns to the desired state', async () => {
+    const { world, web, begin, versions } = await runningCluster(5);
+    const rollout = begin('shop', '2');
+    await world.until(() => versions()[0] === '2');
+
+    for (const machine of web.slice(2)) machine.crash();
+
+    expect((await world.finish(rollout)).end).toMatchObject({ result: 'interrupted', code: 'no-quorum' });
+    await world.until(() => versions().every((version) => version === '1'), 2 * minute);
+  });
+});
+
+describe('a coordinator that restarts', () => {
+  test('every ten seconds keeps its leases, and still names the signer', async () => {
+    const { world, clock, ops, begin, versions } = await runningCluster(8);
+    const rollout = begin('shop', '2');
+    await world.until(() => versions()[0] === '2');
+
+    for (let restarts = 0; restarts < 4; restarts += 1) {
+      ops[restarts % 2 ? 'crash' : 'leave'](second);
+      await clock.run(10 * second);
+    }
+
+    expect(await world.finish(rollout)).toMatchObject({ by: 'ada', end: { result: 'succeeded' } });
+    expect(new Set(versions())).toEqual(new Set(['2']));
+  });
+
+  test.for([
+    [20, '2'],
+    [120, '1'],
+  ] as const)('after %i s leaves the cluster at version %s, and deletes the key', async ([seconds, version]) => {
+    const { world, clock, ops, begin, versions } = await runningCluster(3);
+    void begin('shop', '2');
+    await world.until(() => versions()[0] === '2');
+
+    ops.crash(seconds * second);
+    await clock.run(4 * minute);
+
+    expect(versions()).toEqual([version, version, version]);
+    expect([...ops.disk.state.deploy.values()].join()).not.toContain('privateKey');
+  });
+});
+
+describe('a target that restarts', () => {
+  test('just before the end stores the spec all the same', async () => {
+    const { world, web, begin, latest } = await runningCluster(3);
+    // Only the coordinator's last message may tell them.
+    world.network.drops = ({ name }) => name === 'digest';
+    const rollout = begin('shop', '2');
+    await world.until(() => latest()?.nodes[2]?.phase === 'healthy for 3 of 4 s');
+
+    for (const machine of web.slice(0, 2)) machine.crash(50);
+    await world.finish(rollout);
+
+    const stored = web.map((machine) => machine.engine().parts.store.newest('shop')?.version);
+    expect(stored).toEqual(['2', '2', '2']);
+  });
+
+  test('just before its turn is still repaired', async () => {
+    const { world, web, begin, latest } = await runningCluster(3);
+    for (const machine of web.slice(0, 2)) machine.service().isChangedByHand = true;
+    const rollout = begin('shop', '1');
+    await world.until(() => latest()?.nodes[0]?.state === 'checking');
+
+    web[1].crash(50);
+    await world.finish(rollout);
+
+    expect(web[1].service().isChangedByHand).toBe(false);
+  });
+
+  test.for(['2', 'bad'])('because its command stops the agent runs it once (version %s)', async (version) => {
+    const { world, clock, web, begin } = await runningCluster(2);
+    const { started } = web[0].service();
+    const rollout = begin('shop', version);
+
+    for (const count of version === 'bad' ? [2, 3] : [2]) {
+      await world.until(() => started.length === count);
+      web[0].leave(second);
+    }
+    const { nodes } = await world.finish(rollout);
+    await clock.run(minute);
+
+    expect(started).toEqual(version === 'bad' ? ['1', 'bad', '1'] : ['1', '2']);
+    expect(nodes[0]).toMatchObject(version === 'bad' ? { state: 'failed', output: 'no such table' } : { state: 'done' });
+  });
+
+  test('after a crash repeats its command once more, and waits for open requests first', async () => {
+    const { world, clock, web, begin } = await runningCluster(2);
+    const { started } = web[0].service();
+    const rollout = begin('shop', '2');
+    await world.until(() => started.length === 2);
+
+    web[0].crash(0);
+    await clock.run(0.9 * second);
+    expect(started).toHaveLength(2);
+    await world.until(() => started.length === 3);
+    web[0].crash(0);
+
+    expect((await world.finish(rollout)).end?.result).toBe('succeeded');
+    expect(started).toEqual(['1', '2', '2']);
+  });
+});
+
+test.for(['inspect', 'survey', 'acquire', 'admit', 'step', 'poll', 'commit', 'release'])(
+  'a live node that misses one %s still gets the version, and is free for the next rollout',
+  async (lost) => {
+    const { world, clock, web, deploy } = await runningCluster(2, { isSigned: false });
+    let hasDropped = false;
+    world.network.drops = ({ name, to }) => {
+      if (hasDropped || name !== lost || to !== web[1]) return false;
+      hasDropped = true;
+      return true;
+    };
+
+    expect(statesOf(await deploy('2'))).toEqual({ 'web-1': 'done', 'web-2': 'done' });
+    await clock.run(second);
+
+    expect(hasDropped).toBe(true);
+    expect((await deploy('3', { waits: false })).end?.result).toBe('succeeded');
   },
 );
+
+test('a node that is on its way to another version gets the desired one', async () => {
+  const { world, web, client, deploy, versions } = await runningCluster(2);
+  const rollout = await world.finish(client.update('shop', '2'));
+  await world.until(() => !web[0].service().isServing);
+  await world.finish(client.operator.control('unlock', 'shop', rollout));
+
+  expect(statesOf(await deploy('1'))).toEqual({ 'web-1': 'done', 'web-2': 'unchanged' });
+  expect(versions()).toEqual(['1', '1']);
+});
+
+test('a failed node has the others undone', async () => {
+  const { web, deploy, versions } = await runningCluster(3);
+  web[2].disk.isFull = true;
+
+  const progress = await deploy('2');
+
+  expect(progress.end).toMatchObject({ code: 'node-failed', reason: 'web-3: no space left' });
+  expect(statesOf(progress)).toEqual({ 'web-1': 'undone', 'web-2': 'undone', 'web-3': 'failed' });
+  expect(versions()).toEqual(['1', '1', '1']);
+  expect(web[2].service().started).toEqual(['1']);
+});
+
+test('a version that fills the disk is taken back', async () => {
+  const { world, web, begin, versions } = await runningCluster(2);
+  const rollout = begin('shop', '2');
+  await world.until(() => versions()[0] === '2');
+
+  web[0].disk.isFull = true;
+
+  expect((await world.finish(rollout)).end?.reason).toBe('web-1: no space left (rolled back to 1)');
+  expect([versions()[0], web[0].service().isServing]).toEqual(['1', true]);
+});
+
+test('a node with a full disk can coordinate', async () => {
+  const { ops, deploy } = await runningCluster(2);
+  ops.disk.isFull = true;
+
+  expect((await deploy('2')).end?.result).toBe('succeeded');
+});
+
+test.for([
+  [1, 'succeeded', '2'],
+  [2, 'failed', '1'],
+] as const)('a spec that is in the future for %i of 3 nodes has %s', async ([count, result, version]) => {
+  const { web, deploy, versions } = await runningCluster(3);
+  for (const machine of web.slice(0, count)) machine.clockErrorMs = -60 * minute;
+
+  const { end } = await deploy('2');
+
+  expect([end?.result, versions()[2]]).toEqual([result, version]);
+});
+
+test('a node that refuses the content is left out and named', async () => {
+  const { web, deploy, versions } = await runningCluster(3);
+  web[1].refusal = 'wrong architecture';
+
+  const { nodes } = await deploy('2');
+
+  expect(nodes[1]).toEqual({ name: 'web-2', state: 'rejected', reason: 'wrong architecture' });
+  expect(versions()).toEqual(['2', '1', '2']);
+});
+
+describe('a rollout that pauses after its canary', () => {
+  async function paused() {
+    const cluster = await runningCluster(3);
+    const { world, clock, client, latest, versions } = cluster;
+    const rollout = await world.finish(client.update('shop', '2', { plan: { pauseMs: 5 * minute } }));
+    await world.until(() => latest()?.pausedUntilMs);
+    await clock.run(2 * minute);
+    expect(versions()).toEqual(['2', '1', '1']);
+    return { ...cluster, rollout };
+  }
+
+  test.for([
+    ['promote', { result: 'succeeded' }, '2'],
+    ['cancel', { result: 'canceled', reason: 'canceled by ada' }, '1'],
+    [undefined, { result: 'canceled', code: 'pause-expired' }, '1'],
+  ] as const)('after %s ends as %o', async ([verb, end, version]) => {
+    const { world, web, client, rollout, versions } = await paused();
+
+    if (verb) await world.finish(new Client(web[2]).operator.control(verb, 'shop', rollout));
+
+    expect((await world.finish(client.follow(rollout))).end).toMatchObject(end);
+    expect(versions()).toEqual([version, version, version]);
+  });
+
+  test('fails if the canary becomes unhealthy meanwhile', async () => {
+    const { world, web, client, rollout, versions } = await paused();
+
+    web[0].service().sicken('until restarted');
+
+    expect((await world.finish(client.follow(rollout), minute)).end?.code).toBe('node-failed');
+    expect(versions()).toEqual(['1', '1', '1']);
+  });
+});

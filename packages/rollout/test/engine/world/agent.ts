@@ -149,7 +149,7 @@ export class Agent {
         if (from.member(member)?.status !== 'alive') resolve({ failure: 'silent' });
         else
           void world.network
-            .ask({ from, to: world.machine(member), plugin, name, input })
+            .ask({ from, to: world.machine(member), plugin, name, input, sentMs: world.clock.nowMs })
             .then(resolve);
       });
     if (world.machines.length <= parallelLimit) return send;

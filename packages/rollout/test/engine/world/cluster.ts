@@ -1,4 +1,5 @@
 import { expect, onTestFinished } from 'vitest';
+import type { Progress } from '../../../src/protocol/progress.js';
 import { Client, type UpdateOptions } from './client.js';
 import { second } from './clock.js';
 import { type Machine, pluginNames } from './machine.js';
@@ -67,4 +68,9 @@ export async function runningCluster(size: number, options: ClusterOptions = {})
     expect(end).toMatchObject({ result: 'succeeded' });
   await cluster.clock.run(5 * second);
   return cluster;
+}
+
+/** The state of each target, by name. */
+export function statesOf({ nodes }: Progress): Record<string, string> {
+  return Object.fromEntries(nodes.map(({ name, state }) => [name, state]));
 }

@@ -10,9 +10,6 @@ import type { World } from './world.js';
 /** How old the facts behind a decision may be: the age of a report, of its check, and its way. */
 const blindMs = 6 * second;
 
-/** A reconciliation compares digests between its last look at the others and its change. */
-const reconciliationBlindMs = 15 * second;
-
 /** The time in which one plugin declares a service as changing. */
 interface Change {
   readonly service: Service;
@@ -29,8 +26,8 @@ interface Change {
 interface Trace {
   readonly beganMs: number;
   readonly targets: Set<Machine>;
-  /** When each node was first told its latest step. */
-  readonly decided: Map<Machine, { readonly step: unknown; readonly atMs: number }>;
+  /** When the message was sent that has started each node's latest step. */
+  readonly decided: Map<Machine, number>;
   firstChangeMs?: number;
   /** The first serving node that got its bad version. */
   victim?: { readonly service: Service; readonly atMs: number };
@@ -49,6 +46,7 @@ export class Monitor {
   readonly #abortedMs = new Map<string, number>();
   /** The rollout that has changed each service last. */
   readonly #lastRollouts = new Map<string, Trace>();
+  readonly #steps = new Set<string>();
   readonly #fetched = new WeakMap<Service, Set<string>>();
 
   constructor(world: World) {
@@ -68,24 +66,23 @@ export class Monitor {
     return this.#fetched.get(service)?.has(id) ?? false;
   }
 
-  sent({ from, to, name, input }: Query): void {
-    if (name !== 'step' && name !== 'admit') return;
-    const { nowMs } = this.#world.clock;
-    const { step, envelope } = input as { step?: string; envelope?: Envelope };
-    const rollout = envelope ? specIdOf(envelope.spec) : String(input['rollout']);
-    const trace = this.#traces.get(rollout) ?? {
-      beganMs: nowMs,
-      targets: new Set(),
-      decided: new Map(),
-    };
+  /** A target has admitted a rollout. */
+  admitted({ to, input, sentMs }: Query): void {
+    const rollout = specIdOf((input['envelope'] as Envelope).spec);
+    const trace = this.#traces.get(rollout) ?? { beganMs: sentMs, targets: new Set(), decided: new Map() };
     this.#traces.set(rollout, trace);
     trace.targets.add(to);
-    if (step === undefined) return;
-    if (trace.decided.get(to)?.step === step) return;
-    trace.decided.set(to, { step, atMs: nowMs });
-    this.#world.tell(
-      `${from.name} tells ${to.name} to ${step} ${input['resource']} (${rollout.slice(0, 6)})`,
-    );
+  }
+
+  /** A target has started a step, now or earlier. */
+  started({ from, to, input, sentMs }: Query): void {
+    const { rollout, step, resource } = input as Record<'rollout' | 'step' | 'resource', string>;
+    const decided = this.#traces.get(rollout)?.decided;
+    const key = `${to.name} ${step}`;
+    if (decided === undefined || this.#steps.has(`${rollout} ${key}`)) return;
+    this.#steps.add(`${rollout} ${key}`);
+    decided.set(to, sentMs);
+    this.#world.tell(`${from.name} tells ${key} ${resource} (${rollout.slice(0, 6)})`);
   }
 
   announced(machine: Machine, entry: HistoryEntry): void {
@@ -136,23 +133,30 @@ export class Monitor {
     world.tell(`${service.machine.name} ${kind} ${resource} ${spec?.version}`);
     this.takingOut(service, plugin);
     const change = this.#changeOf(service, plugin);
-    if (change === undefined) return world.violate('an undeclared change', nameOf(service));
+    if (change === undefined) world.violate('an undeclared change', nameOf(service));
     // Only the first switch of a change is a decision. A later one takes back a failed step.
-    if (change.isJudged) return;
+    if (change === undefined || change.isJudged) return;
     change.isJudged = true;
     const abortedMs = this.#abortedMs.get(spec?.id ?? '') ?? Number.POSITIVE_INFINITY;
     if (!step.isRollingBack && (step.isReconciling ? 0 : minute) < change.beganMs - abortedMs)
       world.violate('a failed version returns', `${spec?.version} on ${nameOf(service)}`);
     if (step.isReconciling) {
       world.count('reconciliation');
-      return this.#checkAvailability(change, change.beganMs - reconciliationBlindMs);
-    }
+      this.#checkAvailability(change, change.beganMs - blindMs);
+    } else this.#checkStep(change, spec, step);
+  }
 
+  #checkStep(change: Change, spec: Spec | undefined, step: EngineStep): void {
+    const world = this.#world;
+    const { service, plugin } = change;
+    const resource = resourceOf(plugin, service.name);
     const rollout = service.machine.engine(plugin).parts.executors.find(resource)?.admission?.spec;
     const trace = this.#traces.get(rollout?.id ?? '');
-    const decidedMs = trace?.decided.get(service.machine)?.atMs;
-    if (rollout === undefined || trace === undefined || decidedMs === undefined)
-      return world.violate('a change that no coordinator has asked for', nameOf(service));
+    const decidedMs = trace?.decided.get(service.machine);
+    if (rollout === undefined || trace === undefined || decidedMs === undefined) {
+      world.violate('a change that no coordinator has asked for', nameOf(service));
+      return;
+    }
     change.rollout = rollout.id;
     this.noteNetwork();
     if (step.isRollingBack) world.count('undo');

@@ -20,6 +20,7 @@ export interface Query {
   readonly plugin: PluginName | 'agent';
   readonly name: string;
   readonly input: Readonly<Record<string, unknown>>;
+  readonly sentMs: number;
 }
 
 /** Carries queries as JSON, through their real schemas and within the real size limits. */
@@ -38,7 +39,6 @@ export class Network {
 
   ask(query: Query): Promise<Answer<never>> {
     const { from, to } = query;
-    this.#world.monitor.sent(query);
     return new Promise((resolve) => {
       const timeout = this.#world.clock.after(replyLimitMs, () => resolve({ failure: 'silent' }));
       if (this.drops(query)) return;
@@ -54,7 +54,8 @@ export class Network {
   }
 
   /** Hands a query to its recipient at once. Attackers replay and forge messages with it. */
-  async deliver({ from, to, plugin, name, input }: Query): Promise<Answer<never>> {
+  async deliver(query: Query): Promise<Answer<never>> {
+ const { from, to, plugin, name, input } = query;
     const { agent } = to;
     const handlers =
       plugin === 'agent' ? agent?.leases.queries : agent?.engines.get(plugin)?.messages;
@@ -70,6 +71,8 @@ export class Network {
       const text = encode({ ...input, protocol: protocolVersion }, sizeLimits.queryBytes);
       const handler = Reflect.get(handlers, name);
       const reply = await handler(decode(schemas.input, text), { from: from.name });
+      if (reply?.status === 'admitted') this.#world.monitor.admitted(query);
+      if (reply?.status === 'started') this.#world.monitor.started(query);
       const replyText = encode(reply, sizeLimits.replyBytes);
       const traffic = this.traffic.get(name) ?? { count: 0, replyBytes: 0 };
       traffic.count += 1;

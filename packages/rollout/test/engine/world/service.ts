@@ -98,7 +98,7 @@ export class Service {
       },
       prune: async (specs) => content.prune(specs),
       find: async () => undefined,
-      isEmpty: async () => plugin === 'deploy' && this.installed.deploy === undefined,
+      ...(plugin === 'deploy' && { isEmpty: async () => this.installed.deploy === undefined }),
       difference: async () => (this.isChangedByHand ? 'changed by hand' : undefined),
     };
   }

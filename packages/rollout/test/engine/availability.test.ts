@@ -1,0 +1,217 @@
+import { describe, expect, test } from 'vitest';
+import { Client } from './world/client.js';
+import { minute, second } from './world/clock.js';
+import { emptyCluster, runningCluster, statesOf } from './world/cluster.js';
+import type { Query } from './world/network.js';
+
+const lastServing = { result: 'failed', code: 'last-serving-node' };
+
+describe('with one of two servers out', () => {
+  test('the one that is down changes first, and the other follows once it serves again', async () => {
+    const { world, clock, web, begin, versions } = await runningCluster(2);
+    web[1].service().sicken('until restarted');
+    await clock.run(20 * second);
+
+    const progress = begin('shop', '2');
+    await world.until(() => !web[0].service().isServing);
+
+    expect([web[1].service().isServing, versions()]).toEqual([true, ['1', '2']]);
+    expect((await world.finish(progress)).end?.result).toBe('succeeded');
+  });
+
+  test('a server that stays down stops the rollout before the healthy one is touched', async () => {
+    const { clock, web, deploy } = await runningCluster(2);
+    web[1].service().sicken('lasting');
+    await clock.run(20 * second);
+
+    const progress = await deploy('2');
+
+    expect(progress.end).toMatchObject(lastServing);
+    expect(progress.end?.reason).toContain('web-1 is the last node that serves shop (web-2 is down)');
+    expect(statesOf(progress)['web-2']).toBe('still-down');
+    expect(web[0].service().started).toEqual(['1']);
+  });
+
+  test('a server that has only just become unhealthy is not relied on', async () => {
+    const { web, deploy } = await runningCluster(2);
+    web[1].service().sicken('lasting');
+
+    expect((await deploy('2')).end).toMatchObject(lastServing);
+    expect(web[0].service().started).toEqual(['1']);
+  });
+
+  test.for([
+    ['drained', 'is drained', { role: 'web' }],
+    ['drained', 'is drained', { zone: 'a' }],
+    ['dead', 'is unreachable', { role: 'web' }],
+    ['dead', 'is unreachable', { zone: 'a' }],
+    ['dead', 'is unreachable', {}],
+  ] as const)('a %s server (%s) stops a rollout to %o before any change', async ([state, text, to]) => {
+    const { clock, web, deploy, versions } = await runningCluster(2);
+    if (state === 'dead') web[1].crash();
+    else web[1].isDrained = true;
+    await clock.run(minute);
+
+    const { end } = await deploy('2', { to });
+
+    expect(end).toMatchObject({ ...lastServing, reason: expect.stringContaining(`web-2 ${text}`) });
+    expect(versions()).toEqual(['1', '1']);
+  });
+
+  test('-allow-downtime takes the last serving node', async () => {
+    const { web, deploy, versions } = await runningCluster(2);
+    web[1].isDrained = true;
+
+    await deploy('2', { plan: { allowDowntime: true } });
+
+    expect(versions()).toEqual(['2', '2']);
+  });
+
+  test('a server that has left on purpose does not count', async () => {
+    const { clock, web, deploy } = await runningCluster(2);
+    web[1].leave();
+    await clock.run(10 * second);
+
+    expect((await deploy('2')).end?.result).toBe('succeeded');
+  });
+
+  test('a reconciliation waits, says why, and continues when the other one is back', async () => {
+    const { world, clock, web, client, deploy, versions } = await runningCluster(2);
+    await deploy('2', { to: { zone: 'b' } });
+    web[1].isDrained = true;
+    web[0].tags = { role: 'web', zone: 'b' };
+    await clock.run(2 * minute);
+
+    const { resources } = await world.finish(client.requests.status({}));
+    expect(resources[0]?.nodes[0]?.problem).toContain('the last node that serves shop');
+    expect(versions()).toEqual(['1', '2']);
+
+    web[1].isDrained = false;
+    await world.until(() => versions()[0] === '2', minute);
+  });
+});
+
+test('a hotfix is not held up when the service is down everywhere', async () => {
+  const { clock, web, deploy, versions } = await runningCluster(3);
+  for (const machine of web) machine.service().sicken('until restarted');
+  await clock.run(20 * second);
+
+  await deploy('2');
+
+  expect(versions()).toEqual(['2', '2', '2']);
+});
+
+test('a rollout after which no node is healthy has failed', async () => {
+  const { clock, web, deploy, versions } = await runningCluster(2);
+  for (const machine of web) machine.service().sicken('lasting');
+  await clock.run(20 * second);
+
+  expect((await deploy('2')).end).toMatchObject({ result: 'failed', code: 'no-healthy-node' });
+  expect(versions()).toEqual(['1', '1']);
+});
+
+test('a batch of all nodes still leaves one serving', async () => {
+  const { world, web, begin } = await runningCluster(4);
+  let fewest = web.length;
+
+  const progress = begin('shop', '2', { plan: { canary: 0, batch: '100%' } });
+  await world.until(() => {
+    fewest = Math.min(fewest, web.filter((machine) => machine.service().isServing).length);
+    return web.every((machine) => machine.service().installed.deploy === '2');
+  });
+
+  expect(fewest).toBe(1);
+  expect((await world.finish(progress)).end?.result).toBe('succeeded');
+});
+
+test('deploys of two apps run in parallel, and each drains only its own app', async () => {
+  const { world, web, begin } = await runningCluster(2, { services: ['shop', 'blog'] });
+  const drained = () => web.map(({ agent }) => agent?.services.drained.join());
+
+  const shop = begin('shop', '2');
+  await world.until(() => drained()[1] === 'shop');
+  const blog = begin('blog', '2');
+  await world.until(() => drained()[0] === 'blog');
+
+  expect(drained()).toEqual(['blog', 'shop']);
+  expect([web[0].service('shop').isServing, web[1].service('blog').isServing]).toEqual([true, true]);
+  const ends = (await world.finish(Promise.all([shop, blog]))).map(({ end }) => end?.result);
+  expect(ends).toEqual(['succeeded', 'succeeded']);
+});
+
+test('a push waits for a deploy of the same service', async () => {
+  const { world, web, ops, begin, versions } = await runningCluster(2);
+  const ahead = new Set<string>();
+  void begin('shop', '2');
+  await world.until(() => !web[0].service().isServing);
+
+  await world.finish(new Client(ops, 'files').update('shop.conf', 'a', { onWait: ({ description }) => void ahead.add(description) }));
+
+  expect([...ahead]).toEqual(['"deploy shop 2" by ada']);
+  expect(versions()).toEqual(['2', '2']);
+});
+
+test('a failed first push leaves nothing in the drain tag', async () => {
+  const { world, clock, web, begin, versions } = await runningCluster(2);
+  for (const machine of web) machine.service().sicken('lasting');
+
+  expect((await world.finish(begin('shop.conf', 'a'))).end?.result).toBe('failed');
+  await clock.run(5 * second);
+
+  expect(versions('shop.conf')).toEqual([undefined, undefined]);
+  expect(web.flatMap(({ agent }) => agent?.services.drained)).toEqual([]);
+});
+
+test('a node without a release is drained before it has heard from any peer', async () => {
+  const { web } = await emptyCluster(1);
+
+  expect(web[0].agent?.services.drained).toEqual(['shop']);
+});
+
+describe('a decision is not acted on after its facts have changed', () => {
+  const isApply = ({ name, input }: Query) => name === 'step' && input['step'] === 'apply';
+
+  test('a step that was lost is not repeated once its node has become the last', async () => {
+    const { world, clock, web, begin, latest } = await runningCluster(2);
+    world.network.drops = isApply;
+    const progress = begin('shop', '2');
+    await world.until(() => latest()?.nodes[0]?.state === 'applying');
+
+    web[1].isDrained = true;
+    await clock.run(20 * second);
+    world.network.drops = () => false;
+
+    expect((await world.finish(progress)).end).toMatchObject(lastServing);
+    expect(web[0].service().started).toEqual(['1']);
+  });
+
+  test('a restarted coordinator does not overlook a bystander that has yet to answer', async () => {
+    const { world, clock, web, ops, begin, latest } = await runningCluster(2);
+    void begin('shop', '2', { to: { zone: 'a' } }).catch(() => {});
+    await world.until(() => latest()?.nodes[0]?.state === 'preparing');
+
+    ops.crash(10 * second);
+    web[1].crash();
+    await clock.run(2 * minute);
+
+    expect(latest()?.end).toMatchObject(lastServing);
+    expect(web[0].service().started).toEqual(['1']);
+  });
+
+  test('a reconciliation looks at the other nodes last, however long its peers take', async () => {
+    const { world, clock, web, deploy } = await runningCluster(3);
+    await deploy('2', { to: { zone: 'b' } });
+    world.network.drops = ({ name, from }) => {
+      const holder = web[0].agent?.leases.holderOf(['service:shop']);
+      if (name === 'digest' && from === web[0] && holder !== undefined)
+        for (const other of web.slice(1)) other.isDrained = true;
+      return name === 'digest';
+    };
+
+    web[0].tags = { role: 'web', zone: 'b' };
+    await clock.run(2 * minute);
+
+    expect(web[1].isDrained).toBe(true);
+    expect(web[0].service().started).toEqual(['1']);
+  });
+});
