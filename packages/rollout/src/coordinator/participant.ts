@@ -34,6 +34,9 @@ const finishedStates = {
   undo: { done: 'undone', failed: 'undo-failed' },
 } as const satisfies Record<StepName, Record<StepOutcome['status'], NodeState>>;
 
+/** The steps that take a service out, with the state from which they start. */
+const statesBefore: Partial<Record<StepName, NodeState>> = { apply: 'waiting', undo: 'done' };
+
 /** What the coordinator knows of a node, also after a restart. */
 export const participantSchema = z.object({
   name: z.string(),
@@ -58,6 +61,8 @@ export interface RolloutContext {
   readonly key: RolloutKey;
   readonly scope: LeaseScope;
   readonly holder: LeaseHolder;
+  /** Whether the availability rule allows this node to go out now. */
+  canSpare(node: Participant): Promise<boolean>;
   /** Something has happened that may change the next decision. */
   changed(): void;
   /** The rollout cannot continue. */
@@ -146,9 +151,11 @@ export class Participant implements PlanNode {
     const reported =
       (service === undefined ? undefined : lease.availability(service)) ??
       (isOwn ? 'serving' : undefined);
-    if (this.wasGone)
-      return isOwn || (state === undefined && service !== undefined) ? 'gone' : undefined;
-    if (reported === undefined || lease.isFresh) return reported;
+    const mayRun = isOwn || (state === undefined && service !== undefined);
+    if (this.wasGone) return mayRun ? 'gone' : undefined;
+    // A restarted coordinator has no reports yet.
+    const isUnheard = mayRun && lease.confirmedMs === Number.NEGATIVE_INFINITY;
+    if (lease.isFresh || (reported === undefined && !isUnheard)) return reported;
     return this.isGone ? 'gone' : 'unknown';
   }
 
@@ -211,19 +218,23 @@ export class Participant implements PlanNode {
     this.#phase = undefined;
   }
 
-  /** Drives the step that the node is in, in the background. */
-  run(sources: readonly string[]): void {
+  /** Drives the step that the node is in, in the background. With `isRepeated`, the node may have been told before. */
+  run(sources: readonly string[], { isRepeated = false } = {}): void {
     const { step } = this;
-    if (step !== undefined) inBackground(this.#context.host, this.#drive(step, sources));
+    if (step !== undefined)
+      inBackground(this.#context.host, this.#drive(step, sources, isRepeated));
   }
 
-  async #drive(step: StepName, sources: readonly string[]): Promise<void> {
+  async #drive(step: StepName, sources: readonly string[], isRepeated: boolean): Promise<void> {
     const { host, spec } = this.#context;
     const name = { resource: spec.resource, rollout: spec.id, step };
-    let isStarted = false;
+    const stateBefore = statesBefore[step];
+    // Such a step is not repeated blindly, because the other nodes may have stopped serving since it was decided.
+    const isGuarded = stateBefore !== undefined;
+    let isPolling = isGuarded && isRepeated;
     let wasStarted = false;
     while (!this.#isStopped && this.step === step) {
-      const { reply } = isStarted
+      const { reply } = isPolling
         ? await host.ask(this.name, 'poll', name)
         : await host.ask(this.name, 'step', {
             ...name,
@@ -236,7 +247,7 @@ export class Participant implements PlanNode {
         if (step !== 'prepare') await this.keepLease().then(() => this.keepLease());
         this.#finish(step, reply);
       } else if (reply?.status === 'started' || reply?.status === 'running') {
-        isStarted = true;
+        isPolling = true;
         wasStarted = true;
         if (reply.status === 'running') this.#phase = reply.phase && clipReason(reply.phase);
       } else if (reply?.status === 'rejected' && reply.code !== 'lease-expired') {
@@ -246,8 +257,11 @@ export class Participant implements PlanNode {
         const reason = 'it stopped answering during the change';
         if (wasStarted && step !== 'prepare') this.#finish(step, { status: 'failed', reason });
         else this.skip();
+      } else if (reply?.status === 'not-started' && isGuarded) {
+        isPolling = false;
+        if (!(await this.#context.canSpare(this)) && this.step === step) this.state = stateBefore;
       } else {
-        if (reply?.status === 'not-started') isStarted = false;
+        isPolling = isGuarded || (isPolling && reply === undefined);
         if (reply?.status === 'busy') this.#phase = 'finishing an earlier change';
         this.refresh();
         await host.pause(retryMs);

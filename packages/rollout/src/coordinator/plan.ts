@@ -108,6 +108,22 @@ export function decideUndo(
   return mayChange ? wait : { type: 'finish' };
 }
 
+/** The node that keeps serving while `node` changes. Recent reports are preferred. */
+export function witnessFor<Node extends PlanNode>(
+  node: Node,
+  nodes: readonly Node[],
+): Node | undefined {
+  const witness = new Servers(nodes).witness(node.service, new Set([node]));
+  return nodes.find((each) => each === witness);
+}
+
+/** Whether the service can still do without a node that was chosen earlier, but has not begun its step. */
+export function isSpare(node: PlanNode, nodes: readonly PlanNode[]): boolean {
+  if (node.service === undefined || serversOf(nodes, node.service).length < 2) return true;
+  if (node.isRecent && isIn(node, 'down', 'drained', 'empty')) return true;
+  return witnessFor(node, nodes)?.isRecent ?? false;
+}
+
 /** Chooses the nodes that change now. Those that serve nothing go first, because changing them costs no capacity. */
 function nextBatch(
   step: 'apply' | 'undo',

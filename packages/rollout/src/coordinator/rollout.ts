@@ -12,7 +12,16 @@ import { type Outcome, outputsLimit, type Progress } from '../protocol/progress.
 import { RolloutKey } from '../protocol/rollout-key.js';
 import { batchSize, type Spec } from '../protocol/spec.js';
 import { failureOf, holderOf } from './descriptions.js';
-import { type Action, decideUndo, decideUpdate, type Limits, provenNodes } from './plan.js';
+import type { Participant } from './participant.js';
+import {
+  type Action,
+  decideUndo,
+  decideUpdate,
+  isSpare,
+  type Limits,
+  provenNodes,
+  witnessFor,
+} from './plan.js';
 import { RolloutError } from './rollout-error.js';
 import { Roster } from './roster.js';
 import { type SavedRollout, saveRollout } from './saved-rollout.js';
@@ -64,6 +73,7 @@ export class Rollout {
       key: this.#key,
       scope: scopeOf(host, spec.resource, state.services),
       holder: holderOf(host, spec, { id: spec.id, by: state.by, sinceMs: state.beganMs }),
+      canSpare: (node: Participant) => this.#canSpare(node),
       changed: () => this.#wakeup.notify(),
       interrupt: (error: RolloutError) => this.#stopWith(error),
     };
@@ -91,7 +101,7 @@ export class Rollout {
       if (token !== undefined) node.lease.resume(token, this.#state.restarts * seqPerRestart);
       if (this.#stop !== undefined) continue;
       node.startRenewing();
-      node.run(this.#state.sources);
+      node.run(this.#state.sources, { isRepeated: true });
     }
   }
 
@@ -274,6 +284,12 @@ export class Rollout {
     // Saved before the nodes are told, so that a restarted coordinator knows which of them may be out of service.
     if (action.type !== 'prepare') await this.#save();
     for (const node of nodes) node.run(this.#state.sources);
+  }
+
+  async #canSpare(node: Participant): Promise<boolean> {
+    if (this.#limits.allowDowntime) return true;
+    await witnessFor(node, this.#roster.all)?.keepLease();
+    return isSpare(node, this.#roster.all);
   }
 
   async #holdForPromotion(): Promise<void> {

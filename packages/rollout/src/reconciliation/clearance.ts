@@ -72,9 +72,17 @@ export class Clearance {
     return this.#host.leases.holderOf(this.#scope.keys)?.id === this.#holder.id;
   }
 
-  /** Runs `change` under the leases, or resolves to the reason why they are not available now. */
-  async run(change: () => Promise<void>): Promise<Obstacle | undefined> {
+  /**
+   * Runs `change` under the leases, or resolves to the reason why they are not available now.
+   *
+   * @param first Runs under this node's own lease. Whatever takes time belongs here, so that the reports of the escorts are fresh.
+   */
+  async run(
+    change: () => Promise<void>,
+    first?: () => Promise<void>,
+  ): Promise<Obstacle | undefined> {
     try {
+      if (first !== undefined && (await this.#own.keep()).status === 'granted') await first();
       const obstacle = await this.#acquire();
       if (obstacle !== undefined) return obstacle;
       inBackground(this.#host, this.#keepRenewing());

@@ -158,12 +158,12 @@ export class Reconciler {
       this.#prefetchPrevious(spec, effort);
     }
     const clearance = new Clearance(this.#host, store, spec);
-    await this.#whenCleared(executor, clearance, effort, async () => {
-      await antiEntropy.sync();
+    const change = async () => {
       if (!isStillDue() || !clearance.isValid) return;
       effort.isPrepared = false;
       if (await executor.reconcile(spec, 'apply')) await this.#record(spec, 'succeeded', beganMs);
-    });
+    };
+    await this.#whenCleared(executor, clearance, effort, change, () => antiEntropy.sync());
   }
 
   async #refresh(executor: Executor, actual: Spec, effort: Effort): Promise<void> {
@@ -186,13 +186,14 @@ export class Reconciler {
     clearance: Clearance,
     effort: Effort,
     change: () => Promise<void>,
+    first?: () => Promise<void>,
   ): Promise<void> {
     const host = this.#host;
     const obstacle = await clearance.run(async () => {
       executor.waitingFor = undefined;
       effort.waits = 0;
       await change();
-    });
+    }, first);
     if (obstacle === undefined) return;
     if (obstacle.reason !== executor.waitingFor)
       host.log.info(`${executor.name}: ${obstacle.reason}`);
