@@ -1,6 +1,6 @@
 // `npm run simulate -- --seeds=1000` plays the random scenarios of many seeds, on all cores. `--from=1` names the first
 // seed; without it the commit decides, so that each commit is tried with seeds of its own. `--rollouts` plays deploys
-// instead of clusters.
+// instead of clusters; with `--story`, it prints everything that happens in the first seed.
 import { execFileSync } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
@@ -16,12 +16,14 @@ async function playAll() {
       seeds: { type: 'string' },
       from: { type: 'string' },
       rollouts: { type: 'boolean', default: false },
+      story: { type: 'boolean', default: false },
     },
   });
   const commit = execFileSync('git', ['rev-parse', '--short=7', 'HEAD'], { encoding: 'utf8' });
   const first = Number(values.from ?? Number.parseInt(commit, 16));
   const count = Number(values.seeds ?? 100);
   await prepare();
+  if (values.rollouts && values.story) return tellStory(first);
   console.log(`Playing ${count} seeds from ${first} on …`);
 
   let next = first;
@@ -73,13 +75,26 @@ async function clusters() {
 }
 
 async function rollouts() {
-  await import('./ts-in-workers.mjs');
-  const { simulate } = await import('../packages/rollout/test/engine/simulate.ts');
+  const simulate = await loadRolloutSimulation();
   return async (seed) => {
-    const broken = [...(await simulate(seed))].filter(([what]) => what.startsWith('BROKEN'));
-    const text = broken.map(([what, times]) => `${what} (${times} times)`).join(', ');
-    return text === ''
-      ? undefined
-      : `seed ${seed}: ${text}. The story: simulate(${seed}, { tell: console.log })`;
+    const { violations } = await simulate(seed).catch((error) => ({
+      violations: { 'the simulation throws': error.stack },
+    }));
+    const lines = Object.entries(violations).map(
+      ([invariant, detail]) => `  ${invariant}: ${detail}`,
+    );
+    const replay = `npm run simulate -- --rollouts --story --from=${seed}`;
+    return lines.length === 0 ? undefined : [`seed ${seed} (${replay})`, ...lines].join('\n');
   };
+}
+
+/** Prints everything that happens in one seed of the rollouts. */
+async function tellStory(seed) {
+  const { violations } = await (await loadRolloutSimulation())(seed, console.log);
+  process.exitCode = Object.keys(violations).length > 0 ? 1 : 0;
+}
+
+async function loadRolloutSimulation() {
+  await import('./ts-in-workers.mjs');
+  return (await import('../packages/rollout/test/engine/simulate.ts')).simulate;
 }

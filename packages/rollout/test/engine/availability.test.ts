@@ -27,7 +27,9 @@ describe('with one of two servers out', () => {
     const progress = await deploy('2');
 
     expect(progress.end).toMatchObject(lastServing);
-    expect(progress.end?.reason).toContain('web-1 is the last node that serves shop (web-2 is down)');
+    expect(progress.end?.reason).toContain(
+      'web-1 is the last node that serves shop (web-2 is down)',
+    );
     expect(statesOf(progress)['web-2']).toBe('still-down');
     expect(web[0].service().started).toEqual(['1']);
   });
@@ -46,17 +48,23 @@ describe('with one of two servers out', () => {
     ['dead', 'is unreachable', { role: 'web' }],
     ['dead', 'is unreachable', { zone: 'a' }],
     ['dead', 'is unreachable', {}],
-  ] as const)('a %s server (%s) stops a rollout to %o before any change', async ([state, text, to]) => {
-    const { clock, web, deploy, versions } = await runningCluster(2);
-    if (state === 'dead') web[1].crash();
-    else web[1].isDrained = true;
-    await clock.run(minute);
+  ] as const)(
+    'a %s server (%s) stops a rollout to %o before any change',
+    async ([state, text, to]) => {
+      const { clock, web, deploy, versions } = await runningCluster(2);
+      if (state === 'dead') web[1].crash();
+      else web[1].isDrained = true;
+      await clock.run(minute);
 
-    const { end } = await deploy('2', { to });
+      const { end } = await deploy('2', { to });
 
-    expect(end).toMatchObject({ ...lastServing, reason: expect.stringContaining(`web-2 ${text}`) });
-    expect(versions()).toEqual(['1', '1']);
-  });
+      expect(end).toMatchObject({
+        ...lastServing,
+        reason: expect.stringContaining(`web-2 ${text}`),
+      });
+      expect(versions()).toEqual(['1', '1']);
+    },
+  );
 
   test('-allow-downtime takes the last serving node', async () => {
     const { web, deploy, versions } = await runningCluster(2);
@@ -134,7 +142,10 @@ test('deploys of two apps run in parallel, and each drains only its own app', as
   await world.until(() => drained()[0] === 'blog');
 
   expect(drained()).toEqual(['blog', 'shop']);
-  expect([web[0].service('shop').isServing, web[1].service('blog').isServing]).toEqual([true, true]);
+  expect([web[0].service('shop').isServing, web[1].service('blog').isServing]).toEqual([
+    true,
+    true,
+  ]);
   const ends = (await world.finish(Promise.all([shop, blog]))).map(({ end }) => end?.result);
   expect(ends).toEqual(['succeeded', 'succeeded']);
 });
@@ -145,7 +156,11 @@ test('a push waits for a deploy of the same service', async () => {
   void begin('shop', '2');
   await world.until(() => !web[0].service().isServing);
 
-  await world.finish(new Client(ops, 'files').update('shop.conf', 'a', { onWait: ({ description }) => void ahead.add(description) }));
+  await world.finish(
+    new Client(ops, 'files').update('shop.conf', 'a', {
+      onWait: ({ description }) => void ahead.add(description),
+    }),
+  );
 
   expect([...ahead]).toEqual(['"deploy shop 2" by ada']);
   expect(versions()).toEqual(['2', '2']);
@@ -187,7 +202,8 @@ describe('a decision is not acted on after its facts have changed', () => {
 
   test('a restarted coordinator does not overlook a bystander that has yet to answer', async () => {
     const { world, clock, web, ops, begin, latest } = await runningCluster(2);
-    void begin('shop', '2', { to: { zone: 'a' } }).catch(() => {});
+    world.isContentEverywhere = true;
+    void begin('shop', '2', { to: { zone: 'a' } });
     await world.until(() => latest()?.nodes[0]?.state === 'preparing');
 
     ops.crash(10 * second);
@@ -201,6 +217,7 @@ describe('a decision is not acted on after its facts have changed', () => {
   test('a reconciliation looks at the other nodes last, however long its peers take', async () => {
     const { world, clock, web, deploy } = await runningCluster(3);
     await deploy('2', { to: { zone: 'b' } });
+    await clock.run(30 * second);
     world.network.drops = ({ name, from }) => {
       const holder = web[0].agent?.leases.holderOf(['service:shop']);
       if (name === 'digest' && from === web[0] && holder !== undefined)

@@ -2,15 +2,18 @@ import { expect, test } from 'vitest';
 import { minute, second } from './world/clock.js';
 import { runningCluster, statesOf } from './world/cluster.js';
 
-test.for([true, false])('a quickly recreated machine is drained until it has its release (signed: %s)', async (isSigned) => {
-  const { world, clock, web, versions } = await runningCluster(2, { isSigned });
+test.for([true, false])(
+  'a quickly recreated machine is drained until it has its release (signed: %s)',
+  async (isSigned) => {
+    const { world, clock, web, versions } = await runningCluster(2, { isSigned });
 
-  web[1].recreate(second);
-  await clock.run(1.1 * second);
-  await world.until(() => !web[1].agent?.services.isOut('shop'), minute);
+    web[1].recreate(second);
+    await clock.run(1.1 * second);
+    await world.until(() => !web[1].agent?.services.isOut('shop'), minute);
 
-  expect(versions()).toEqual(['1', '1']);
-});
+    expect(versions()).toEqual(['1', '1']);
+  },
+);
 
 test('a node whose port was blocked during a deploy catches up within a minute', async () => {
   const { world, clock, web, deploy, versions } = await runningCluster(3);

@@ -1,8 +1,9 @@
-// npm run fuzz:specs -- 10000000
+// npm run fuzz:commands -- 10000000
 import { randomInt } from 'node:crypto';
 import { fileURLToPath } from 'node:url';
-import { readJson } from '@tserf/agent/plugin';
-import type { Operators } from '@tserf/signing';
+import { isDeepStrictEqual } from 'node:util';
+import { readJson, type z } from '@tserf/agent/plugin';
+import { Operators, parseTrust, readTrustFiles } from '@tserf/signing';
 import {
   damagedCopy,
   type FuzzTarget,
@@ -11,148 +12,183 @@ import {
   signedEvents,
 } from '../../../agent/test/auth/operators/fuzz.js';
 import type { TestKey } from '../../../signing/test/keys.js';
-import { answerSchema, messageSchema } from '../../src/protocol/messages.js';
-import { jsonOf } from '../../src/protocol/spec.js';
-import { plan, startVictim } from './victim.js';
+import {
+  engineMessages,
+  type MessageName,
+  protocolVersion,
+  stepNames,
+} from '../../src/protocol/messages.js';
+import { type Envelope, specIdOf } from '../../src/protocol/spec.js';
+import { epochMs, second } from './world/clock.js';
+import { committed, Rogue, type Sealed, seal } from './world/rogue.js';
+import { World } from './world/world.js';
 
-/** A node that has accepted a spec, or is leased to a rollout, ignores much. So a new one starts after this many inputs. */
+/** A node that has stored the newest spec ignores much. So a new one starts after this many inputs. */
 const nodeInputs = 50;
 
 /**
- * Gives a node all that members and the command line can send about rollouts, with damage in the spec or anywhere else. The node must
- * not throw, and may only store or carry out what was really signed.
+ * Gives a node all that members and clients can send about rollouts, with damage in the spec or anywhere else. The sender even has the
+ * rollout keys. The node must not throw, and may only store or carry out what an operator has really signed.
  */
-export const rolloutMessages: FuzzTarget = async (keys, operators) => {
-  const [first = '', ...specs] = signSpecs(keys);
-  const good = specs.map((spec) => Buffer.from(spec));
-  const start = () => startNode(operators as unknown as Operators, [first, ...specs]);
-  for (const spec of specs) {
-    const { deploy, started } = await start();
-    await deploy(spec);
-    if (started.length !== 1) throw new Error('an undamaged order was refused');
+export const rolloutMessages: FuzzTarget = async (keys, verifier) => {
+  const operators = await withoutFiles(verifier);
+  const specs = signSpecs(keys);
+  for (const sealed of specs) {
+    const { rogue, started } = await startNode(operators, specs);
+    await rogue.deploy(sealed);
+    if (started.length !== 1) throw new Error('an undamaged spec was refused');
   }
-  let node = await start();
-  let seq = 0;
+  let node = await startNode(operators, specs);
+  let count = 0;
   return async () => {
-    seq += 1;
-    if (seq % nodeInputs === 0) {
-      node = await start();
-      if (randomInt(2) === 0) await node.deploy(first);
-    }
+    count += 1;
+    if (count % nodeInputs === 0) node = await startNode(operators, specs);
     const isInSpec = randomInt(2) === 0;
-    const spec = `${isInSpec ? damagedCopy(good) : pick(good)}`;
-    const [way, fields] = pick(inputsWith(spec, seq + nodeInputs));
-    const whole = JSON.stringify(fields);
+    const sealed = isInSpec ? damaged(pick(specs)) : pick(specs);
+    await node.rogue.lease(sealed);
+    const [name, fields] = pick(inputsWith(sealed, node.rogue));
+    const whole = JSON.stringify({ ...fields, protocol: protocolVersion });
     const input = isInSpec ? whole : `${damagedCopy([Buffer.from(whole)])}`;
-    const isRead = await node.take(way, input).catch((cause) => {
-      throw new Error(`harm by this ${way}: ${input}`, { cause });
+    if (!isInSpec && name === 'step') await node.rogue.admit(sealed);
+    const isRead = await node.take(name, input).catch((cause) => {
+      throw new Error(`harm by this ${name}: ${input}`, { cause });
     });
-    return `${way}: ${isInSpec ? 'order damaged' : isRead ? 'damaged, but read' : 'unreadable'}`;
+    return `message: ${isInSpec ? 'spec damaged' : isRead ? 'damaged, but read' : 'unreadable'}`;
   };
 };
 
-/** A deploy, a newer one by each key, and a rollback that is based on two of them. */
-function signSpecs(keys: readonly TestKey[]): string[] {
-  const startMs = Date.now() - keys.length - 1;
-  const sign = (key: TestKey, index: number, fields = {}) => {
-    const atMs = startMs + index;
-    const version = `${index}`;
-    return key.order({ atMs, number: atMs, version, by: 'ada', content: {}, plan, ...fields });
-  };
-  const deploys = [pick(keys), ...keys].map((key, index) => sign(key, index));
-  const back = { version: '0', isRollback: true, isKept: true };
-  return [...deploys, `${sign(pick(keys), deploys.length, back)}\n${deploys[0]}`];
+/** Reading a file takes real time, for which the virtual clock would not wait. */
+async function withoutFiles({ policy }: Operators): Promise<Operators> {
+  const trust = parseTrust(await readTrustFiles(policy.files));
+  return new Operators({
+    policy: () => policy,
+    self: () => ({ name: 'web-1', tags: {} }),
+    trust: async () => trust,
+    // Otherwise a damaged signature that passes would be refused as a replay.
+    used: { add: async () => undefined },
+    audit: { write: async () => {} },
+  });
 }
 
-type Way = 'message' | 'answer' | 'command';
+/** A deploy by each key, and a rollback that is based on two of them. */
+function signSpecs(keys: readonly TestKey[]): Sealed[] {
+  const startMs = Date.now() - keys.length - 1;
+  const sign = (key: TestKey, index: number, fields = {}) =>
+    seal({ atMs: startMs + index, version: `${index}`, ...fields }, (all) => key.order(all));
+  const deploys = keys.map((key, index) => sign(key, index));
+  const back = sign(pick(keys), keys.length, { version: '0', isRollback: true, isKept: true });
+  const evidence = { original: deploys[0]?.envelope.spec, undoes: deploys[1]?.envelope.spec };
+  return [...deploys, { ...back, envelope: { ...back.envelope, ...evidence } }];
+}
 
-function inputsWith(spec: string, seq: number): [Way, object][] {
-  const resource = 'shop';
-  const rollout = 'r';
-  const version = '1';
-  const isReconcile = randomInt(3) === 0;
-  const lease = {
-    resource,
-    rollout,
-    coordinator: 'evil',
-    isReconcile,
-    seq,
-    fencingToken: 'token',
-    spec,
-  };
+function damaged({ envelope, key }: Sealed): Sealed {
+  const { command, signature = '' } = envelope.spec;
+  const spec =
+    randomInt(2) === 0
+      ? { command: `${damagedCopy([Buffer.from(command)])}`, signature }
+      : { command, signature: damagedCopy([Buffer.from(signature, 'base64')]).toString('base64') };
+  return { id: specIdOf(spec), envelope: { ...envelope, spec }, key };
+}
+
+/** `start` is the request of a client. The reply to `specs` takes the same path as a `commit`. */
+type InputName = MessageName | 'start';
+
+function inputsWith(sealed: Sealed, rogue: Rogue): [InputName, object][] {
+  const { id, envelope, key } = sealed;
+  const name = { resource: 'shop', rollout: id };
   const entry = {
-    ...lease,
-    id: rollout,
+    id,
+    resource: 'shop',
     action: 'update',
-    version,
+    version: '1',
     by: 'ada',
+    coordinator: 'ops',
+    beganMs: 1,
+    endedMs: 2,
     result: 'succeeded',
+    nodes: { count: 1, names: ['web-1'] },
   };
-  const question = pick(['unlock', 'digest', 'specs', 'find', 'tried', 'status']);
-  const about = { resource, rollout, version, from: 'evil', digest: '', offset: 0 };
-  const steps = ['prepare', 'apply', 'check', 'undo'];
+  const step = pick(stepNames);
+  const question = pick([
+    'inspect',
+    'poll',
+    'progress',
+    'digest',
+    'specIds',
+    'specs',
+    'find',
+    'status',
+    'historyDigests',
+    'historyIds',
+    'historyEntries',
+  ] as const);
+  const about = {
+    ...name,
+    step,
+    version: '1',
+    digest: '',
+    offset: 0,
+    limit: 1,
+    ids: [id],
+    sinceMs: 0,
+    log: 'rollouts',
+  };
   return [
-    ...steps.map((step): [Way, object] => ['message', { type: 'work', ...lease, step }]),
-    ['message', { type: 'end', ...lease, entry: { ...entry, beganMs: 1, endedMs: 2, nodes: [] } }],
-    ['message', { type: 'behind', resource, spec }],
-    ['message', { type: question, ...about }],
-    ['answer', { specs: [spec] }],
-    ['command', { specs: [spec] }],
+    ['admit', { envelope, ...rogue.grant(sealed, 'admit') }],
+    ['step', { ...name, step, sources: ['ops'], ...rogue.grant(sealed, step) }],
+    ['commit', { envelope: committed(sealed), entry }],
+    ['abort', { ...name, proof: key.prove(id, { type: 'abort' }), entry }],
+    [pick(['promote', 'cancel', 'unlock'] as const), { command: envelope.spec }],
+    [question, about],
+    ['start', { envelope }],
   ];
 }
 
-async function startNode(operators: Operators, signed: readonly string[]) {
-  const harm: string[] = [];
-  let pending: string[] = [];
-  const { engine, resource, started, deploy, send } = await startVictim({
-    operators,
-    log: { debug() {}, info() {}, warn() {}, error: (text) => void harm.push(text) },
-    clockMs: () => Date.now(),
-    random: () => 0,
-    pause: (ms) => (ms === 0 ? Promise.resolve() : new Promise(() => {})),
-    ask: async () => ({ specs: pending.splice(0) }),
-  });
-  function check(spec?: { readonly text: string }): undefined {
-    if (spec === undefined) return;
-    const lines = spec.text.split('\n');
-    const original = signed.find((text) => jsonOf({ text }) === lines[0]);
-    if (!original?.split('\n').every((line) => lines.includes(line)))
-      harm.push(`accepted: ${spec.text}`);
-  }
-  Object.assign(resource, {
-    prepare: async (spec: never) => check(spec),
-    find: async () => ({}),
-  });
+async function startNode(operators: Operators, signed: readonly Sealed[]) {
+  const machines = [
+    { name: 'web-1', tags: {}, services: ['shop'], plugins: ['deploy'] as const },
+    { name: 'ops', tags: {}, services: [], plugins: [] },
+  ];
+  const world = new World({ machines, operators });
+  const victim = world.machine('web-1');
+  // The verifier of the fuzzer has the real clock.
+  victim.clockErrorMs = Date.now() - epochMs;
+  world.isContentEverywhere = true;
+  await world.clock.run(second);
+  const engine = victim.engine();
 
-  async function deliver(way: Way, input: string): Promise<boolean> {
-    if (way === 'message') {
-      const message = readJson(messageSchema, input);
-      if (message !== undefined) JSON.stringify(await engine.answer(message));
-      return message !== undefined;
+  function check({ spec }: Envelope): void {
+    if (!signed.some(({ envelope }) => isDeepStrictEqual(envelope.spec, spec)))
+      throw new Error(`accepted: ${JSON.stringify(spec)}`);
+  }
+
+  async function deliver(name: InputName, text: string): Promise<boolean> {
+    const schemas = engineMessages[name === 'start' ? 'commit' : name];
+    const input = readJson(schemas.input as z.ZodType<{ envelope: Envelope }>, text);
+    if (input === undefined) return false;
+    if (name === 'start') {
+      const spec = await engine.parts.coordinator.verified(input.envelope).catch((error) => {
+        // A refusal is a plain error.
+        if (error.name !== 'Error') throw error;
+      });
+      if (spec) check(spec.envelope);
+    } else {
+      const reply = await engine.messages[name](input as never, { from: 'ops' });
+      schemas.output.parse(JSON.parse(JSON.stringify(reply)));
     }
-    const { specs } = readJson(answerSchema, input) ?? {};
-    if (way === 'answer') {
-      pending = [...(specs ?? [])];
-      await send({ type: 'digest', from: 'evil', digest: '' });
-    } else
-      for (const text of specs ?? [])
-        await engine.admission.signed(text).then(
-          (request) => check(request.signed),
-          // A refusal is a plain error.
-          (error) => error.name === 'Error' || harm.push(error.stack),
-        );
-    return specs !== undefined;
+    return true;
   }
 
   /** Resolves to whether the input could be read. */
-  async function take(way: Way, input: string): Promise<boolean> {
-    const isRead = await deliver(way, input);
-    await new Promise(setImmediate);
-    for (const spec of engine.specs) check(spec);
-    if (harm.length > 0) throw new Error(harm.join('\n'));
+  async function take(name: InputName, text: string): Promise<boolean> {
+    const isRead = await world.finish(deliver(name, text));
+    for (const { envelope } of engine.specs) check(envelope);
+    const failure =
+      world.violations.get('an unexpected error') ?? world.violations.get('a query fails');
+    if (failure !== undefined) throw new Error(failure);
     return isRead;
   }
-  return { started, deploy, take };
+  return { rogue: new Rogue(victim), started: victim.service().started, take };
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {

@@ -14,12 +14,17 @@ test('of simultaneous deploys that do not wait, exactly one runs', async () => {
     const racers = machines.map(async (machine, index) => {
       const client = new Client(machine);
       await clock.pause(clock.between(0, 80));
-      return client.follow(client.update('shop', `${race}.${index}`, { waits: false, plan: quick }));
+      return client.follow(
+        client.update('shop', `${race}.${index}`, { waits: false, plan: quick }),
+      );
     });
     const results = await world.finish(Promise.allSettled(racers));
 
     const winners = results.flatMap((each) => (each.status === 'fulfilled' ? each.value : []));
-    expect(winners.map(({ end }) => end?.result), `race ${race}`).toEqual(['succeeded']);
+    expect(
+      winners.map(({ end }) => end?.result),
+      `race ${race}`,
+    ).toEqual(['succeeded']);
     for (const result of results)
       if (result.status === 'rejected') expect(result.reason).toBeInstanceOf(BusyError);
   }

@@ -4,16 +4,19 @@ import { minute, second } from './world/clock.js';
 import { runningCluster, statesOf } from './world/cluster.js';
 
 describe('rollback', () => {
-  test.for([true, false])('leads to the previous version, also when repeated (signed: %s)', async (isSigned) => {
-    const { deploy, rollback, versions } = await runningCluster(3, { isSigned });
-    expect((await deploy('2')).end).toEqual({ result: 'succeeded', atMs: expect.any(Number) });
-    await deploy('3');
+  test.for([true, false])(
+    'leads to the previous version, also when repeated (signed: %s)',
+    async (isSigned) => {
+      const { deploy, rollback, versions } = await runningCluster(3, { isSigned });
+      expect((await deploy('2')).end).toEqual({ result: 'succeeded', atMs: expect.any(Number) });
+      await deploy('3');
 
-    for (const _ of ['first', 'repeated']) {
-      expect((await rollback()).end?.result).toBe('succeeded');
-      expect(versions()).toEqual(['2', '2', '2']);
-    }
-  });
+      for (const _ of ['first', 'repeated']) {
+        expect((await rollback()).end?.result).toBe('succeeded');
+        expect(versions()).toEqual(['2', '2', '2']);
+      }
+    },
+  );
 
   test.for([
     ['a new version', '3', {}, '2'],
@@ -35,7 +38,9 @@ describe('rollback', () => {
     await deploy('bad');
 
     await expect(rollback()).rejects.toThrow('nothing to roll back: shop bad did not succeed');
-    await expect(world.finish(new Client(web[1]).rollback('shop'))).rejects.toThrow('nothing to roll back');
+    await expect(world.finish(new Client(web[1]).rollback('shop'))).rejects.toThrow(
+      'nothing to roll back',
+    );
     expect(versions()).toEqual(['2', '2']);
 
     await rollback('1');
@@ -43,7 +48,9 @@ describe('rollback', () => {
   });
 
   test('undoes the last spec, even if an earlier one came from a clock that is an hour ahead', async () => {
-    const { world, client, deploy, rollback, versions } = await runningCluster(3, { isSigned: false });
+    const { world, client, deploy, rollback, versions } = await runningCluster(3, {
+      isSigned: false,
+    });
     client.clockErrorMs = 60 * minute;
     await world.finish(client.follow(client.update('shop', '2')));
     client.clockErrorMs = 0;
@@ -71,19 +78,22 @@ describe('a node that dies', () => {
     ['crash', 2],
     ['crash', 3],
     ['leave', 3],
-  ] as const)('(%s) while it waits for its turn is skipped and named, with %i servers', async ([how, size]) => {
-    const { world, web, begin, versions } = await runningCluster(size);
-    const rollout = begin('shop', '2');
-    await world.until(() => versions()[0] === '2');
+  ] as const)(
+    '(%s) while it waits for its turn is skipped and named, with %i servers',
+    async ([how, size]) => {
+      const { world, web, begin, versions } = await runningCluster(size);
+      const rollout = begin('shop', '2');
+      await world.until(() => versions()[0] === '2');
 
-    web[1][how]();
-    const progress = await world.finish(rollout);
+      web[1][how]();
+      const progress = await world.finish(rollout);
 
-    expect(progress.end?.result).toBe('succeeded');
-    expect(progress.nodes[1]).toMatchObject({ name: 'web-2', state: 'skipped' });
-    web[1].start();
-    await world.until(() => versions().every((version) => version === '2'), minute);
-  });
+      expect(progress.end?.result).toBe('succeeded');
+      expect(progress.nodes[1]).toMatchObject({ name: 'web-2', state: 'skipped' });
+      web[1].start();
+      await world.until(() => versions().every((version) => version === '2'), minute);
+    },
+  );
 
   test('during its step has failed as soon as the cluster knows', async () => {
     const { world, web, ops, begin, latest } = await runningCluster(3);
@@ -103,7 +113,10 @@ describe('a node that dies', () => {
 
     for (const machine of web.slice(2)) machine.crash();
 
-    expect((await world.finish(rollout)).end).toMatchObject({ result: 'interrupted', code: 'no-quorum' });
+    expect((await world.finish(rollout)).end).toMatchObject({
+      result: 'interrupted',
+      code: 'no-quorum',
+    });
     await world.until(() => versions().every((version) => version === '1'), 2 * minute);
   });
 });
@@ -126,17 +139,20 @@ describe('a coordinator that restarts', () => {
   test.for([
     [20, '2'],
     [120, '1'],
-  ] as const)('after %i s leaves the cluster at version %s, and deletes the key', async ([seconds, version]) => {
-    const { world, clock, ops, begin, versions } = await runningCluster(3);
-    void begin('shop', '2');
-    await world.until(() => versions()[0] === '2');
+  ] as const)(
+    'after %i s leaves the cluster at version %s, and deletes the key',
+    async ([seconds, version]) => {
+      const { world, clock, ops, begin, versions } = await runningCluster(3);
+      void begin('shop', '2');
+      await world.until(() => versions()[0] === '2');
 
-    ops.crash(seconds * second);
-    await clock.run(4 * minute);
+      ops.crash(seconds * second);
+      await clock.run(4 * minute);
 
-    expect(versions()).toEqual([version, version, version]);
-    expect([...ops.disk.state.deploy.values()].join()).not.toContain('privateKey');
-  });
+      expect(versions()).toEqual([version, version, version]);
+      expect([...ops.disk.state.deploy.values()].join()).not.toContain('privateKey');
+    },
+  );
 });
 
 describe('a target that restarts', () => {
@@ -166,21 +182,26 @@ describe('a target that restarts', () => {
     expect(web[1].service().isChangedByHand).toBe(false);
   });
 
-  test.for(['2', 'bad'])('because its command stops the agent runs it once (version %s)', async (version) => {
-    const { world, clock, web, begin } = await runningCluster(2);
-    const { started } = web[0].service();
-    const rollout = begin('shop', version);
+  test.for(['2', 'bad'])(
+    'because its command stops the agent runs it once (version %s)',
+    async (version) => {
+      const { world, clock, web, begin } = await runningCluster(2);
+      const { started } = web[0].service();
+      const rollout = begin('shop', version);
 
-    for (const count of version === 'bad' ? [2, 3] : [2]) {
-      await world.until(() => started.length === count);
-      web[0].leave(second);
-    }
-    const { nodes } = await world.finish(rollout);
-    await clock.run(minute);
+      for (const count of version === 'bad' ? [2, 3] : [2]) {
+        await world.until(() => started.length === count);
+        web[0].leave(second);
+      }
+      const { nodes } = await world.finish(rollout);
+      await clock.run(minute);
 
-    expect(started).toEqual(version === 'bad' ? ['1', 'bad', '1'] : ['1', '2']);
-    expect(nodes[0]).toMatchObject(version === 'bad' ? { state: 'failed', output: 'no such table' } : { state: 'done' });
-  });
+      expect(started).toEqual(version === 'bad' ? ['1', 'bad', '1'] : ['1', '2']);
+      expect(nodes[0]).toMatchObject(
+        version === 'bad' ? { state: 'failed', output: 'no such table' } : { state: 'done' },
+      );
+    },
+  );
 
   test('after a crash repeats its command once more, and waits for open requests first', async () => {
     const { world, clock, web, begin } = await runningCluster(2);
@@ -261,14 +282,17 @@ test('a node with a full disk can coordinate', async () => {
 test.for([
   [1, 'succeeded', '2'],
   [2, 'failed', '1'],
-] as const)('a spec that is in the future for %i of 3 nodes has %s', async ([count, result, version]) => {
-  const { web, deploy, versions } = await runningCluster(3);
-  for (const machine of web.slice(0, count)) machine.clockErrorMs = -60 * minute;
+] as const)(
+  'a spec that is in the future for %i of 3 nodes has %s',
+  async ([count, result, version]) => {
+    const { web, deploy, versions } = await runningCluster(3);
+    for (const machine of web.slice(0, count)) machine.clockErrorMs = -60 * minute;
 
-  const { end } = await deploy('2');
+    const { end } = await deploy('2');
 
-  expect([end?.result, versions()[2]]).toEqual([result, version]);
-});
+    expect([end?.result, versions()[2]]).toEqual([result, version]);
+  },
+);
 
 test('a node that refuses the content is left out and named', async () => {
   const { web, deploy, versions } = await runningCluster(3);
@@ -284,7 +308,9 @@ describe('a rollout that pauses after its canary', () => {
   async function paused() {
     const cluster = await runningCluster(3);
     const { world, clock, client, latest, versions } = cluster;
-    const rollout = await world.finish(client.update('shop', '2', { plan: { pauseMs: 5 * minute } }));
+    const rollout = await world.finish(
+      client.update('shop', '2', { plan: { pauseMs: 5 * minute } }),
+    );
     await world.until(() => latest()?.pausedUntilMs);
     await clock.run(2 * minute);
     expect(versions()).toEqual(['2', '1', '1']);

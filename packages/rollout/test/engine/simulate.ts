@@ -50,7 +50,8 @@ class Simulation {
     this.#convergence = new Convergence(this.#world);
     // Signed commands need clocks that agree within five minutes.
     for (const machine of this.#world.machines)
-      if (dice.chance(0.3)) machine.clockErrorMs = dice.between(-1, 1) * (isSigned ? 2 : 60) * minute;
+      if (dice.chance(0.3))
+        machine.clockErrorMs = dice.between(-1, 1) * (isSigned ? 2 : 60) * minute;
     for (const machine of machines) this.#world.tell(JSON.stringify(machine));
   }
 
@@ -90,7 +91,8 @@ class Simulation {
     const endMs = world.clock.nowMs + settleLimitMs;
     while (this.#convergence.unsettled().length > 0 && world.clock.nowMs < endMs)
       await this.#watch(lookMs);
-    for (const [invariant, detail] of this.#convergence.unsettled()) world.violate(invariant, detail);
+    for (const [invariant, detail] of this.#convergence.unsettled())
+      world.violate(invariant, detail);
   }
 
   async #mustDeploy(service: string): Promise<void> {
@@ -124,12 +126,15 @@ class Simulation {
     const client = new Client(machine, plugin);
     if (clock.chance(0.2)) client.clockErrorMs = clock.between(-20, 20) * second;
     try {
-      const rollout = await (clock.chance(0.15) ? client.rollback(resource) : this.#update(client, resource));
+      const rollout = await (clock.chance(0.15)
+        ? client.rollback(resource)
+        : this.#update(client, resource));
       world.tell(`${machine.name} has started ${rollout.rollout.slice(0, 6)} for ${resource}`);
       this.#intervene(client, resource, rollout);
       this.#convergence.reported(await client.follow(rollout));
     } catch (error) {
-      const isBug = error instanceof TypeError || error instanceof RangeError || Object(error).issues;
+      const isBug =
+        error instanceof TypeError || error instanceof RangeError || Object(error).issues;
       if (isBug) world.violate('a command throws', reasonOf(error));
       else world.count('command refused', `${resource} on ${machine.name}: ${reasonOf(error)}`);
     }
@@ -162,12 +167,14 @@ class Simulation {
     const { clock } = world;
     for (const verb of controlVerbs) {
       if (!clock.chance({ promote: 0.8, cancel: 0.1, unlock: 0.05 }[verb])) continue;
-      clock.after((verb === 'promote' ? clock.between(12, 35) : clock.between(0, 25)) * second, () =>
-        operator.control(verb, resource, rollout).then(
-          () => world.count(verb, rollout.rollout.slice(0, 6)),
-          // The rollout may be over, or its coordinator down.
-          () => undefined,
-        ),
+      clock.after(
+        (verb === 'promote' ? clock.between(12, 35) : clock.between(0, 25)) * second,
+        () =>
+          operator.control(verb, resource, rollout).then(
+            () => world.count(verb, rollout.rollout.slice(0, 6)),
+            // The rollout may be over, or its coordinator down.
+            () => undefined,
+          ),
       );
     }
   }

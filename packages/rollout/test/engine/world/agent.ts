@@ -114,7 +114,7 @@ export class Agent {
       get self() {
         return machine.as('alive');
       },
-      operators: world.isSigned ? this.#operators() : undefined,
+      operators: world.isSigned ? (world.operators ?? this.#operators()) : undefined,
       action: () => plugin,
       members: () => machine.members(),
       member: (name) => machine.member(name),
@@ -126,7 +126,7 @@ export class Agent {
       declare: async (services) => {
         if (machine.agent === this) this.services.declare(plugin, services);
       },
-      locate: async (version) => content.holders(version),
+      locate: async (version) => content.holders(version, { includesRestricted: true }),
       prefetch: (version) => content.fetch(version),
       announce: (entry) => world.monitor.announced(machine, entry),
       report() {},
@@ -149,7 +149,14 @@ export class Agent {
         if (from.member(member)?.status !== 'alive') resolve({ failure: 'silent' });
         else
           void world.network
-            .ask({ from, to: world.machine(member), plugin, name, input, sentMs: world.clock.nowMs })
+            .ask({
+              from,
+              to: world.machine(member),
+              plugin,
+              name,
+              input,
+              sentMs: world.clock.nowMs,
+            })
             .then(resolve);
       });
     if (world.machines.length <= parallelLimit) return send;

@@ -19,12 +19,13 @@ export class Content {
     this.#plugin = plugin;
   }
 
-  /** The members that have a version and would send it to this node. */
-  holders(version: Version): string[] {
+  /** The members that have a version and would send it to this node, or with `includesRestricted` to a target. */
+  holders(version: Version, { includesRestricted = false } = {}): string[] {
     const self = this.#machine;
     const key = this.#key(version);
     if (self.disk.content.has(key)) return [self.name];
-    const isForSelf = (spec: Spec) => this.#keysOf(spec).includes(key) && self.matches(spec.to);
+    const isForSelf = (spec: Spec) =>
+      this.#keysOf(spec).includes(key) && (includesRestricted || self.matches(spec.to));
     const sends = (other: Machine) =>
       other.disk.content.has(key) &&
       self.canAsk(other) &&

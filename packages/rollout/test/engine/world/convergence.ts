@@ -50,7 +50,10 @@ export class Convergence {
       const { machine, service, resource, desired } = place;
       if (desired === undefined) continue;
       if (world.monitor.isAborted(desired.id))
-        world.violate('a failed rollout becomes the desired state', `${resource} ${desired.version}`);
+        world.violate(
+          'a failed rollout becomes the desired state',
+          `${resource} ${desired.version}`,
+        );
       if (world.monitor.hasFetched(service, desired) || !this.#canFetch(place, desired)) continue;
       const key = `${resource} ${desired.version} (${desired.id.slice(0, 6)}) on ${machine.name}`;
       const sinceMs = this.#ableSinceMs.get(key) ?? nowMs;
@@ -70,7 +73,10 @@ export class Convergence {
       for (const plugin of machine.plugins) {
         const { store, coordinator, executors } = machine.engine(plugin).parts;
         const where = `${plugin} on ${machine.name}`;
-        if (coordinator.rollouts.some(({ end }) => !end) || executors.all.some(({ isRunning }) => isRunning))
+        if (
+          coordinator.rollouts.some(({ end }) => !end) ||
+          executors.all.some(({ isRunning }) => isRunning)
+        )
           problems.push(['a rollout or a step never ends', where]);
         if (this.#engines(plugin).some(({ parts }) => parts.store.digest !== store.digest))
           problems.push(['members disagree', where]);
@@ -94,7 +100,9 @@ export class Convergence {
     if (service.installed[plugin] === desired.version || this.#world.isSplit) return false;
     const executor = machine.engine(plugin).parts.executors.find(resource);
     // A rollout that has the resource decides what comes next, and a failure has its backoff.
-    const isLeased = machine.agent?.leases.holderOf([resourceKey(machine.engine(plugin).parts.host, resource)]);
+    const isLeased = machine.agent?.leases.holderOf([
+      resourceKey(machine.engine(plugin).parts.host, resource),
+    ]);
     if (isLeased || executor?.isRunning || executor?.failure) return false;
     return machine.agent?.contentOf(plugin).holders(desired).length !== 0;
   }

@@ -8,8 +8,8 @@ import type { World } from './world.js';
 interface Fault {
   /** The average time between two occurrences. */
   readonly everyMs: number;
-  /** Returns how to end the fault, if it lasts. */
-  inject(machine: Machine): (() => void) | undefined | void;
+  /** A fault that lasts passes the function that ends it to `later`. */
+  inject(machine: Machine, later: (end: () => void) => void): void;
 }
 
 /** Injects random faults into a world until `heal`. Each seed leaves some kinds out, so that the others have room to interact. */
@@ -51,8 +51,7 @@ export class Faults {
       if (this.#isHealed) return;
       const machine = clock.pick(world.machines);
       world.count(`fault: ${name}`, machine.name);
-      const undo = fault.inject(machine);
-      if (undo !== undefined) {
+      fault.inject(machine, (undo) => {
         const end = () => {
           if (!this.#endings.delete(end)) return;
           world.tell(`the end of: ${name} ${machine.name}`);
@@ -60,7 +59,7 @@ export class Faults {
         };
         this.#endings.add(end);
         clock.after(this.#durationMs(), end);
-      }
+      });
       this.#repeat(name, fault);
     });
   }
@@ -101,55 +100,58 @@ export class Faults {
       },
       partition: {
         everyMs: 5 * minute,
-        inject() {
+        inject(_, later) {
           world.partition(machines.filter(() => clock.chance(0.4)));
           world.tell(`cut off: ${machines.flatMap(({ name, side }) => (side ? name : []))}`);
-          return () => world.partition([]);
+          later(() => world.partition([]));
         },
       },
       'blocked port': {
         everyMs: 5 * minute,
-        inject(machine) {
+        inject(machine, later) {
           for (const other of clock.chance(0.5) ? machines : [clock.pick(machines)])
             if (other !== machine) machine.isDeafTo.add(other);
-          return () => machine.isDeafTo.clear();
+          later(() => machine.isDeafTo.clear());
         },
       },
       'full disk': {
         everyMs: 6 * minute,
-        inject({ disk }) {
+        inject({ disk }, later) {
           disk.isFull = true;
           disk.wasFull = true;
-          return () => {
+          later(() => {
             disk.isFull = false;
-          };
+          });
         },
       },
       'unhealthy service': {
         everyMs: 1.5 * minute,
-        inject({ services, agent }) {
-          const watched = [...services.values()].filter(({ name }) => agent?.services.isWatched(name));
-          if (watched.length === 0) return undefined;
+        inject({ services, agent }, later) {
+          const watched = [...services.values()].filter(({ name }) =>
+            agent?.services.isWatched(name),
+          );
+          if (watched.length === 0) return;
           const service = clock.pick(watched);
           const isLasting = clock.chance(0.6);
           service.sicken(isLasting ? 'lasting' : 'until restarted');
           world.tell(`${service.name} is sick${isLasting ? '' : ' until restarted'}`);
-          return isLasting ? () => service.sicken(undefined) : undefined;
+          if (isLasting) later(() => service.sicken(undefined));
         },
       },
       'drained node': {
         everyMs: 3 * minute,
-        inject(machine) {
+        inject(machine, later) {
           machine.isDrained = true;
-          return () => {
+          later(() => {
             machine.isDrained = false;
-          };
+          });
         },
       },
       'changed tags': {
         everyMs: 5 * minute,
         inject(machine) {
-          if ('zone' in machine.tags) machine.tags = { ...machine.tags, zone: clock.pick(['a', 'b']) };
+          if ('zone' in machine.tags)
+            machine.tags = { ...machine.tags, zone: clock.pick(['a', 'b']) };
         },
       },
       replay: { everyMs: 5 * second, inject: () => this.#replay() },
@@ -176,6 +178,11 @@ export class Faults {
     const ownKey = new RolloutKey(clock.bytes(32).toString('base64url'));
     const forged = ownKey.prove(specIdOf(envelope.spec), { type: 'commit' });
     const commit = clock.pick([undefined, query.input['proof'], forged]);
-    void network.deliver({ ...query, to, name: 'commit', input: { envelope: { ...envelope, commit } } });
+    void network.deliver({
+      ...query,
+      to,
+      name: 'commit',
+      input: { envelope: { ...envelope, commit } },
+    });
   }
 }

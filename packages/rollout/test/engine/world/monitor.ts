@@ -15,6 +15,8 @@ interface Change {
   readonly service: Service;
   readonly plugin: PluginName;
   readonly beganMs: number;
+  /** The last rollout that the node had admitted by then. */
+  readonly admitted: Spec | undefined;
   /** It continues what a restart of the agent has interrupted, or has been judged already. */
   isJudged: boolean;
   /** The state of the cluster when the service went out. */
@@ -69,7 +71,11 @@ export class Monitor {
   /** A target has admitted a rollout. */
   admitted({ to, input, sentMs }: Query): void {
     const rollout = specIdOf((input['envelope'] as Envelope).spec);
-    const trace = this.#traces.get(rollout) ?? { beganMs: sentMs, targets: new Set(), decided: new Map() };
+    const trace = this.#traces.get(rollout) ?? {
+      beganMs: sentMs,
+      targets: new Set(),
+      decided: new Map(),
+    };
     this.#traces.set(rollout, trace);
     trace.targets.add(to);
   }
@@ -100,7 +106,9 @@ export class Monitor {
   declared(service: Service, plugin: PluginName, isChanging: boolean): void {
     const others = this.#changes.get(service)?.filter((each) => each.plugin !== plugin) ?? [];
     const isJudged = !service.machine.agent?.isStarted;
-    const change = { service, plugin, beganMs: this.#world.clock.nowMs, isJudged };
+    const { executors } = service.machine.engine(plugin).parts;
+    const admitted = executors.find(resourceOf(plugin, service.name))?.admission?.spec;
+    const change = { service, plugin, admitted, beganMs: this.#world.clock.nowMs, isJudged };
     if (isChanging && others.length > 0 && !isJudged)
       this.#world.violate('two plugins change a service at once', nameOf(service));
     if (isChanging || others.length > 0)
@@ -137,6 +145,7 @@ export class Monitor {
     // Only the first switch of a change is a decision. A later one takes back a failed step.
     if (change === undefined || change.isJudged) return;
     change.isJudged = true;
+    this.noteNetwork();
     const abortedMs = this.#abortedMs.get(spec?.id ?? '') ?? Number.POSITIVE_INFINITY;
     if (!step.isRollingBack && (step.isReconciling ? 0 : minute) < change.beganMs - abortedMs)
       world.violate('a failed version returns', `${spec?.version} on ${nameOf(service)}`);
@@ -148,9 +157,7 @@ export class Monitor {
 
   #checkStep(change: Change, spec: Spec | undefined, step: EngineStep): void {
     const world = this.#world;
-    const { service, plugin } = change;
-    const resource = resourceOf(plugin, service.name);
-    const rollout = service.machine.engine(plugin).parts.executors.find(resource)?.admission?.spec;
+    const { service, plugin, admitted: rollout } = change;
     const trace = this.#traces.get(rollout?.id ?? '');
     const decidedMs = trace?.decided.get(service.machine);
     if (rollout === undefined || trace === undefined || decidedMs === undefined) {
@@ -158,7 +165,6 @@ export class Monitor {
       return;
     }
     change.rollout = rollout.id;
-    this.noteNetwork();
     if (step.isRollingBack) world.count('undo');
     const undoesFirstRelease = plugin === 'deploy' && spec === undefined;
     if (!rollout.plan.allowDowntime && !undoesFirstRelease)
@@ -176,10 +182,19 @@ export class Monitor {
     const all = this.#world.machines.flatMap(({ services }) => services.get(service.name) ?? []);
     if (all.some(({ disturbedMs }) => disturbedMs >= sinceMs)) return;
     const others = all.filter(
-      (other) =>
-        other !== service && !other.machine.hasLeft && other.installed.deploy !== undefined,
+      (other) => other !== service && this.#isKnownServer(other, service.machine),
     );
     if (others.length > 0) this.#world.violate('the last serving node is taken', nameOf(service));
+  }
+
+  /** A server that cannot be asked counts only if the node remembers it, and every member has heard of it. */
+  #isKnownServer({ machine, installed }: Service, node: Machine): boolean {
+    if (machine.hasLeft || installed.deploy === undefined) return false;
+    if (machine.agent !== undefined && this.splitMs < this.#world.clock.nowMs - minute) return true;
+    const isStranger = this.#world.machines.some(
+      ({ missing }) => missing.get(machine) === 'unknown',
+    );
+    return !isStranger && (node.disk.peers?.includes(`"${machine.name}"`) ?? false);
   }
 
   #checkBatch({ id, plan }: Spec, { targets }: Trace): void {

@@ -55,7 +55,7 @@ export class Network {
 
   /** Hands a query to its recipient at once. Attackers replay and forge messages with it. */
   async deliver(query: Query): Promise<Answer<never>> {
- const { from, to, plugin, name, input } = query;
+    const { from, to, plugin, name, input } = query;
     const { agent } = to;
     const handlers =
       plugin === 'agent' ? agent?.leases.queries : agent?.engines.get(plugin)?.messages;

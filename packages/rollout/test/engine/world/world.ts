@@ -1,3 +1,4 @@
+import type { Operators } from '@tserf/signing';
 import { Clock, minute, second } from './clock.js';
 import { Machine, type MachineOptions } from './machine.js';
 import { Monitor } from './monitor.js';
@@ -8,6 +9,8 @@ export interface WorldOptions {
   readonly machines: readonly MachineOptions[];
   /** Whether commands need a signature. Default: true. */
   readonly isSigned?: boolean;
+  /** Replaces the verifier of all nodes. */
+  readonly operators?: Operators;
   /** Services whose changes do not drain first. */
   readonly undrained?: readonly string[];
   /** Gets each line of the story. */
@@ -21,6 +24,7 @@ export class World {
   readonly monitor = new Monitor(this);
   readonly machines: readonly Machine[];
   readonly isSigned: boolean;
+  readonly operators: Operators | undefined;
   /** How often each kind of thing has happened. */
   readonly counts = new Map<string, number>();
   /** The broken invariants, with the first occurrence of each. */
@@ -34,6 +38,7 @@ export class World {
     this.#options = options;
     this.clock = new Clock(options.seed ?? 1);
     this.isSigned = options.isSigned ?? true;
+    this.operators = options.operators;
     this.machines = options.machines.map((machine) => new Machine(this, machine));
     this.#byName = new Map(this.machines.map((machine) => [machine.name, machine]));
     for (const machine of this.machines) machine.boot();
@@ -49,7 +54,9 @@ export class World {
   get isSplit(): boolean {
     const running = this.machines.filter(({ agent }) => agent !== undefined);
     const isImpaired = ({ side, isDeafTo, missing }: Machine) =>
-      side !== running[0]?.side || isDeafTo.size > 0 || [...missing.keys()].some(({ agent }) => agent);
+      side !== running[0]?.side ||
+      isDeafTo.size > 0 ||
+      [...missing.keys()].some(({ agent }) => agent);
     return running.some(isImpaired);
   }
 

@@ -1,0 +1,254 @@
+import { describe, expect, test } from 'vitest';
+import {
+  type Availability,
+  decideUndo,
+  decideUpdate,
+  type Limits,
+  type PlanNode,
+} from '../../src/coordinator/plan.js';
+import { authorize, type Facts, rejected } from '../../src/protocol/authorize.js';
+import { type NodeState, nodeStates } from '../../src/protocol/progress.js';
+import { RolloutKey, type Statement } from '../../src/protocol/rollout-key.js';
+import { readSpec, remember, type Spec, specsLimit } from '../../src/protocol/spec.js';
+
+const limits: Limits = { canary: 1, batch: 2, maxFailures: 0, allowDowntime: false, pauses: false };
+
+const availabilities = ['pending', 'down', 'drained', 'empty', 'changing', 'unknown', 'gone'];
+
+/** Nodes a, b, c … from a list such as `done canary, waiting down, bystander`. By default, a node is serving. */
+function nodesOf(list: string): PlanNode[] {
+  return list.split(', ').map((text, index) => {
+    const words = text.split(' ');
+    const state = nodeStates.find((each: NodeState) => each === words[0]);
+    const availability = words.find((word) => availabilities.includes(word)) ?? 'serving';
+    return {
+      name: String.fromCharCode(97 + index),
+      state,
+      service: state && 'shop',
+      isCanary: words.includes('canary') || words.includes('confirmed'),
+      isConfirmed: words.includes('confirmed'),
+      wasGone: state === 'skipped',
+      isRecent: !words.includes('stale'),
+      availability: (service) => (service === 'shop' ? (availability as Availability) : undefined),
+    };
+  });
+}
+
+/** A decision as words, such as `apply a b`. */
+const textOf = (decision: object) => Object.values(decision).flat().join(' ').trim();
+
+type Row = [behavior: string, nodes: string, decision: string, limits?: Partial<Limits>];
+
+describe('an update', () => {
+  test.for<Row>([
+    ['prepares all nodes first', 'queued, waiting, queued', 'prepare a c'],
+    ['changes none while one prepares', 'waiting, preparing', 'wait'],
+    [
+      'does not wait for a node that is finishing an earlier change',
+      'waiting, waiting, preparing changing',
+      'apply a',
+    ],
+    ['does not commit without that node', 'done confirmed, preparing changing', 'wait'],
+    ['starts with one canary', 'waiting, waiting, waiting', 'apply a'],
+    ['waits for the canary', 'applying canary changing, waiting, waiting', 'wait'],
+    ['checks the canary once more', 'done canary, waiting, waiting', 'check a'],
+    ['then changes a batch', 'done confirmed, waiting, waiting, waiting', 'apply b c'],
+    ['takes no canary from a node that had the version', 'unchanged, waiting, waiting', 'apply b'],
+    [
+      'takes no canary from a node without a release',
+      'done canary empty, waiting, waiting',
+      'apply b',
+    ],
+    [
+      'changes nodes that are down first, without a canary',
+      'waiting, waiting down, waiting down',
+      'apply b c',
+    ],
+    ['changes a drained node before a serving one', 'waiting, waiting, waiting drained', 'apply c'],
+    ['waits to learn whether a node is down', 'waiting, waiting, waiting pending', 'wait'],
+    [
+      'takes the next canary after a node that is still down',
+      'waiting, waiting, still-down down',
+      'apply a',
+    ],
+    [
+      'counts a node that is out in the batch',
+      'done confirmed, waiting, waiting, bystander down',
+      'apply b',
+    ],
+    [
+      'never reduces the batch below one',
+      'done confirmed, waiting, bystander down, bystander drained',
+      'apply b',
+    ],
+    [
+      'does not count a node that was gone before',
+      'done confirmed, waiting, waiting, skipped gone',
+      'apply b c',
+    ],
+    ['leaves one node serving', 'waiting, waiting', 'apply a', { canary: 0 }],
+    ['relies on a bystander', 'waiting, waiting, bystander', 'apply a b', { canary: 0 }],
+    [
+      'asks again if the node that it relies on has not reported lately',
+      'waiting, waiting stale',
+      'refresh b',
+    ],
+    ['does not rely on a silent node', 'waiting, bystander unknown', 'wait'],
+    ['does not rely on a node that is just returning', 'done confirmed pending, waiting', 'wait'],
+    [
+      'stops at the last node beside one that is down',
+      'waiting, still-down down',
+      'fail last-serving-node a',
+    ],
+    ['stops early beside a drained node', 'queued, queued drained', 'fail last-serving-node a'],
+    ['stops early beside a dead node', 'queued, skipped gone', 'fail last-serving-node a'],
+    [
+      'stops early beside a bystander that is down',
+      'queued, bystander down',
+      'fail last-serving-node a',
+    ],
+    [
+      'takes the last node if downtime is allowed',
+      'waiting, bystander down',
+      'apply a',
+      { allowDowntime: true },
+    ],
+    ['takes the only node', 'waiting', 'apply a'],
+    ['ignores a bystander without a release', 'waiting, bystander empty', 'apply a'],
+    [
+      'fails with its canary, even if failures are allowed',
+      'failed canary, waiting',
+      'fail node-failed a',
+      { maxFailures: 5 },
+    ],
+    ['fails with too many nodes', 'done confirmed, failed, waiting', 'fail node-failed b'],
+    [
+      'tolerates as many failures as allowed',
+      'done confirmed, failed, waiting',
+      'apply c',
+      { maxFailures: 1 },
+    ],
+    ['pauses after the canary', 'done canary, waiting', 'pause', { pauses: true }],
+    [
+      'checks a paused canary that has gone down',
+      'done canary down, waiting',
+      'check a',
+      { pauses: true },
+    ],
+    ['commits when all have had their turn', 'done confirmed, done, skipped gone', 'commit'],
+    [
+      'fails if no node is healthy on the version',
+      'still-down down, still-down down',
+      'fail no-healthy-node a',
+    ],
+    ['fails if no node has the version', 'skipped gone, rejected', 'fail no-healthy-node'],
+  ])('%s', ([, nodes, decision, own]) => {
+    expect(textOf(decideUpdate({ ...limits, ...own }, nodesOf(nodes)))).toBe(decision);
+  });
+});
+
+describe('an undo', () => {
+  test.for<Row>([
+    ['takes back the changed nodes, a batch at a time', 'done, done, done, failed', 'undo a b'],
+    ['starts with those that are down', 'done, done down, failed', 'undo b', { batch: 1 }],
+    ['leaves one node serving', 'done, done, failed down', 'undo a', { batch: 5 }],
+    ['waits for a change that is still running', 'applying changing, failed', 'wait'],
+    ['leaves the last serving node as it is', 'done, failed down', 'finish'],
+    ['waits for a node that may serve soon', 'done, failed pending', 'wait'],
+    [
+      'takes the last node if downtime is allowed',
+      'done, failed down',
+      'undo a',
+      { allowDowntime: true },
+    ],
+    ['leaves a dead node to reconciliation', 'done gone, failed', 'finish'],
+    ['finishes when all are back', 'undone, failed, waiting', 'finish'],
+  ])('%s', ([, nodes, decision, own]) => {
+    expect(textOf(decideUndo({ ...limits, ...own }, nodesOf(nodes)))).toBe(decision);
+  });
+});
+
+const key = new RolloutKey();
+
+function specOf(atMs: number, to: Spec['to'] = { role: 'web' }): Spec {
+  const plan = { canary: 1, batch: '1', maxFailures: 0 };
+  const fields = {
+    atMs,
+    resource: 'shop',
+    to,
+    version: 'v',
+    by: 'ada',
+    plan,
+    rolloutKey: key.publicKey,
+  };
+  return readSpec({ spec: { command: JSON.stringify(fields) } }) as Spec;
+}
+
+describe('a node', () => {
+  const spec = specOf(2);
+  const types = ['admit', 'prepare', 'apply', 'check', 'undo', 'commit', 'abort'] as const;
+  const steps = 'admit prepare apply check undo';
+  const statementOf = (type: (typeof types)[number]): Statement =>
+    type === 'commit' || type === 'abort' ? { type } : { type, node: 'web-1', fencingToken: 't' };
+
+  test.for<[when: string, facts: Partial<Facts>, code: string | undefined, rejects: string]>([
+    ['all is well', { desired: specOf(1) }, undefined, ''],
+    [
+      'the key is revoked',
+      { verdict: rejected('unauthorized', '') },
+      'unauthorized',
+      'admit prepare apply check commit',
+    ],
+    ['a newer spec is committed', { desired: specOf(3) }, 'superseded', steps],
+    ['the spec is committed', { desired: spec }, 'finished', steps],
+    ['the rollout has ended', { isFinished: true }, 'finished', steps],
+    ['the lease has expired', { isLeased: false }, 'lease-expired', steps],
+  ])('decides on each message when %s', ([, facts, code, rejects]) => {
+    for (const type of types) {
+      const statement = statementOf(type);
+      const claim = { ...statement, proof: key.prove(spec.id, statement) };
+      const expected = rejects.split(' ').includes(type) ? code : undefined;
+      expect(authorize(claim, { spec, isLeased: true, ...facts })?.code, type).toBe(expected);
+    }
+  });
+
+  test.for(types)('accepts only the proof of exactly this %s', (type) => {
+    const statement = statementOf(type);
+    const variants =
+      'node' in statement
+        ? [
+            { ...statement, node: 'web-2' },
+            { ...statement, fencingToken: 'old' },
+          ]
+        : [];
+    const others = [...types.filter((other) => other !== type).map(statementOf), ...variants];
+    const proofs = [
+      undefined,
+      '',
+      new RolloutKey().prove(spec.id, statement),
+      key.prove(specOf(1).id, statement),
+      ...others.map((other) => key.prove(spec.id, other)),
+    ];
+
+    for (const proof of proofs)
+      expect(authorize({ ...statement, proof }, { spec, isLeased: true })?.code).toBe('bad-proof');
+  });
+});
+
+test('of the specs for the same targets, the newest is remembered', () => {
+  const old = specOf(1);
+  const specs = remember([old, specOf(2, { role: 'db' })], specOf(3));
+
+  expect(specs.map(({ atMs }) => atMs)).toEqual([2, 3]);
+  expect(remember(specs, old)).toBe(specs);
+});
+
+test('members that know the same specs remember the same ones, however many there are', () => {
+  const all = Array.from({ length: specsLimit + 5 }, (_, index) =>
+    specOf(index + 1, { role: `${index}` }),
+  );
+  const timesOf = (specs: readonly Spec[]) =>
+    specs.reduce<readonly Spec[]>(remember, []).map(({ atMs }) => atMs);
+
+  expect(timesOf(all)).toEqual(timesOf(all.toReversed()));
+});

@@ -1,0 +1,79 @@
+import { expect, test } from 'vitest';
+import { engineMessages, type MessageName } from '../../src/protocol/messages.js';
+import { isProven } from '../../src/protocol/rollout-key.js';
+import { readSpec, type Spec } from '../../src/protocol/spec.js';
+
+// What members of protocol version 1 send. A cluster is updated node by node, so later releases must understand it: new fields are
+// optional, and nothing here ever changes.
+
+const command =
+  '{"atMs":5,"resource":"shop","to":{"role":"web"},"version":"1.2","content":{},"by":"ada@ops","plan":{"canary":1,"batch":"25%","maxFailures":0},"before":{"version":"1.1","content":{}},"rolloutKey":"iojj3XQJ8ZX9UtstPLpdcspnCb8dlBIb83SIAbQPb1w"}';
+const id = '095dc02a7192a663072ee365ce8ae6f91f89a5f2';
+const commit =
+  '4CkiAsnwtBJve_yTFrziEDXVzUobZKNbjyfwnAcGunDpBCmy_zAIKIqPM5Aw2Srgsy1JPGyfL3YvSK65V66nBQ';
+const proof =
+  'CwvB6-IX9kjRduSkTQzaXROh3UHJjmN8av_oXv3bE_lg6VUJwpTn7rddFlC8RvUq-PYAjzfdtgNgFmCo5nDHCw';
+
+const signed = { command, signature: 'U1NIU0lH' };
+const envelope = { spec: signed, original: signed, undoes: signed, previous: signed, commit };
+const name = { resource: 'shop', rollout: id };
+const grant = { fencingToken: 't1', proof };
+const entry = {
+  id,
+  resource: 'shop',
+  action: 'update',
+  version: '1.2',
+  by: 'ada@ops',
+  coordinator: 'ops',
+  beganMs: 5,
+  endedMs: 9,
+  result: 'succeeded',
+  nodes: { count: 1, names: ['web-1'] },
+};
+const ok = { status: 'ok' };
+const state = { resource: 'shop', version: '1.2', desired: '1.2', isCurrent: true };
+
+test.for<[MessageName, input: object, reply: unknown]>([
+  [
+    'inspect',
+    { resource: 'shop' },
+    { status: 'target', service: 'shop', digest: 'd1', last: entry },
+  ],
+  ['admit', { envelope, ...grant }, { status: 'admitted', holds: 'other' }],
+  ['step', { ...name, step: 'apply', ...grant, sources: ['ops'] }, { status: 'started' }],
+  ['poll', { ...name, step: 'apply' }, { status: 'failed', reason: 'not healthy', output: 'log' }],
+  ['commit', { envelope, entry }, ok],
+  ['abort', { ...name, proof, entry }, { status: 'rejected', code: 'bad-proof', message: 'text' }],
+  ['progress', { rollout: id, offset: 0 }, null],
+  ['promote', { command: signed }, ok],
+  ['cancel', { command: signed }, ok],
+  ['unlock', { command: signed }, ok],
+  ['digest', { digest: 'd1' }, { digest: 'd2' }],
+  ['specIds', { offset: 0 }, [id]],
+  ['specs', { ids: [id] }, [envelope]],
+  ['find', { resource: 'shop', version: '1.2' }, { content: {}, originals: [signed] }],
+  ['status', { after: 'blog', limit: 10 }, { states: [state], hasMore: false, digest: 'd1' }],
+  ['historyDigests', { sinceMs: 0 }, { rollouts: 'd1' }],
+  ['historyIds', { sinceMs: 0, log: 'rollouts' }, [id]],
+  ['historyEntries', { ids: [id] }, [entry]],
+])(
+  '%s of version 1 is understood, with unknown fields too, and of another version is not',
+  ([message, fields, reply]) => {
+    const { input, output } = engineMessages[message];
+
+    expect(input.parse({ ...fields, protocol: 1, later: 'unknown' })).toEqual({
+      ...fields,
+      protocol: 1,
+    });
+    expect(output.parse(reply)).toEqual(reply);
+    expect(input.safeParse({ ...fields, protocol: 2 }).success).toBe(false);
+  },
+);
+
+test('specs and proofs of version 1 are understood', () => {
+  const spec = readSpec(envelope) as Spec;
+
+  expect(spec).toMatchObject({ id, version: '1.2', before: { version: '1.1' } });
+  expect(isProven(spec, { type: 'commit' }, commit)).toBe(true);
+  expect(isProven(spec, { type: 'apply', node: 'web-1', fencingToken: 't1' }, proof)).toBe(true);
+});

@@ -1,0 +1,50 @@
+// Each of these changes to the engine makes the default seeds fail. Try them again after changing the seeds or the scenario.
+// MUTATIONS
+
+import { expect, test } from 'vitest';
+import { simulate } from './simulate.js';
+
+const seeds = Array.from({ length: 16 }, (_, index) => index + 1);
+
+/** What the seeds must have exercised between them, and at least how often. */
+const minimums = {
+  'update succeeded': 80,
+  'update failed': 10,
+  'update canceled': 1,
+  'update interrupted': 1,
+  'rollback succeeded': 3,
+  'command queued': 10,
+  'serving node taken out': 200,
+  reconciliation: 20,
+  undo: 5,
+  promote: 1,
+  cancel: 1,
+  unlock: 1,
+  'fault: crash': 5,
+  'fault: restart': 5,
+  'fault: recreated machine': 5,
+  'fault: partition': 5,
+  'fault: blocked port': 5,
+  'fault: full disk': 1,
+  'fault: unhealthy service': 5,
+  'fault: drained node': 5,
+  'fault: changed tags': 1,
+  'fault: replay': 100,
+  'fault: forged commit': 20,
+};
+
+// To see what happens in one seed: npm run simulate -- --rollouts --story --from=SEED
+test('rollouts succeed and keep their invariants, whatever goes wrong', {
+  timeout: 300_000,
+}, async () => {
+  const totals = new Map<string, number>();
+
+  for (const seed of seeds) {
+    const { violations, counts } = await simulate(seed);
+    expect.soft(violations, `seed ${seed}`).toEqual({});
+    for (const [what, count] of counts) totals.set(what, (totals.get(what) ?? 0) + count);
+  }
+
+  for (const [what, minimum] of Object.entries(minimums))
+    expect.soft(totals.get(what) ?? 0, what).toBeGreaterThanOrEqual(minimum);
+});
