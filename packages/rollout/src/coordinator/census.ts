@@ -146,10 +146,8 @@ export class CensusTaker {
   ): Promise<ReadonlyMap<string, Answer<Reply>>> {
     const host = this.#host;
     const askOne = async (name: string): Promise<Answer<Reply>> => {
-      const isKnown = this.#hasAnswered.has(name);
-      if (!isKnown && host.nowMs() < (this.#mutedUntilMs.get(name) ?? 0))
-        return { failure: 'silent' };
-      const limit = isExpected || isKnown ? tries.expected : tries.unexpected;
+      const limit = this.#triesFor(name, isExpected);
+      if (limit === 0) return { failure: 'silent' };
       for (let count = 0; count < limit && host.member(name)?.status === 'alive'; count += 1) {
         const answer = await ask(name);
         if (answer.failure === 'silent') continue;
@@ -162,6 +160,14 @@ export class CensusTaker {
     return new Map(
       await Promise.all(names.map(async (name) => [name, await askOne(name)] as const)),
     );
+  }
+
+  #triesFor(name: string, isExpected: boolean): number {
+    if (this.#hasAnswered.has(name) || this.#antiEntropy.isPeer(name)) return tries.expected;
+    const isMuted = this.#host.nowMs() < (this.#mutedUntilMs.get(name) ?? 0);
+    // A member that the operator has selected may have become reachable since the last command.
+    if (isMuted) return isExpected ? 1 : 0;
+    return isExpected ? tries.expected : tries.unexpected;
   }
 
   #forgetDeparted(): void {

@@ -231,7 +231,7 @@ test('made-up resources and history entries are not remembered', async () => {
   }
 
   expect(victim.engine().resources).toEqual(['shop']);
-  expect(victim.engine().parts.history.latest).toBeUndefined();
+  expect(victim.engine().parts.history.idsOf('rollouts', 0)).toEqual([]);
 });
 
 test('the last message of a rollout can be sent, whatever reason a node gives', async () => {
@@ -242,7 +242,7 @@ test('the last message of a rollout can be sent, whatever reason a node gives', 
   web[0].refusal = '\x1b'.repeat(100_000);
 
   expect((await world.finish(rollout)).end?.code).toBe('node-failed');
-  expect(web[0].engine().parts.history.latest?.result).toBe('failed');
+  expect(web[0].engine().parts.history.lastRollout('shop')?.result).toBe('failed');
 });
 
 test('no sequence of messages starts a forged spec, goes back behind a success, or repeats without end', async () => {

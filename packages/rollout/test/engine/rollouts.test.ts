@@ -249,6 +249,20 @@ test('a node that is on its way to another version gets the desired one', async 
   expect(versions()).toEqual(['1', '1']);
 });
 
+test('a node that a new coordinator could not reach a moment ago takes part in the next rollout', async () => {
+  const { world, clock, web, ops, deploy, versions } = await runningCluster(2);
+  web[1].isDeafTo.add(ops);
+  ops.recreate(0);
+  await clock.run(10 * second);
+  await expect(deploy('2')).rejects.toThrow('only 1 of 2 live targets answer');
+
+  web[1].isDeafTo.clear();
+  world.network.drops = ({ name }) => name === 'digest';
+  await deploy('2');
+
+  expect(versions()).toEqual(['2', '2']);
+});
+
 test('a failed node has the others undone', async () => {
   const { web, deploy, versions } = await runningCluster(3);
   web[2].disk.isFull = true;

@@ -8,8 +8,8 @@ import { World } from './world/world.js';
 
 const title = 'deploy, status and history work on %i nodes with 63-character names';
 
-// 300 nodes need a second page of progress. From about 950 on, their names alone would exceed the limit of a message.
-test.for([300])(title, { timeout: 300_000 }, checkLargeCluster);
+// 260 nodes need a second page of progress. From about 950 on, their names alone would exceed the limit of a message.
+test.for([260])(title, { timeout: 300_000 }, checkLargeCluster);
 test.for([2_000])(title, { timeout: 600_000, tags: ['nightly'] }, checkLargeCluster);
 
 async function checkLargeCluster(size: number): Promise<void> {

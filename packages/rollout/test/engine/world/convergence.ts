@@ -89,7 +89,7 @@ export class Convergence {
       const { machine, service, plugin, resource, desired } = place;
       const installed = service.installed[plugin];
       const detail = `${resource} on ${machine.name} is ${installed}, not ${desired?.version}`;
-      if (isBad(installed)) problems.push(['a bad version stays', detail]);
+      if (service.hasBadVersion) problems.push(['a bad version stays', detail]);
       if (desired && installed !== desired.version && !this.#mustWait(place, desired))
         problems.push(['a node stays behind', detail]);
     }
@@ -107,10 +107,10 @@ export class Convergence {
     return machine.agent?.contentOf(plugin).holders(desired).length !== 0;
   }
 
-  /** Whether a node rightly lacks its version: the content is lost, or the service cannot spare the node or cannot run there. */
+  /** Whether a node rightly lacks its version: the content is lost, an unchecked file is bad, or the service cannot spare the node. */
   #mustWait({ machine, service, plugin }: Place, desired: Spec): boolean {
     if (machine.agent?.contentOf(plugin).holders(desired).length === 0) return true;
-    if (plugin === 'files' && service.installed.deploy === undefined) return true;
+    if (plugin === 'files' && isBad(desired.version)) return true;
     const others = this.#world.machines.flatMap((other) =>
       other === machine ? [] : (other.services.get(service.name) ?? []),
     );

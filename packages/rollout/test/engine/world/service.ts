@@ -28,6 +28,8 @@ export class Service {
   isChangedByHand = false;
   /** When a fault last began or ended here. The engine cannot know that at once. */
   disturbedMs = Number.NEGATIVE_INFINITY;
+  /** The file that was installed before the app. No check could have shown it to be bad, so it is not. */
+  #uncheckedFile: string | undefined;
   #sickness: 'lasting' | 'until restarted' | undefined;
   #healthyFromMs = 0;
   #healthyUntilMs = Number.POSITIVE_INFINITY;
@@ -42,6 +44,11 @@ export class Service {
     const { nowMs } = this.machine.world.clock;
     const isRunning = nowMs >= this.#healthyFromMs && nowMs < this.#healthyUntilMs;
     return isRunning && this.installed.deploy !== undefined && this.#sickness === undefined;
+  }
+
+  get hasBadVersion(): boolean {
+    const { deploy, files } = this.installed;
+    return isBad(deploy) || (isBad(files) && files !== this.#uncheckedFile);
   }
 
   /** Whether load balancers send it requests, and it answers them. */
@@ -79,6 +86,7 @@ export class Service {
         this.#healthyFromMs = Number.POSITIVE_INFINITY;
         await agent.pause(clock.between(50, 500));
         this.installed[plugin] = spec?.version;
+        if (this.installed.deploy === undefined) this.#uncheckedFile = this.installed.files;
         this.isChangedByHand = false;
       },
       start: async (spec) => {
@@ -107,7 +115,7 @@ export class Service {
     const { clock } = this.machine.world;
     if (this.#sickness === 'until restarted') this.#sickness = undefined;
     this.#healthyFromMs = clock.nowMs + startMs;
-    this.#healthyUntilMs = Object.values(this.installed).some(isBad)
+    this.#healthyUntilMs = this.hasBadVersion
       ? this.#healthyFromMs + clock.pick([0, 2 * second])
       : Number.POSITIVE_INFINITY;
   }
