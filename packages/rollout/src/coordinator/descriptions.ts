@@ -40,7 +40,11 @@ export function failureOf(
   roster: Roster,
   { version }: Spec,
 ): RolloutError {
-  const [node] = roster.named(name === undefined ? [] : [name]);
+  // If no node has failed, none has had its turn.
+  const [node] =
+    name === undefined
+      ? roster.inState('rejected', 'unreachable', 'skipped')
+      : roster.named([name]);
   const cause = node && `${node.name}: ${node.progress?.reason}`;
   if (code === 'node-failed') return new RolloutError('failed', code, cause ?? 'a node has failed');
   if (code === 'no-healthy-node') {

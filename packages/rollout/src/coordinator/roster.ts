@@ -103,8 +103,13 @@ export class Roster {
     const admissions = this.inState('queued').map(async (node) => {
       while (node.availability(node.service) === 'pending' && host.nowMs() < untilMs)
         await host.pause(retryMs);
-      for (let count = 0; count < tries; count += 1)
+      // Admitting writes to the disk. A node that still renews its lease is only slow, so it gets more time.
+      const giveUpMs = host.nowMs() + leaseTtlMs;
+      const isSlow = () => node.lease.isFresh && host.nowMs() < giveUpMs;
+      for (let count = 0; count < tries || isSlow(); count += 1) {
+        if (count > 0) await host.pause(retryMs);
         if (node.state !== 'queued' || (await node.admit())) return;
+      }
       node.skip();
     });
     await Promise.all(admissions);
