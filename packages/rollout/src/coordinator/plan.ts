@@ -73,14 +73,13 @@ export function decideUpdate(limits: Limits, nodes: readonly PlanNode[]): Update
   const remaining = inState(nodes, 'preparing', 'waiting');
   const isBusy = nodes.some(isChanging);
   const missingCanaries = limits.canary - proven.length;
+  const canaries = proven.filter((node) => node.isCanary);
+  const unconfirmed = canaries.filter((node) => !node.isConfirmed && !isIn(node, 'gone'));
+  const sick = unconfirmed.filter((node) => node.state === 'done' && isIn(node, 'down'));
+  if (sick.length > 0) return act('check', sick);
   if (missingCanaries <= 0 || (remaining.length === 0 && !isBusy)) {
-    const canaries = proven.filter((node) => node.isCanary);
-    const isHolding = limits.pauses && canaries.length > 0;
-    const unconfirmed = canaries.filter((node) => !node.isConfirmed && !isIn(node, 'gone'));
-    const sick = unconfirmed.filter((node) => node.state === 'done' && isIn(node, 'down'));
-    if (isHolding && isBusy) return wait;
-    if (isHolding) return sick.length > 0 ? act('check', sick) : { type: 'pause' };
-    if (unconfirmed.length > 0 && (remaining.length > 0 || sick.length > 0))
+    if (limits.pauses && canaries.length > 0) return isBusy ? wait : { type: 'pause' };
+    if (unconfirmed.length > 0 && remaining.length > 0)
       return act('check', inState(unconfirmed, 'done'));
   }
   if (remaining.length === 0) return isBusy ? wait : conclude(nodes);
@@ -151,13 +150,12 @@ function nextBatch(
   }
 
   // The invariant rests on one report for each service: that of a node that goes on serving, or else those of the nodes that seem not to.
-  const services = new Set(starting.flatMap(({ service }) => service ?? []));
-  const relied = [...services].flatMap(
-    (service) =>
-      servers.witness(service, taking) ?? starting.filter((node) => node.service === service),
-  );
-  const stale = relied.filter(({ isRecent }) => !isRecent);
-  return stale.length > 0 ? act('refresh', stale) : act(step, starting);
+  const services = new Set(starting.map(({ service }) => service));
+  const witnesses = new Map([...services].map((each) => [each, servers.witness(each, taking)]));
+  const reliedOn = (node: PlanNode) => witnesses.get(node.service) ?? node;
+  // Those that are ready do not wait for the others, because a thousand reports are never all recent at once.
+  const ready = starting.filter((node) => node.service === undefined || reliedOn(node).isRecent);
+  return ready.length > 0 ? act(step, ready) : act('refresh', [...new Set(starting.map(reliedOn))]);
 }
 
 /** The nodes of each service, by what they do for it. */
@@ -228,7 +226,8 @@ function mayServe(node: PlanNode, service: string): boolean {
   if (availability === 'serving' || isUnsettled(availability) || isChanging(node)) return true;
   // The new version may fix it. A canary that has gone down is checked first, because that condemns the version.
   const isUnchecked = node.state === 'done' && node.isCanary && !node.isConfirmed;
-  return availability !== 'drained' && (isUnstarted(node) || isUnchecked);
+  if (isUnchecked) return availability === 'down';
+  return availability !== 'drained' && isUnstarted(node);
 }
 
 /** A version is committed only if some node is healthy on it. */

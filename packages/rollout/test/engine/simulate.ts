@@ -59,8 +59,7 @@ class Simulation {
     const world = this.#world;
     const { clock } = world;
     await clock.run(5 * second);
-    const firstDeploys = this.#services.map((service) => this.#mustDeploy(service));
-    await world.finish(Promise.all(firstDeploys));
+    await this.#deployWithoutFaults(this.#services);
 
     const faults = new Faults(world);
     faults.onDataLoss = (machine) => this.#convergence.losingData(machine);
@@ -73,7 +72,7 @@ class Simulation {
     await this.#watch(30 * second);
     await this.#settle();
     world.network.loss = 0;
-    await world.finish(this.#mustDeploy('shop'));
+    await this.#deployWithoutFaults(['shop']);
     await this.#settle();
     return { violations: Object.fromEntries(world.violations), counts: world.counts };
   }
@@ -93,6 +92,13 @@ class Simulation {
       await this.#watch(lookMs);
     for (const [invariant, detail] of this.#convergence.unsettled())
       world.violate(invariant, detail);
+  }
+
+  async #deployWithoutFaults(services: readonly string[]): Promise<void> {
+    const world = this.#world;
+    await world
+      .finish(Promise.all(services.map((service) => this.#mustDeploy(service))))
+      .catch((error) => world.violate('a deploy without faults never ends', reasonOf(error)));
   }
 
   async #mustDeploy(service: string): Promise<void> {

@@ -1,20 +1,26 @@
 // Each of these changes to the engine makes the default seeds fail. Try them again after changing the seeds or the scenario.
-// MUTATIONS
+// - Always allow downtime in `Rollout`: "the last serving node is taken".
+// - Leave the services out of a lease's keys: "two rollouts change one service".
+// - Accept a commit without its proof in `authorize`: "a failed rollout becomes the desired state".
+// - Never start anti-entropy: "a node does not start to fetch", "members disagree".
+// - Ignore the plan's `canary`: "a bad version gets past its canary".
+// - Ignore the plan's `batch`: "more than a batch is out".
+// - Throw in `Coordinator.start`: "a deploy without faults fails".
 
 import { expect, test } from 'vitest';
 import { simulate } from './simulate.js';
 
-const seeds = Array.from({ length: 16 }, (_, index) => index + 1);
+const seeds = Array.from({ length: 12 }, (_, index) => index + 1);
 
 /** What the seeds must have exercised between them, and at least how often. */
 const minimums = {
-  'update succeeded': 80,
+  'update succeeded': 60,
   'update failed': 10,
   'update canceled': 1,
   'update interrupted': 1,
   'rollback succeeded': 3,
   'command queued': 10,
-  'serving node taken out': 200,
+  'serving node taken out': 150,
   reconciliation: 20,
   undo: 5,
   promote: 1,

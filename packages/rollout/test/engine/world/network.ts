@@ -9,7 +9,7 @@ import type { Machine, PluginName } from './machine.js';
 import type { World } from './world.js';
 
 /** The limits of an agent's queries. */
-export const sizeLimits = { queryBytes: 60_000, replyBytes: 1_024 ** 2 };
+const sizeLimits = { queryBytes: 60_000, replyBytes: 1_024 ** 2 };
 
 const replyLimitMs = 3_000;
 
@@ -96,7 +96,7 @@ export class Network {
   }
 }
 
-export function encode(value: unknown, limitBytes: number): string {
+function encode(value: unknown, limitBytes: number): string {
   const text = JSON.stringify(value);
   const bytes = Buffer.byteLength(text);
   if (bytes > limitBytes) throw new Error(`${bytes} bytes exceed the limit of ${limitBytes}`);
