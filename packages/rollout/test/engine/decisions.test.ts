@@ -93,8 +93,17 @@ describe('an update', () => {
       'waiting, waiting stale',
       'refresh b',
     ],
-    ['asks again if a node that seems empty has not reported lately', 'waiting empty stale', 'refresh a'],
-    ['does not wait until all reports are recent at once', 'waiting empty stale, waiting empty', 'apply b', { canary: 0 }],
+    [
+      'asks again if a node that seems empty has not reported lately',
+      'waiting empty stale',
+      'refresh a',
+    ],
+    [
+      'does not wait until all reports are recent at once',
+      'waiting empty stale, waiting empty',
+      'apply b',
+      { canary: 0 },
+    ],
     ['does not rely on a silent node', 'waiting, bystander unknown', 'wait'],
     ['does not rely on a node that is just returning', 'done confirmed pending, waiting', 'wait'],
     [
@@ -115,8 +124,17 @@ describe('an update', () => {
       'apply a',
       { allowDowntime: true },
     ],
-    ['does not wait for a canary that has no release', 'done canary empty, waiting', 'fail last-serving-node b'],
-    ['checks a canary that has gone down before the next one starts', 'done canary down, waiting', 'check a', { canary: 2 }],
+    [
+      'does not wait for a canary that has no release',
+      'done canary empty, waiting',
+      'fail last-serving-node b',
+    ],
+    [
+      'checks a canary that has gone down before the next one starts',
+      'done canary down, waiting',
+      'check a',
+      { canary: 2 },
+    ],
     ['takes the only node', 'waiting', 'apply a'],
     ['ignores a bystander without a release', 'waiting, bystander empty', 'apply a'],
     [

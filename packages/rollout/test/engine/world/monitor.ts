@@ -98,7 +98,8 @@ export class Monitor {
     this.announcements.push(entry);
     this.#world.count(`${action} ${result}`, `${resource} ${version} on ${machine.name} ${reason}`);
     if (result !== 'succeeded') this.#abortedMs.set(id, this.#world.clock.nowMs);
-    else if (isBad(version) && !this.#unchecked.has(version)) this.#world.violate('a bad version is committed', version);
+    else if (isBad(version) && !this.#unchecked.has(version))
+      this.#world.violate('a bad version is committed', version);
   }
 
   fetching(service: Service, { id }: Spec): void {
@@ -141,7 +142,8 @@ export class Monitor {
         ? 'reconciles to'
         : 'applies';
     world.tell(`${service.machine.name} ${kind} ${resource} ${spec?.version}`);
-    if (plugin === 'files' && service.installed.deploy === undefined) this.#unchecked.add(spec?.version);
+    if (plugin === 'files' && service.installed.deploy === undefined)
+      this.#unchecked.add(spec?.version);
     this.takingOut(service, plugin);
     const change = this.#changeOf(service, plugin);
     if (change === undefined) world.violate('an undeclared change', nameOf(service));
