@@ -43,10 +43,11 @@ UPTIME
 chmod +x "$dir/bin/sed" "$dir/bin/uptime"
 export PATH="$dir/bin:$PATH"
 
-# On a Mac, Node.js asks the kernel for its own path, its memory and the processors. These files stand in for that.
+# On a Mac, Node.js and df ask the kernel about executables, memory, processors and disks. These files stand in for that.
 mkdir -p "$dir/proc/self"
 ln -s "$(node -p process.execPath)" "$dir/proc/self/exe"
 cat /proc/self/stat >"$dir/proc/self/stat"
+cat /proc/self/mountinfo >"$dir/proc/self/mountinfo"
 cat /proc/stat >"$dir/proc/stat"
 cat /proc/cpuinfo >"$dir/proc/cpuinfo"
 cat /proc/meminfo >"$dir/proc/meminfo"

@@ -68,3 +68,19 @@ jobs:
         with: { node-version: 22 }
       - run: npm ci
       - run: npx vitest run --project windows
+
+  # What the suite like-macos imitates, on the real system.
+  macos:
+    if: ${{ !inputs.arguments }}
+    runs-on: macos-15
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with: { persist-credentials: false }
+      - uses: actions/setup-node@v5
+        with: { node-version: 22 }
+      - run: npm ci
+      - run: npm test
+      - run: npm run example observability
+      - run: npm run example service-discovery
+      - run: npm run example feature-flags
