@@ -34,7 +34,8 @@ export type { Call, CallFunctions } from './plugins/calls.js';
 
 // Requests between members, and the owners of keys.
 
-export { type IncomingRequest, Owners, RequestError, type RequestErrorCode } from '@tserf/core';
+export type { IncomingRequest, RequestErrorCode } from '@tserf/core';
+export { Owners, RequestError } from '@tserf/core/internal';
 
 // The health of services.
 

@@ -3,8 +3,10 @@
  * any version.
  */
 
+export { RequestError } from './cluster/cluster-error.js';
 export { withJson } from './cluster/cluster-events.js';
 export { checkEventOptions, queryForEvent } from './cluster/event-targets.js';
+export { Owners } from './cluster/owners.js';
 export { Ownership } from './cluster/ownership.js';
 export { RunningQuery } from './cluster/query.js';
 export { RequestRefusal, Requests, requestPrefix } from './cluster/requests.js';

@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto';
 import type { SerfMember } from '../serf/member.js';
 import { byCodePoint } from '../wire/tags.js';
 import { integerOf, textOf } from './arguments.js';
@@ -56,6 +55,8 @@ interface Hash {
 }
 
 function hashOf(text: string): Hash {
+  // Not imported, because every CLI command loads this module, and most of them need no cryptography.
+  const { createHash } = process.getBuiltinModule('node:crypto');
   const digest = createHash('sha256').update(text).digest();
   return { high: digest.readUInt32BE(0), low: digest.readUInt32BE(4) };
 }
