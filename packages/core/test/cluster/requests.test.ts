@@ -1,4 +1,6 @@
 import { once } from 'node:events';
+import { type AddressInfo, connect, createServer } from 'node:net';
+import { pipeline } from 'node:stream';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import type { Cluster } from '../../src/cluster/cluster.js';
 import { RequestError } from '../../src/cluster/cluster-error.js';
@@ -115,6 +117,30 @@ describe('a request', { timeout: 30_000 }, () => {
       code: 'UNREACHABLE',
       message: expect.stringContaining('refused'),
     });
+  });
+
+  test('works from and to a member that receives no UDP', async () => {
+    // The member advertises a port at which only TCP is forwarded to it.
+    const forwarder = createServer((socket) => {
+      pipeline(socket, connect(deaf.bind.port, '127.0.0.1'), socket, () => {});
+    });
+    await once(forwarder.listen(0, '127.0.0.1').unref(), 'listening');
+    const advertise = `127.0.0.1:${(forwarder.address() as AddressInfo).port}`;
+    const options = { thread: false, swim: { probeIntervalMs: 600_000 } };
+    // An advertised port applies only with a fixed port in `bind`, so another node finds a free one.
+    const deaf = await vi.waitFor(async () => {
+      const scout = await start('scout', options);
+      await scout.shutdown();
+      return start('deaf', { ...options, bind: addressOf(scout), advertise });
+    }, soon);
+    expect(addressOf(deaf)).toBe(advertise);
+    const other = await start('other', { ...options, join: [advertise] });
+    await vi.waitFor(() => expect(deaf.member('other')).toBeDefined(), soon);
+    for (const member of [deaf, other]) member.onRequest('name', () => member.name);
+
+    expect((await deaf.request('other', 'name', '', patient)).text).toBe('other');
+    expect((await other.request('deaf', 'name', '', patient)).text).toBe('deaf');
+    forwarder.close();
   });
 
   test('rejects when its member leaves before it responds, and from then on', async () => {
