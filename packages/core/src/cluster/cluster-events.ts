@@ -1,5 +1,4 @@
 import { printable } from '../common/printable.js';
-import { longestDelayMs } from '../common/timer.js';
 import type { MemberEvent, MemberEventType } from '../serf/member.js';
 import type { ClusterError } from './cluster-error.js';
 
@@ -160,7 +159,8 @@ export class IncomingRequest extends Message {
   readonly from: string;
   /** When the sender stops waiting, in milliseconds since the epoch. */
   readonly deadline: number;
-  #signal: AbortSignal | undefined;
+  /** Aborted at the deadline, and when this node shuts down. Pass it to `fetch` and the like. */
+  readonly signal: AbortSignal;
 
   constructor(fields: {
     readonly name: string;
@@ -174,14 +174,7 @@ export class IncomingRequest extends Message {
     this.name = fields.name;
     this.from = fields.from ?? '';
     this.deadline = fields.deadline ?? Date.now() + 60_000;
-    this.#signal = fields.signal;
-  }
-
-  /** Aborted at the deadline. Pass it to `fetch` and the like. */
-  get signal(): AbortSignal {
-    const leftMs = Math.max(0, Math.ceil(this.deadline - Date.now()));
-    this.#signal ??= AbortSignal.timeout(Math.min(leftMs, longestDelayMs));
-    return this.#signal;
+    this.signal = fields.signal ?? new AbortController().signal;
   }
 
   override toString(): string {

@@ -518,6 +518,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
     const isDeath = end.code === 'ENGINE_DIED';
     if (isDeath) this.#listeners.log('ERR', `serf: ${end.message}`);
     this.#queries.fail(end, isDeath);
+    this.#requests.end();
     this.#listeners.end(isDeath ? end : undefined);
   }
 

@@ -6,8 +6,10 @@
  *   the answer          one byte of `replyKinds`, then the response or the reason why there is none
  */
 
+import { setMaxListeners } from 'node:events';
 import { errorText } from '../common/error-text.js';
 import { printable } from '../common/printable.js';
+import { abortable, withSignal } from '../common/timer.js';
 import type { LogLevel } from '../engine/protocol.js';
 import type { SerfMember } from '../serf/member.js';
 import { programPrefix } from '../serf/queries/query-names.js';
@@ -80,9 +82,12 @@ interface Responder {
 export class Requests {
   readonly #host: RequestsHost;
   readonly #responders = new Map<string, Responder>();
+  readonly #ending = new AbortController();
 
   constructor(host: RequestsHost) {
     this.#host = host;
+    // Every call listens. By default Node.js warns of a leak when there are more than ten.
+    setMaxListeners(0, this.#ending.signal);
   }
 
   /** See `Cluster.request`. */
@@ -149,13 +154,20 @@ export class Requests {
     this.#responders.delete(name);
   }
 
+  /** The node has ended. Aborts the signals of the calls in progress, whose deadlines must not keep the process alive. */
+  end(): void {
+    this.#ending.abort();
+  }
+
   /** Replies to a query whose name starts with `requestPrefix`. Never rejects. */
   async answer(query: QueryEvent): Promise<void> {
     // It expired while this thread was busy. The sender may have acted on its timeout.
     if (Date.now() >= query.deadline) return;
     const { payload, from, deadline } = query;
     const name = query.name.slice(requestPrefix.length);
-    const reply = await this.#replyTo(new IncomingRequest({ name, payload, from, deadline }));
+    const reply = await withSignal([this.#ending.signal], deadline - Date.now(), (signal) =>
+      this.#replyTo(new IncomingRequest({ name, payload, from, deadline, signal })),
+    );
     try {
       await query.respond(reply);
     } catch (error) {
@@ -175,7 +187,8 @@ export class Requests {
       return encodeReason('REFUSED', `${runningLimit} calls of its responder are still running`);
     responder.running += 1;
     try {
-      const response = payloadOf(withJson((await responder.respond(request)) as Payload | Json));
+      const result = await abortable(this.#ending.signal, async () => responder.respond(request));
+      const response = payloadOf(withJson(result as Payload | Json));
       return response === undefined ? encodeReply('empty') : encodeReply('payload', response);
     } catch (error) {
       if (error instanceof RequestRefusal) return encodeReason(error.code, error.message);

@@ -96,6 +96,24 @@ describe('a request', { timeout: 30_000 }, () => {
     );
   });
 
+  test("aborts its responder's signal at the deadline, and when the node ends", async () => {
+    const requests = new Requests({ member: () => undefined, query: vi.fn(), log() {} });
+    const signals: AbortSignal[] = [];
+    requests.add('wait', ({ signal }) => signals.push(signal) && once(signal, 'abort'));
+    const answer = (leftMs: number) =>
+      requests.answer(
+        new QueryEvent({ name: `${requestPrefix}wait`, deadline: Date.now() + leftMs }),
+      );
+
+    const long = answer(600_000);
+    await answer(200);
+    expect(signals[0]?.aborted).toBe(false);
+    requests.end();
+    await long;
+
+    expect(signals[0]?.aborted).toBe(true);
+  });
+
   test('does not run if it expired before this thread got to it', async () => {
     const requests = new Requests({ member: () => undefined, query: vi.fn(), log() {} });
     const responder = vi.fn();
