@@ -49,8 +49,6 @@ spec:
           image: tserf
           args: [agent, -config-dir=/etc/tserf]
           ports:
-            - { name: gossip-tcp, containerPort: 7946, protocol: TCP }
-            - { name: gossip-udp, containerPort: 7946, protocol: UDP }
             - { name: health, containerPort: 7381 }
           startupProbe:
             httpGet: { path: /healthz, port: health }

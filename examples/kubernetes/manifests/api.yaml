@@ -39,8 +39,6 @@ spec:
             - { name: SEED, value: agents }
             - { name: KEYRING_FILE, value: /etc/keyring/keyring.json }
           ports:
-            - { name: gossip-tcp, containerPort: 7946, protocol: TCP }
-            - { name: gossip-udp, containerPort: 7946, protocol: UDP }
             - { name: http, containerPort: 8080 }
           startupProbe:
             httpGet: { path: /healthz, port: http }

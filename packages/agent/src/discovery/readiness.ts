@@ -24,7 +24,9 @@ export class Readiness {
   }
 
   async check(): Promise<boolean> {
-    this.#isReady ||= hasMetOthers(this.#agent);
+    // Being contacted is not enough. During a rolling update, the old members find a new one whose own seeds are misspelled, and
+    // once they are all replaced, nobody could join any more.
+    this.#isReady ||= this.#agent.hasJoined && hasMetOthers(this.#agent);
     if (this.#isReady) return true;
     if (performance.now() >= this.#nextLookupMs) this.#lookup = this.#lookUpSeeds();
     await within(lookupWaitMs, this.#lookup, undefined);

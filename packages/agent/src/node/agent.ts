@@ -109,6 +109,7 @@ export class Agent<Config = unknown> {
   readonly #services: Service[] = [];
   readonly #leaving = new AbortController();
   #online: Promise<void> = Promise.resolve();
+  #hasJoined = false;
   #shutdown: Promise<void> | undefined;
 
   constructor(parts: AgentParts<Config>) {
@@ -176,6 +177,11 @@ export class Agent<Config = unknown> {
     })();
   }
 
+  /** Whether a call of `join` has ever reached an agent, which may have been this one. */
+  get hasJoined(): boolean {
+    return this.#hasJoined;
+  }
+
   members(): readonly SerfMember[] {
     return this.#cluster.members;
   }
@@ -195,6 +201,7 @@ export class Agent<Config = unknown> {
     if (addresses.some(isProviderAddress)) throw new JoinError([providerRefusal]);
     const joining = this.#cluster.join(addresses, { replay });
     const count = await this.#logFailure('error joining', joining);
+    this.#hasJoined ||= count > 0;
     if (count > 0) this.log('INFO', `agent: joined: ${count} nodes`);
     return count;
   }

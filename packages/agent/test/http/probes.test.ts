@@ -86,6 +86,16 @@ test('an agent with the wrong key is not ready', async () => {
   expect(await ask('/readyz')).toEqual(alone);
 });
 
+test('an agent whose seeds fail is not ready just because another member has contacted it', async () => {
+  const { agent, ask } = await seeded(() => ['no such host']);
+  const other = await serve({ node: 'other' });
+
+  await other.agent.join([`127.0.0.1:${agent.local.port}`]);
+
+  await vi.waitFor(() => expect(agent.members()).toHaveLength(2), patiently);
+  expect(await ask('/readyz')).toEqual(alone);
+});
+
 test('an agent is ready once it has joined, and stays ready when the others are gone', async () => {
   const seed = await serve({ node: 'seed' });
   const retryJoin = [`127.0.0.1:${seed.agent.local.port}`];
