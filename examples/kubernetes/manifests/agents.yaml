@@ -27,6 +27,7 @@ spec:
   replicas: 3
   # One new pod at a time: two with the same wrong key would join each other, and become ready.
   strategy:
+    type: RollingUpdate
     rollingUpdate:
       maxSurge: 1
       maxUnavailable: 0
