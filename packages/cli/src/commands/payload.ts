@@ -39,7 +39,11 @@ function argumentBytes(argument: string, io: Io): Uint8Array {
   if (!argument.includes('\ufffd')) return encoded;
   const typed = io.lastArgument();
   // The process may have been started in a way that changes the command line, so compare the text.
-  return typed !== undefined && Buffer.from(typed).toString() === argument ? typed : encoded;
+  if (typed !== undefined && Buffer.from(typed).toString() === argument) return typed;
+  io.stderr.write(
+    'Warning: bytes of the payload that are not UTF-8 are sent as U+FFFD (to keep them, use -payload-file)\n',
+  );
+  return encoded;
 }
 
 async function readAll(source: AsyncIterable<Uint8Array>): Promise<Uint8Array> {

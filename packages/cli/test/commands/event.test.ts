@@ -51,11 +51,12 @@ describe('arguments that are not UTF-8', () => {
   });
 
   test.each([[undefined], [Uint8Array.of(0x7a)]])(
-    'are sent with U+FFFD otherwise: %j',
+    'are sent with U+FFFD and a warning otherwise: %j',
     async (lastArgument) => {
-      const { call } = await send(['x', 'a\ufffdb'], lastArgument ? { lastArgument } : {});
+      const { call, stderr } = await send(['x', 'a\ufffdb'], lastArgument ? { lastArgument } : {});
 
       expect(plain(call)?.[2]).toEqual(bytes('a\ufffdb'));
+      expect(stderr).toContain('use -payload-file');
     },
   );
 });
