@@ -1,6 +1,6 @@
 // The packed packages with Node.js for Windows: on Windows itself, or on Linux under Wine. docs/platforms.md lists what Wine cannot show.
 import { execFileSync } from 'node:child_process';
-import { appendFileSync, readFileSync } from 'node:fs';
+import { appendFileSync, readFileSync, statSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { Client } from '@tserf/client';
@@ -85,12 +85,15 @@ describe.concurrent('on Windows', () => {
     await untilStatus(foo, 'bar', 'failed');
     // Long enough to be compacted, and with an incomplete last line.
     appendFileSync(windows.hostPath('bar.snapshot'), `${'clock: 1\n'.repeat(20_000)}alive: to`);
+    const fileId = () => statSync(windows.hostPath('bar.snapshot'), { bigint: true }).ino;
+    const tornFile = fileId();
     const again = await startAgent('bar', [snapshot], bar);
     await untilStatus(foo, 'bar', 'alive');
     await eventually(
       () => expect(windows.read('bar.snapshot').length).toBeLessThan(9_000),
       generous,
     );
+    expect(fileId(), 'it is replaced atomically, not overwritten').not.toBe(tornFile);
 
     expect(await windows.tserf('leave', bar.at)).toMatchObject({ code: 0 });
     expect(await again.process.exited).toBe(0);

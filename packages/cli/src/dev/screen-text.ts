@@ -137,14 +137,18 @@ function commandRows(nodes: readonly DevNode[], env: Io['env'], paint: Paint): C
   const program = isInstalled ? 'tserf' : 'npx tserf';
   const to = ({ rpcPort }: typeof first) =>
     rpcPort === defaultPort ? '' : ` -rpc-addr=${HOST}:${rpcPort}`;
+  const agent = `${program} agent -node=mine -bind=${HOST}:${last.gossipPort + 1}`;
+  const addresses = `-rpc-addr=${HOST}:${last.rpcPort + 1} -join=${HOST}:${first.gossipPort}`;
   const rows = [
     [`${program} members${to(first)}`, 'list the members'],
     [`${program} event${to(first)} hello world`, 'send an event to all'],
     [`${program} leave${to(last)}`, `make ${last.name} leave`],
     [`${program} members -tag role=web${to(first)}`, 'list the web servers'],
     [`${program} monitor${to(first)}`, `watch the log of ${first.name}`],
-    [`${program} agent -node=mine -bind=${HOST}:${last.gossipPort + 1} \\`],
-    [`  -rpc-addr=${HOST}:${last.rpcPort + 1} -join=${HOST}:${first.gossipPort}`, 'add a member'],
+    // cmd.exe and PowerShell have no common way to continue a line.
+    ...(process.platform === 'win32'
+      ? [[`${agent} ${addresses}`]]
+      : [[`${agent} \\`], [`  ${addresses}`, 'add a member']]),
   ];
   const cells = rows.map(([command, effect]): Cell[] => {
     const cell: Cell = [` ${command}`, paint.cyan];

@@ -99,7 +99,9 @@ export const connectToAgent: Connect = async (target) => {
 };
 
 export const tokenRemedy =
-  'Give a token with -rpc-auth or $TSERF_RPC_AUTH. On a server, root and the group tserf need none, if they leave out -rpc-addr.';
+  process.platform === 'win32'
+    ? 'Give a token with -rpc-auth or TSERF_RPC_AUTH. The user that runs the agent needs none, unless rpc_auth is set.'
+    : 'Give a token with -rpc-auth or $TSERF_RPC_AUTH. On a server, root and the group tserf need none, if they leave out -rpc-addr.';
 
 /** Why the connection failed, in Go's words (protocol/command-line §1.4). */
 function dialText(thrown: unknown, target: { readonly host: string; readonly port: number }) {
