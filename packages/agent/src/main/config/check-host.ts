@@ -60,6 +60,8 @@ async function checkServer(text: string, usualPort: number): Promise<{ host: str
 /** Checks what depends on this host: its interfaces and addresses, the names that it can resolve, and its files. */
 export async function hostProblems(settings: Settings): Promise<ConfigError[]> {
   const { rpc_addr, rpc_socket, keyring_file, tags_file, enable_syslog } = settings;
+  // There, `settingsProblems` has refused the socket and syslog.
+  const isWindows = process.platform === 'win32';
   const checks: readonly (readonly [SettingKey, unknown, () => unknown])[] = [
     [
       'bind',
@@ -67,7 +69,7 @@ export async function hostProblems(settings: Settings): Promise<ConfigError[]> {
       () => resolveAddresses(settings, () => {}).then(({ bind }) => checkListen(bind)),
     ],
     ['rpc_addr', rpc_addr, () => checkServer(rpc_addr ?? '', 7_373).then(checkListen)],
-    ['rpc_socket', rpc_socket, () => checkSocketDir(rpc_socket ?? '')],
+    ['rpc_socket', rpc_socket && !isWindows, () => checkSocketDir(rpc_socket ?? '')],
     ['keyring_file', keyring_file, () => readKeyringFile(keyring_file ?? '')],
     ['tags_file', tags_file, () => readTagsFile(tags_file ?? '')],
     ...settingRows
@@ -76,8 +78,7 @@ export async function hostProblems(settings: Settings): Promise<ConfigError[]> {
         ([key, { type }]) => type === 'file' && key !== 'keyring_file' && key !== 'rpc_socket',
       )
       .map(([key]) => [key, settings[key], () => checkDir(String(settings[key]))] as const),
-    // `syslogProblems` has refused it on Windows.
-    ['enable_syslog', enable_syslog && process.platform !== 'win32', checkSyslog],
+    ['enable_syslog', enable_syslog && !isWindows, checkSyslog],
   ];
   const found = checks.map(([key, isSet, check]) => (isSet ? problemsOf([key], check) : []));
   found.push(...scriptProblems(settings), instanceProblems(settings));
