@@ -27,6 +27,7 @@ spec:
   replicas: 3
   # One new pod at a time: two with the same wrong key would join each other, and become ready.
   strategy:
+    type: RollingUpdate
     rollingUpdate:
       maxSurge: 1
       maxUnavailable: 0
@@ -49,8 +50,6 @@ spec:
           image: tserf
           args: [agent, -config-dir=/etc/tserf]
           ports:
-            - { name: gossip-tcp, containerPort: 7946, protocol: TCP }
-            - { name: gossip-udp, containerPort: 7946, protocol: UDP }
             - { name: health, containerPort: 7381 }
           startupProbe:
             httpGet: { path: /healthz, port: health }
