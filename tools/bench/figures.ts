@@ -16,7 +16,13 @@ export interface Figure {
   readonly tserf: readonly number[];
 }
 
-export type Benchmark = (contestants: Contestants) => Promise<readonly Figure[]>;
+/** How large the benchmarks of rollouts are. */
+interface Sizes {
+  readonly members: number;
+  readonly deploys: number;
+}
+
+export type Benchmark = (contestants: Contestants, sizes: Sizes) => Promise<readonly Figure[]>;
 
 /** The median, and the range of the repetitions. A wide range means that the machine was busy with something else. */
 interface Summary {
@@ -83,6 +89,7 @@ export function textOf(figure: Figure): string {
 }
 
 function shown({ median, lowest, highest }: Summary): string {
+  if (lowest === highest) return String(Number(median.toPrecision(median < 1_000 ? 3 : 4)));
   return `${short(median)} (${short(lowest)}–${short(highest)})`;
 }
 

@@ -1,7 +1,8 @@
 /**
  * Runs the real Serf and tserf in turn on the same work, and prints both figures and their ratio (tserf / Serf).
- * `npm run bench` runs all, and takes 20 minutes; `npm run bench -- start news` picks some. `--json` prints JSON, and
+ * `npm run bench` runs all, and takes half an hour; `npm run bench -- start news` picks some. `--json` prints JSON, and
  * `--picture` draws `docs/images/performance.svg`. `SERF_NEWEST` names the Serf to compare with. It needs a build.
+ * `--members` makes `rollout` smaller or larger, and `--deploys` does so for `memory`.
  */
 import { writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
@@ -17,7 +18,9 @@ import { deploy } from './deploy.ts';
 import { exchange } from './exchange.ts';
 import { type Benchmark, type Figure, textOf } from './figures.ts';
 import { flood } from './flood.ts';
+import { memory } from './memory.ts';
 import { news } from './news.ts';
+import { rollout } from './rollout.ts';
 import { simulated } from './simulated.ts';
 import { start } from './start.ts';
 
@@ -28,6 +31,8 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   flood,
   exchange,
   deploy,
+  rollout,
+  memory,
   simulated,
 };
 
@@ -36,6 +41,8 @@ const { values, positionals: wanted } = parseArgs({
   options: {
     json: { type: 'boolean', default: false },
     picture: { type: 'boolean', default: false },
+    members: { type: 'string', default: '2000' },
+    deploys: { type: 'string', default: '500' },
   },
 });
 const newest = serfBinaries.findLast(({ path }) => path !== undefined);
@@ -53,12 +60,13 @@ if (unknown !== undefined) {
 
 const [serfVersion] = (await call(serf, 'version')).stdout.split('\n');
 const conditions = `tserf on Node ${process.version}, Serf ${serfVersion}, ${availableParallelism()} cores`;
+const sizes = { members: Number(values.members), deploys: Number(values.deploys) };
 const figures: Figure[] = [];
 if (!values.json) console.log(`${conditions}; ratio is tserf / Serf\n`);
 try {
   for (const [name, benchmark] of Object.entries(benchmarks)) {
     if (wanted.length > 0 && !wanted.includes(name)) continue;
-    const measured = await benchmark({ serf, tserf });
+    const measured = await benchmark({ serf, tserf }, sizes);
     figures.push(...measured);
     if (!values.json) console.log(measured.map(textOf).join('\n'));
   }

@@ -1,0 +1,109 @@
+import { randomUUID } from 'node:crypto';
+import { leaseProtocol, type Protocol, type ServiceReport } from '@tserf/agent/plugin';
+import { LeaseTable } from '@tserf/agent/testing';
+import { CallError } from '@tserf/client';
+import { parseInput, type QueryAddress } from '@tserf/client/protocol';
+import { type HistoryEntry, rolloutProtocol } from '@tserf/rollout/protocol';
+import { Engine } from '../../packages/rollout/src/engine/engine.ts';
+import type { LocalService, RolloutHost } from '../../packages/rollout/src/host/host.ts';
+import type { ManagedResource } from '../../packages/rollout/src/host/managed-resource.ts';
+import { pausesUntil } from '../../packages/rollout/src/plugin/pauses.ts';
+import type { Responder, SimulatedMember } from './simulated-members.ts';
+
+const plugin = 'deploy';
+const { queries } = rolloutProtocol(plugin);
+const nothing = async () => undefined;
+const ignore = () => {};
+
+/** A change drains it for a second, but it fetches and installs nothing. */
+const shop: ManagedResource = {
+  service: 'shop',
+  health: undefined,
+  drainMs: 1_000,
+  refuses: nothing,
+  prepare: nothing,
+  activate: nothing,
+  start: nothing,
+  prune: nothing,
+  find: nothing,
+};
+
+/**
+ * Gives a simulated member the app `shop`, with the real rollout engine and lease table. It only answers: it has no disk, verifies no
+ * operator, and runs neither anti-entropy nor reconciliation.
+ */
+export async function simulatedTarget(
+  member: SimulatedMember,
+  history: readonly HistoryEntry[],
+): Promise<Responder> {
+  let service: LocalService | undefined;
+  const leases = new LeaseTable({
+    nowMs: () => performance.now(),
+    newToken: randomUUID,
+    known: () => reportOf(service),
+    probe: async () => reportOf(service),
+    savePeers: ignore,
+  });
+  const self = { name: member.name, tags: { role: 'web' }, status: 'alive' } as const;
+  const { signal } = new AbortController();
+  const silence = async () => ({ failure: 'silent' }) as const;
+  const host: RolloutHost = {
+    self,
+    leases,
+    kind: { plugin, command: plugin },
+    log: { debug: ignore, info: ignore, warn: console.error, error: console.error },
+    operators: undefined,
+    signal,
+    saved: new Map([['history', JSON.stringify(history)]]),
+    action: () => plugin,
+    members: () => [self],
+    member: (name) => (name === self.name ? self : undefined),
+    resources: () => ['shop'],
+    resource: () => shop,
+    ask: silence,
+    askAgent: silence,
+    async declare(services) {
+      [service] = services;
+      member.setTags({ ...self.tags, ...(service?.isDrained && { drain: service.name }) });
+    },
+    locate: nothing,
+    prefetch: nothing,
+    write: nothing,
+    announce: ignore,
+    report: ignore,
+    clockMs: Date.now,
+    nowMs: () => performance.now(),
+    pause: pausesUntil(signal),
+    random: Math.random,
+    newId: randomUUID,
+  };
+  const engine = await Engine.open(host);
+  await engine.parts.executors.start();
+  return (query, json, from) =>
+    query.plugin === plugin
+      ? answer({ queries, functions: engine.messages }, query, json, from)
+      : answer({ queries: leaseProtocol.queries, functions: leases.queries }, query, json, from);
+}
+
+function reportOf(service: LocalService | undefined): ServiceReport | undefined {
+  if (service === undefined) return undefined;
+  const { name, condition } = service;
+  return { name, availability: condition === 'ready' ? 'serving' : condition };
+}
+
+interface Implementation {
+  readonly queries: Protocol['queries'];
+  readonly functions: Readonly<Record<string, (input: never, call: { from: string }) => unknown>>;
+}
+
+async function answer(
+  { queries, functions }: Implementation,
+  { name }: QueryAddress,
+  json: Uint8Array,
+  from: string,
+): Promise<unknown> {
+  const declared = queries[name];
+  const run = functions[name];
+  if (!declared || !run) throw new CallError('NO_PLUGIN', `'${name}' is not simulated`);
+  return run((await parseInput(declared.input, json)) as never, { from });
+}

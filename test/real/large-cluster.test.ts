@@ -1,0 +1,29 @@
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { LargeCluster, largestMessageBytes, transferredEntries } from '../harness/large-cluster.ts';
+
+/* `npm run bench -- rollout` does the same with 2,000 members. These are more than a page of progress or a list of sources holds. */
+const size = 300;
+
+let cluster: LargeCluster;
+
+beforeAll(async () => {
+  cluster = await LargeCluster.start(size);
+}, 120_000);
+
+afterAll(() => cluster.close());
+
+test('a deploy reaches all members, and no message names all of them', async () => {
+  const deploy = await cluster.deploy('1.0');
+  const status = await cluster.run('deploy', 'status');
+
+  expect(status.stdout).toContain(`in sync on ${size} of ${size} nodes`);
+  expect(largestMessageBytes(deploy)).toBeLessThan(63 * size);
+}, 240_000);
+
+test('history transfers each entry once', async () => {
+  const history = await cluster.run('history');
+
+  const lines = history.stdout.trimEnd().split('\n').length;
+  expect(lines).toBeGreaterThanOrEqual(cluster.historySize);
+  expect(transferredEntries(history)).toBeLessThanOrEqual(lines);
+}, 240_000);

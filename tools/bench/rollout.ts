@@ -1,0 +1,78 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import {
+  LargeCluster,
+  largestMessageBytes,
+  type Measurement,
+  transferredEntries,
+} from '../../test/harness/large-cluster.ts';
+import type { Benchmark, Figure } from './figures.ts';
+import { cpuSeconds, peakMiB } from './usage.ts';
+
+const idleMinutes = 2;
+
+type Result = Awaited<ReturnType<typeof measure>>;
+
+/** A signed deploy, `status` and `history` with one real coordinator and simulated targets, compared with a tenth of the targets. */
+export const rollout: Benchmark = async (_, { members }) => {
+  const fewer = Math.ceil(members / 10);
+  const small = await measure(fewer);
+  const large = await measure(members);
+  const figure = (what: string, unit: string, pick: (result: Result) => number): Figure => ({
+    what: `${members} members: ${what}`,
+    unit,
+    against: `${fewer} members:`,
+    base: [pick(small)],
+    tserf: [pick(large)],
+  });
+  const commands = ['deploy', 'status', 'history'] as const;
+  return [
+    ...commands.flatMap((name) => [
+      figure(name, 's', (each) => each[name].seconds),
+      figure(`${name}, coordinator's CPU time`, 's', (each) => each[name].cpuSeconds),
+      figure(`${name}, queries per member`, '', (each) => each[name].queries / each.size),
+      figure(`${name}, largest message`, 'kB', (each) => each[name].largestBytes / 1_000),
+    ]),
+    figure('transfers per history entry', '', ({ history }) => history.entries / history.lines),
+    figure('traffic per history entry', 'B', ({ history }) => history.bytes / history.lines),
+    figure('most memory of the coordinator', 'MiB', (each) => each.mostMiB),
+    figure('idle, anti-entropy queries', '/min', ({ idle }) => idle.queries / idleMinutes),
+    figure('idle, anti-entropy traffic', 'B/s', ({ idle }) => idle.bytes / idle.seconds),
+    figure('idle, CPU with gossip', '%', ({ idle }) => (100 * idle.cpuSeconds) / idle.seconds),
+  ];
+};
+
+async function measure(size: number) {
+  const cluster = await LargeCluster.start(size);
+  async function summary(command: () => Promise<Measurement>) {
+    const before = cpuSeconds(cluster.coordinator);
+    const measurement = await command();
+    const { stdout, seconds, exchanges } = measurement;
+    return {
+      seconds,
+      cpuSeconds: cpuSeconds(cluster.coordinator) - before,
+      queries: exchanges.length,
+      bytes: exchanges.reduce((sum, each) => sum + each.requestBytes + each.replyBytes, 0),
+      largestBytes: largestMessageBytes(measurement),
+      entries: transferredEntries(measurement),
+      lines: stdout.trimEnd().split('\n').length,
+    };
+  }
+  async function idle(): Promise<Measurement> {
+    cluster.members.exchanges = [];
+    const seconds = 60 * idleMinutes;
+    await sleep(seconds * 1_000);
+    return { stdout: '', seconds, exchanges: cluster.members.exchanges };
+  }
+  try {
+    return {
+      size,
+      deploy: await summary(() => cluster.deploy('1.0')),
+      status: await summary(() => cluster.run('deploy', 'status')),
+      history: await summary(() => cluster.run('history')),
+      mostMiB: peakMiB(cluster.coordinator),
+      idle: await summary(idle),
+    };
+  } finally {
+    await cluster.close();
+  }
+}
