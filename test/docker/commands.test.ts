@@ -290,7 +290,8 @@ test('where containers may not talk to each other, agents form no cluster, and t
 });
 
 test('a cluster grows, shrinks and heals, with encryption', async () => {
-  await cli('cluster', 'up', name, serfImage, '-n=2', '-encrypt');
+  // Serf accepts the new address of a healed node only when it has forgotten the old one, which this profile shortens.
+  await cli('cluster', 'up', name, serfImage, '-n=2', '-encrypt', '-agent-arg=-profile=local');
   const [one = ''] = nodes;
 
   await cli('cluster', 'scale', name, '-n=4');
@@ -361,7 +362,7 @@ test.each(readings)('$page works as printed', async (reading) => {
     await play(reading, folder);
   } finally {
     // Removed by the page itself, unless the test fails.
-    await run('docker', ['rm', '-f', 'guest']);
+    await run('docker', ['rm', '-f', '--volumes', 'guest']);
     await run('docker', ['network', 'rm', 'quiet']);
     for (const cluster of ['lab', 'greeters']) await cli('cluster', 'down', cluster, '-yes');
     rmSync(folder, { recursive: true, force: true });

@@ -93,7 +93,7 @@ async function runPing(
     await container.wait(signal && { abortSignal: signal });
     return `${await container.logs({ stdout: true, stderr: true })}`;
   } finally {
-    await container.remove({ force: true });
+    await container.remove({ force: true, v: true });
   }
 }
 
