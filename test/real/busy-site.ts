@@ -29,7 +29,7 @@ export type Phase =
 export type Moment = readonly [name: string, phase: Phase, version: string];
 
 /** Lets a node go on. With the status 500, its command fails. */
-type Release = (status?: number) => void;
+type Resume = (status?: number) => void;
 
 /** Asks less often, because several sites run at the same time. */
 export const patient = { ...generous, everyMs: 250 };
@@ -37,7 +37,7 @@ export const patient = { ...generous, everyMs: 250 };
 /** Three web servers behind HAProxy, under steady load. A test can hold a node in each phase of a rollout. */
 export class BusySite extends Site {
   #traffic: Traffic | undefined;
-  /** That of the last order. */
+  /** That of the last release. */
   #archive = '';
   /** By the path that a command requests. */
   readonly #holds = new Map<string, ((response: ServerResponse) => void)[]>();
@@ -84,15 +84,15 @@ export class BusySite extends Site {
     this.#traffic = new Traffic(this.haproxy.port, { path: '/slow', everyMs: 100 });
   }
 
-  /** Deploys a new release to one node after another. Resolves when the command ends. */
-  order(version: string, about?: object) {
+  /** Deploys a new release to one node after another. Resolves when the command exits. */
+  release(version: string, about?: object) {
     this.#archive = this.pack(version, about);
     const flags = ['-artifact', this.#archive, '-to=role=web', '-batch=1'];
     return this.run(coordinator, 'deploy', 'shop', version, ...flags);
   }
 
   /** Call it before the node gets there. Resolves when it is in this phase. It stays there, except in `draining`, which ends by itself. */
-  async hold(name: string, phase: Phase, version: string): Promise<Release> {
+  async hold(name: string, phase: Phase, version: string): Promise<Resume> {
     switch (phase) {
       case 'fetching': {
         const pipe = await blockAt(`${this.#copyOn(name)}.list`);
@@ -139,11 +139,11 @@ export class BusySite extends Site {
     const holdNext = (index: number) => moments[index] && this.hold(...moments[index]);
     let held = holdNext(0);
     for (const [index, [name]] of moments.entries()) {
-      const release = await held;
+      const resume = await held;
       await this.cutPower(victim);
       // Its commands end with a node. Those of other nodes go on.
       held = holdNext(index + 1);
-      release?.(name === victim ? 500 : 200);
+      resume?.(name === victim ? 500 : 200);
       await Promise.all([this.#boot(victim), held]).catch((error) => {
         throw new Error(`${error}\n${this.report()}`);
       });
@@ -177,8 +177,10 @@ export class BusySite extends Site {
         desired: version,
         current: true,
         phase: null,
+        rollout: null,
         coordinator: null,
         problem: null,
+        output: null,
       }));
       expect({ code, nodes: result[0].nodes }, this.report()).toEqual({ code: 0, nodes });
       const members = await this.agent(balancer).members();
@@ -210,7 +212,7 @@ export class BusySite extends Site {
       }, patient);
   }
 
-  async #holdCommand(path: string): Promise<Release> {
+  async #holdCommand(path: string): Promise<Resume> {
     let held: ServerResponse | undefined;
     const hold = (response: ServerResponse) => {
       held = response;
@@ -224,7 +226,7 @@ export class BusySite extends Site {
   }
 
   /** The node fetches into a file that has lost its name, and unpacks from a pipe, which lacks the last byte. */
-  async #holdUnpacking(name: string, version: string): Promise<Release> {
+  async #holdUnpacking(name: string, version: string): Promise<Resume> {
     const copy = this.#copyOn(name);
     const content = readFileSync(this.#archive);
     const fetch = await this.hold(name, 'fetching', version);

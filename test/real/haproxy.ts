@@ -1,5 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { root } from '../harness/pages.ts';
 import { freePort } from '../harness/ports.ts';
 import { Running } from '../harness/processes.ts';
@@ -42,6 +44,19 @@ export class Haproxy {
       .replace('inter 1s', 'inter 250ms');
     writeFileSync(this.config, change(config));
     this.#process = new Running('haproxy', ['-W', '-db', '-f', this.config]);
+  }
+
+  /** The ports of the servers that are neither draining nor in maintenance. */
+  async ports(): Promise<number[]> {
+    const socket = connect(this.#socket);
+    socket.write('show servers state web\n');
+    const [, header = [], ...rows] = (await text(socket))
+      .split('\n')
+      .map((line) => line.replace('# ', '').split(' '));
+    const numberIn = (row: string[], column: string) => Number(row[header.indexOf(column)]);
+    // The flag 4 only says that the configuration has disabled the slot, and stays set.
+    const enabled = rows.filter((row) => [0, 4].includes(numberIn(row, 'srv_admin_state')));
+    return enabled.map((row) => numberIn(row, 'srv_port'));
   }
 
   async kill(): Promise<void> {

@@ -27,44 +27,44 @@ function newSite({ onTestFinished }: TestContext): BusySite {
 test.concurrent('a node is killed in each phase, and no request is lost', async (context) => {
   const site = newSite(context);
   await site.open();
-  let wanted = 'first';
+  let desired = 'first';
 
   for (const [version, phases] of [
     ['second', ['fetching', 'unpacking', 'draining']],
     ['third', ['before', 'after', 'first health check', 'health check in use']],
   ] as const) {
     const [{ code }] = await Promise.all([
-      site.order(version),
+      site.release(version),
       site.killAt('web-1', ...phases.map((phase) => ['web-1', phase, version] as const)),
     ]);
     // It depends on whether the node is back before the cluster takes it for failed.
-    if (code === 0) wanted = version;
-    await site.settles(wanted);
+    if (code === 0) desired = version;
+    await site.settles(desired);
   }
 
-  // The node goes back from a release that does not start.
+  // The node rolls back from a release that does not start.
   const [broken] = await Promise.all([
-    site.order('broken', { livesMs: 0 }),
-    site.killAt('web-1', ['web-1', 'after', wanted]),
+    site.release('broken', { livesMs: 0 }),
+    site.killAt('web-1', ['web-1', 'after', desired]),
   ]);
   expect(broken.code).toBe(1);
-  await site.settles(wanted);
+  await site.settles(desired);
 
-  // It goes back because another node has failed.
+  // It rolls back because another node has failed.
   site.fail('web-2', 'undone');
   const [undone] = await Promise.all([
-    site.order('undone'),
-    site.killAt('web-1', ['web-1', 'after', wanted]),
+    site.release('undone'),
+    site.killAt('web-1', ['web-1', 'after', desired]),
   ]);
   expect(undone.code).toBe(1);
-  await site.settles(wanted);
+  await site.settles(desired);
 });
 
 test.concurrent('the coordinator is killed in each phase, and goes on, and no request is lost', async (context) => {
   const site = newSite(context);
   await site.open();
   const resultAfterKills = async (version: string, ...moments: readonly Moment[]) => {
-    await Promise.all([site.order(version), site.killAt(coordinator, ...moments)]);
+    await Promise.all([site.release(version), site.killAt(coordinator, ...moments)]);
     return site.resultOf(version);
   };
 
@@ -122,27 +122,28 @@ test.concurrent('after a partition with a deploy on each side, and after a power
   await sees('web-3', 'failed', 'failed', 'alive');
   for (const name of ['web-1', 'web-2']) await sees(name, 'alive', 'alive', 'failed');
   await site.deploy('web-1', 'older', '-to=role=web', '-batch=1');
-  await site.deploy('web-3', 'newer', '-to=role=web', '-batch=1');
+  // web-3 is the last server on its side, and cannot know that HAProxy uses the others.
+  await site.deploy('web-3', 'newer', '-to=role=web', '-allow-downtime');
   expect(await site.answers(...webs)).toEqual(['older hello', 'older hello', 'newer hello']);
   part(false);
 
   await site.settles('newer');
 
   // The power fails when one node has the next release, one is changing, and one has the old one. No request is sent until it is back.
-  const ordered = site.order('next');
-  const release = await site.hold('web-2', 'after', 'next');
+  const deploying = site.release('next');
+  const resume = await site.hold('web-2', 'after', 'next');
   await site.traffic.stop();
   expect(site.traffic.failures, site.report()).toEqual([]);
 
   await Promise.all([site.cutPower(...webs), site.haproxy.kill()]);
-  release(500);
+  resume(500);
   await site.haproxy.start();
   await site.startShops(...webs);
   await site.serves('next hello', 'web-1', 'web-2');
   await site.serves('newer hello', 'web-3');
   await site.startTraffic();
   await site.start(webs);
-  await ordered;
+  await deploying;
 
   // A coordinator that is away for half a minute gives up.
   await site.settles((await site.resultOf('next')) === 'succeeded' ? 'next' : 'newer');

@@ -83,6 +83,10 @@ export class Site {
     return ports;
   }
 
+  get agents(): readonly Agent[] {
+    return [...this.#agents.values()];
+  }
+
   agent(name: string): Agent {
     const agent = this.#agents.get(name);
     if (agent === undefined) throw new Error(`${name} was not started`);
@@ -172,7 +176,7 @@ export class Site {
 
   /** For the messages of failed tests. */
   report(result?: unknown): string {
-    return `${JSON.stringify(result, null, 2)}\n${lastWords([...this.#agents.values()])}`;
+    return `${JSON.stringify(result, null, 2)}\n${lastWords(this.agents)}`;
   }
 
   async end(): Promise<void> {

@@ -1,0 +1,166 @@
+import { existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect } from 'vitest';
+import { call, tserf } from '../harness/agents.ts';
+import { eventually } from '../harness/eventually.ts';
+import { generous, type NodeSettings, Site } from './site.ts';
+import { get, Traffic } from './traffic.ts';
+
+/** It coordinates the rollouts and configures HAProxy, and runs no app. */
+export const balancer = 'balancer';
+
+/** Polls less often, because each poll is a command. */
+export const patiently = { ...generous, everyMs: 300 };
+
+/** Long enough for a tag to reach HAProxy on a busy machine, and for the requests in progress to finish. */
+export const drain = '3s';
+
+/** A load balancer and web servers that a test can break in the ways in which real ones break. */
+export class Fleet extends Site {
+  /** With the profile `local`, a busy machine makes members declare each other failed. */
+  async startBalancer(settings: NodeSettings = {}): Promise<void> {
+    const apps = { shop: undefined };
+    await this.start([balancer], { profile: 'lan', tags: { role: 'lb' }, apps, ...settings });
+  }
+
+  /** Starts a web server. Before it switches to a release, it runs the script that `setHook` has written. */
+  async startWeb(name: string, settings: NodeSettings = {}): Promise<void> {
+    const hook = this.path(name, 'hook');
+    const health = { http: `http://127.0.0.1:${(await this.ports(name)).shop}/`, every: '1s' };
+    await this.start([name], {
+      profile: 'lan',
+      ...settings,
+      shop: { health, ...settings.shop },
+      commands: { before: `test ! -e ${hook} || sh ${hook}`, ...settings.commands },
+    });
+  }
+
+  /** Waits until all these agents see each other alive. */
+  async meet(...names: readonly string[]): Promise<void> {
+    const alive = Object.fromEntries(names.map((name) => [name, 'alive']));
+    for (const name of names)
+      await this.until(async () => expect(await this.agent(name).statuses()).toMatchObject(alive));
+  }
+
+  path(name: string, ...parts: readonly string[]): string {
+    return join(this.folder, name, ...parts);
+  }
+
+  /** Without a script, it removes the hook. */
+  setHook(name: string, script?: string): void {
+    mkdirSync(this.path(name), { recursive: true });
+    if (script === undefined) rmSync(this.path(name, 'hook'), { force: true });
+    else writeFileSync(this.path(name, 'hook'), script);
+  }
+
+  /** Holds a node in its next change, after it has drained and before it switches. */
+  hold(name: string): { reached(command?: Promise<unknown>): Promise<void>; release(): void } {
+    const marker = this.path(name, 'held');
+    this.setHook(name, `touch ${marker}; while [ -e ${marker} ]; do sleep 0.2; done`);
+    return {
+      reached: async (command) => {
+        let result: unknown;
+        void command?.then((done) => (result = done));
+        await this.until(() =>
+          expect(result ?? existsSync(marker), `${name} is held`).toBeTruthy(),
+        );
+        expect(result, `the command has exited before it reached ${name}`).toBeUndefined();
+      },
+      release: () => {
+        this.setHook(name);
+        rmSync(marker, { force: true });
+      },
+    };
+  }
+
+  /** Deploys a new release of the shop through the balancer, whatever the result. */
+  release(version: string, ...flags: readonly string[]) {
+    const artifact = `-artifact=${this.pack(version)}`;
+    return this.run(balancer, 'deploy', 'shop', version, artifact, '-to=role=web', ...flags);
+  }
+
+  /** How many archives a node stores. */
+  archiveCount(name: string): number {
+    const dir = this.path(name, 'data', name, 'deploy', 'files');
+    const files = readdirSync(dir).filter((file) => /^[\da-f]{64}$/.test(file));
+    return files.filter((file) => statSync(join(dir, file)).size > 0).length;
+  }
+
+  /** Deletes the state and the releases of a node that is not running. */
+  wipe(name: string): void {
+    for (const dir of ['data', 'shop']) rmSync(this.path(name, dir), { recursive: true });
+  }
+
+  /** Makes a web server leave the cluster for good. */
+  async retire(name: string): Promise<void> {
+    await this.agent(name).leave();
+    await this.cutPower(name);
+    await this.until(async () =>
+      expect(await this.agent(balancer).statuses()).not.toHaveProperty([name], 'alive'),
+    );
+  }
+
+  async setTags(name: string, flag: string): Promise<void> {
+    const done = await call(tserf, 'tags', flag, `-rpc-addr=${this.agent(name).rpc}`);
+    expect(done.code, done.stdout).toBe(0);
+  }
+
+  /** As the balancer sees them. */
+  async tagsOf(name: string): Promise<Readonly<Record<string, string>> | undefined> {
+    return (await this.agent(balancer).members()).find((member) => member.name === name)?.tags;
+  }
+
+  /** Waits until these nodes are neither drained nor down. */
+  async areInService(...names: readonly string[]): Promise<void> {
+    await this.until(async () => {
+      for (const name of names) {
+        const { drain, down } = (await this.tagsOf(name)) ?? { down: 'unknown' };
+        expect({ name, drain, down }).toEqual({ name });
+      }
+    });
+  }
+
+  /** Leaves out the debug lines, which would be all that it shows. */
+  override report(result?: unknown): string {
+    const logs = this.agents.map(({ node, process }) => {
+      const lines = process.stdout.split('\n').filter((line) => !line.includes('[DEBUG'));
+      return `--- ${node} last printed:\n${lines.slice(-25).join('\n')}`;
+    });
+    return [JSON.stringify(result, null, 2), ...logs].join('\n');
+  }
+
+  /** Like `eventually`, with the last lines of the agents in its error. */
+  until<T>(check: () => T | Promise<T>, { withinMs } = generous): Promise<T> {
+    return eventually(check, { ...patiently, withinMs }).catch((error) => {
+      throw new Error(`${error}\n${this.report()}`);
+    });
+  }
+
+  /** Sends slow requests to a load balancer before, during and after `scenario`, and expects that none of them is lost. */
+  async losesNoRequest(
+    scenario: (traffic: Traffic) => Promise<void>,
+    port = this.haproxy.port,
+  ): Promise<void> {
+    await this.until(() => get(port));
+    const traffic = new Traffic(port, { path: '/slow', everyMs: 50 });
+    try {
+      await this.answersMore(traffic, 10);
+      await scenario(traffic);
+      await this.answersMore(traffic, 20);
+    } finally {
+      await traffic.stop();
+    }
+    expect(traffic.failures, this.report()).toEqual([]);
+    expect(servedBy(traffic)).toBeGreaterThan(50);
+  }
+
+  /** Waits until this many further requests have been answered. */
+  async answersMore(traffic: Traffic, count: number): Promise<void> {
+    const target = servedBy(traffic) + count;
+    await this.until(() => expect(servedBy(traffic)).toBeGreaterThanOrEqual(target));
+  }
+}
+
+function servedBy({ served }: Traffic): number {
+  return Object.values(served).reduce((sum, count) => sum + count, 0);
+}
