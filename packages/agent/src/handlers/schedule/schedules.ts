@@ -29,12 +29,16 @@ interface SchedulesHost {
 interface Active {
   handler: ScheduledHandler;
   readonly scheduler: Scheduler;
+  /** Resolves when the scheduler has stopped, and its last run has finished. */
+  readonly stopped: Promise<void>;
 }
 
 /** The schedulers of an agent, and their connection to those of other members. */
 export class Schedules {
   readonly #host: SchedulesHost;
   #byKey = new Map<string, Active>();
+  /** Schedulers that a reload has removed, until their last run has finished. */
+  readonly #removed = new Set<Active>();
 
   constructor(host: SchedulesHost) {
     this.#host = host;
@@ -42,17 +46,21 @@ export class Schedules {
 
   /** A handler with the same name and schedule as before keeps its progress, so a reload neither repeats nor loses a run. */
   configure(handlers: readonly ScheduledHandler[]): void {
-    const before = this.#byKey;
-    this.#byKey = new Map();
+    const wanted = new Map<string, ScheduledHandler>();
     for (const handler of handlers) {
       let key = keyOf(handler);
       // Without `single`, several entries may have one name, such as a script with different `where`.
-      while (this.#byKey.has(key)) key += '+';
+      while (wanted.has(key)) key += '+';
+      wanted.set(key, handler);
+    }
+    const before = this.#byKey;
+    for (const [key, active] of before) if (!wanted.has(key)) this.#remove(active);
+    this.#byKey = new Map();
+    for (const [key, handler] of wanted) {
       const active = before.get(key) ?? this.#start(key, handler);
       active.handler = handler;
       this.#byKey.set(key, active);
     }
-    for (const [key, { scheduler }] of before) if (!this.#byKey.has(key)) scheduler.stop();
   }
 
   /** When a handler runs next, and which member would run it now. Undefined if it has no schedule, or no member is selected. */
@@ -79,19 +87,25 @@ export class Schedules {
   }
 
   #start(key: string, handler: ScheduledHandler): Active {
-    const active: Active = {
-      handler,
-      scheduler: new Scheduler(handler.schedule, {
-        name: handler.name,
-        self: () => this.#host.self().name,
-        candidates: () => active.handler.candidates(),
-        exchange: (member, progress) => this.#exchange(member, key, progress),
-        run: (event) => active.handler.run(event),
-        log: this.#host.log,
-      }),
-    };
-    void active.scheduler.start();
+    const scheduler: Scheduler = new Scheduler(handler.schedule, {
+      name: handler.name,
+      self: () => this.#host.self().name,
+      candidates: () => active.handler.candidates(),
+      exchange: (member, progress) => this.#exchange(member, key, progress),
+      run: (event) => active.handler.run(event),
+      log: this.#host.log,
+    });
+    // The handler may still be running for its previous schedule.
+    const previous = [...this.#removed].filter((old) => old.handler.name === handler.name);
+    const stopped = Promise.all(previous.map((old) => old.stopped)).then(() => scheduler.start());
+    const active: Active = { handler, scheduler, stopped };
     return active;
+  }
+
+  #remove(active: Active): void {
+    active.scheduler.stop();
+    this.#removed.add(active);
+    void active.stopped.then(() => this.#removed.delete(active));
   }
 
   async #exchange(member: string, key: string, progress: Progress): Promise<PeerReply> {

@@ -146,6 +146,23 @@ describe('a scheduled handler', () => {
     expect(world.summary).toEqual(['a for 60 at 60', 'a for 135 at 135']);
   });
 
+  test('does not overlap the run that is in progress when reloads change its schedule', async () => {
+    const world = await World.of('a');
+    world.runSeconds = 50;
+    await until(61);
+    world.runSeconds = 2;
+    await world.configure('a', { seconds: 10 });
+    await until(75);
+    await world.configure('a', { seconds: 45 });
+
+    await until(120);
+
+    expect(world.summary).toEqual([
+      'a for 60 at 60',
+      expect.stringMatching(/^a for 90 at 11[01]$/),
+    ]);
+  });
+
   test('follows a clock that jumps forward and back', async () => {
     const world = await World.of('a');
     vi.setSystemTime(startMs + 86_410_000);
