@@ -11,17 +11,24 @@ export const optionsSchema = z.strictObject({
 /** Has no meaning for a shell, is no flag, and leads into no parent directory. */
 const plainWord = String.raw`(?!-)(?:[\w/@%+=:,-]|(?<!\.)\.(?!\.))+`;
 
-/** Also: cmd.exe expands `%NAME%`, splits arguments at `,` and `=`, and a flag begins with a slash. */
-const plainWindowsWord = String.raw`(?![-/])(?:[\w/@+:-]|(?<!\.)\.(?!\.))+`;
+/** Also: cmd.exe expands `%NAME%`, splits arguments at `,` and `=`, and reads a slash as a flag even within a word: `rd dir/s`. */
+const plainWindowsWord = String.raw`(?!-)(?:[\w@+:-]|(?<!\.)\.(?!\.))+`;
 
 /** Whether one of the patterns of the option `allow` matches the whole command. */
 export function isAllowed(
   command: string | readonly string[],
   allow: readonly string[] | undefined,
 ): boolean {
-  const line = typeof command === 'string' ? command : command.map(shellWord).join(' ');
-  const word = process.platform === 'win32' ? plainWindowsWord : plainWord;
+  const isWindows = process.platform === 'win32';
+  const quote = isWindows ? windowsWord : shellWord;
+  const line = typeof command === 'string' ? command : command.map(quote).join(' ');
+  const word = isWindows ? plainWindowsWord : plainWord;
   const sourceOf = (pattern: string) =>
     pattern.replace(/[\\^$.|?+()[\]{}]/g, '\\$&').replace(/\*+/g, word);
   return allow?.some((pattern) => new RegExp(`^${sourceOf(pattern)}$`).test(line)) ?? true;
+}
+
+/** Spells an argument as a pattern for Windows does: backslashes are plain, and quotes are double. */
+function windowsWord(word: string): string {
+  return /^[\w./\\@+=:,-]+$/.test(word) ? word : `"${word.replaceAll('"', '""')}"`;
 }

@@ -29,12 +29,24 @@ test('an executable with arguments is matched as the line that a shell would nee
   expect(isAllowed(['ps', 'ax', '|', 'wc', '-l'], allow)).toBe(false);
 });
 
-test('on Windows, a wildcard stands for no variable, flag or second argument', () => {
+function pretendWindows(): void {
   const { platform } = process;
   Object.defineProperty(process, 'platform', { value: 'win32' });
   onTestFinished(() => void Object.defineProperty(process, 'platform', { value: platform }));
+}
 
-  const words = ['w3svc', '%SECRET%', '/y', 'a,b', 'a=b'];
+test('on Windows, a wildcard stands for no variable, flag or second argument', () => {
+  pretendWindows();
 
-  expect(words.filter((word) => isAllowed(`net stop ${word}`, ['net stop *']))).toEqual(['w3svc']);
+  const words = ['cache', '%SECRET%', '/s', 'cache/s/q', 'a,b', 'a=b'];
+
+  expect(words.filter((word) => isAllowed(`rd ${word}`, ['rd *']))).toEqual(['cache']);
+});
+
+test('on Windows, an executable with arguments is matched in the quoting of Windows', () => {
+  pretendWindows();
+
+  expect(isAllowed(['type', 'C:\\logs\\a.log'], ['type C:\\logs\\*'])).toBe(true);
+  expect(isAllowed(['C:\\my app\\a.exe', 'x'], ['"C:\\my app\\a.exe" *'])).toBe(true);
+  expect(isAllowed(['find', 'a" "b'], ['find "a" "b"'])).toBe(false);
 });
