@@ -68,6 +68,7 @@ export class ScriptRunner {
   /** @throws {HandlerError} when the script fails or is aborted */
   async run(script: Script, event: HandlerEvent, signal: AbortSignal): Promise<void> {
     const { name } = script;
+    refuseCmdSyntax(event);
     const program = programOf(script.script);
     const node = this.#host.localNode();
     const rpc = this.#host.rpc(script);
@@ -131,6 +132,17 @@ export class ScriptRunner {
       this.#host.log('WARN', text);
     }
   }
+}
+
+/**
+ * Unlike `/bin/sh`, cmd.exe expands variables before it parses a line. So `echo %SERF_USER_EVENT%` would run the commands that a sender
+ * has put into the name.
+ */
+function refuseCmdSyntax(event: HandlerEvent): void {
+  if (process.platform !== 'win32' || !('name' in event) || !/["&|<>^()%\r\n]/.test(event.name))
+    return;
+  const characters = 'one of " & | < > ^ ( ) % or a line break';
+  throw new HandlerError(`not run: the name has ${characters}, which cmd.exe would interpret`, '');
 }
 
 /** A shell exits with 126 when it cannot execute a file, and with 127 when it does not find it. */

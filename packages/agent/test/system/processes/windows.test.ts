@@ -1,7 +1,9 @@
 // The rules of cmd.exe, on any system. test/windows runs the commands.
 import { join } from 'node:path';
+import { QueryEvent, UserEvent } from '@tserf/core';
 import { describe, expect, test } from 'vitest';
 import { scriptProblem } from '../../../src/handlers/script-problem.js';
+import { ScriptRunner } from '../../../src/handlers/script-runner.js';
 import { dataDirOf } from '../../../src/system/data-dir.js';
 import { cmdProgram, windowsProgram } from '../../../src/system/processes/windows.js';
 import { pretendPlatform } from '../../platform.js';
@@ -33,6 +35,31 @@ describe('the arguments of a batch file', () => {
     expect(() => windowsProgram(['a.cmd', argument])).toThrow('cannot pass on');
   });
 });
+
+test.each(['a&calc', 'a|calc', 'a>file', 'a"b', 'a) else (calc', 'a\ncalc'])(
+  'a script does not run for the name %j, which cmd.exe would execute as part of it',
+  async (name) => {
+    const runner = new ScriptRunner({
+      localNode: () => ({ name: 'a', tags: {} }),
+      rpc: () => ({ host: '127.0.0.1', port: 7373, authKey: '' }),
+      log: () => {},
+    });
+    const script = {
+      name: 'log',
+      script: 'echo %SERF_USER_EVENT% %SERF_QUERY_NAME%',
+      permissions: undefined,
+      isSerfForm: false,
+      hasOwnGroup: false,
+      waitsForOutput: false,
+      outputLimitBytes: 100,
+    };
+
+    for (const event of [new UserEvent({ name }), new QueryEvent({ name })])
+      await expect(runner.run(script, event, new AbortController().signal)).rejects.toThrow(
+        'cmd.exe would interpret',
+      );
+  },
+);
 
 test.each([
   ['./a.cmd x', 'cmd.exe needs backslashes (write: .\\a.cmd)'],
