@@ -5,6 +5,7 @@ import { joinHostPort, parsePort, splitHostPort, systemErrorText } from '@tserf/
 import type { Agent } from '../node/agent.js';
 import type { Service } from '../node/service.js';
 import { AgentStartError } from '../system/start-error.js';
+import { logAcceptErrors } from './accept-errors.js';
 import { Connections } from './connections.js';
 import { type ProbeTarget, sendText, serveProbe } from './probes.js';
 import type { HttpConfig } from './settings.js';
@@ -27,6 +28,7 @@ export async function startHealth(agent: Agent<HttpConfig>, probes: ProbeTarget)
     const remedy = 'choose another HOST:PORT with TSERF_HEALTH_ADDR or -health-addr';
     throw new AgentStartError('HTTP_FAILED', message, { cause, remedy });
   }
+  logAcceptErrors(agent, server);
   const { address: host, port } = server.address() as AddressInfo;
   const address = joinHostPort(host, port);
   agent.log('INFO', `agent: Health checks at http://${address}`);

@@ -14,6 +14,7 @@ import type { Agent } from '../node/agent.js';
 import type { Service } from '../node/service.js';
 import { dataDirOf } from '../system/data-dir.js';
 import { AgentStartError } from '../system/start-error.js';
+import { logAcceptErrors } from './accept-errors.js';
 import type { HttpHost, StartHttpApp } from './app.js';
 import { Connections } from './connections.js';
 import type { ProbeTarget } from './probes.js';
@@ -50,6 +51,8 @@ export async function startHttp(
       server.close();
       throw startError(joinHostPort(other, port), cause);
     });
+  logAcceptErrors(agent, server);
+  logAcceptErrors(agent, second);
   const address = joinHostPort(host, port);
   const close = () => {
     second.close();

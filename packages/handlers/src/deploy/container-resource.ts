@@ -1,4 +1,4 @@
-import { checkSchema, runCommand, z } from '@tserf/agent/plugin';
+import { checkSchema, runCommand, withSignal, z } from '@tserf/agent/plugin';
 import type { Spec, Version } from '@tserf/rollout';
 import {
   type Content,
@@ -172,7 +172,10 @@ export class ContainerResource implements Resource {
 
   async #lacksContainer(): Promise<boolean> {
     try {
-      return (await this.#imageIn(this.#app, AbortSignal.timeout(lookupLimitMs))) === undefined;
+      const image = await withSignal([], lookupLimitMs, (signal) =>
+        this.#imageIn(this.#app, signal),
+      );
+      return image === undefined;
     } catch {
       // Docker may start after the agent. Until it answers, the list tells whether a release has ever run here.
       return !(await this.#list.read()).releases.some(({ state }) => state === 'good');

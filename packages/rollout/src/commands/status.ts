@@ -50,7 +50,11 @@ export async function askPauses(
 }
 
 /** The output of `status`, for one resource or for all. The exit code is 1 unless every node is in sync. */
-export function statusResult(all: Status, resource: string | undefined, pauses: ReadonlyMap<string, string>): Result {
+export function statusResult(
+  all: Status,
+  resource: string | undefined,
+  pauses: ReadonlyMap<string, string>,
+): Result {
   const status = all
     .map((each) => ({ ...each, nodes: each.nodes.filter(isInvolved) }))
     .filter(({ nodes }) => nodes.length > 0);
@@ -83,7 +87,9 @@ function resourceText({ resource, nodes }: Status[number], pause: string | undef
         : [];
       return [line, ...printed.map((each) => `    | ${each}`)];
     });
-  return [showValue(`${resource}: ${state}`), ...lines, ...(pause ? [pause] : [])].join('\n').replace(/ +$/gm, '');
+  return [showValue(`${resource}: ${state}`), ...lines, ...(pause ? [pause] : [])]
+    .join('\n')
+    .replace(/ +$/gm, '');
 }
 
 function rolloutOf(nodes: readonly NodeStatus[]): NodeStatus['leasedTo'] {

@@ -17,7 +17,7 @@ const tries = { expected: 3, unexpected: 2 };
 const muteMs = 60_000;
 
 /** A member that takes part in a rollout: a target, or a node that only runs the same service. */
-export interface Found {
+interface Found {
   readonly name: string;
   /** `absent`: a target that has failed or does not answer. */
   readonly role: 'target' | 'bystander' | 'absent';

@@ -24,7 +24,7 @@ export type Answer<Reply> =
   | { readonly reply: Reply; readonly failure?: undefined }
   | { readonly reply?: undefined; readonly failure: NoReply };
 
-export type LeaseQueries = (typeof leaseProtocol)['queries'];
+type LeaseQueries = (typeof leaseProtocol)['queries'];
 
 /** A service of this plugin's resources on this node. */
 export interface LocalService extends ServiceDeclaration {

@@ -1,5 +1,5 @@
 import { defineProtocol, type Protocol, type Schema } from '@tserf/agent/plugin';
-import { rolloutQueries } from './queries.js';
+import { rolloutQueries } from './messages.js';
 import { rolloutRequests } from './requests.js';
 
 /** Agents list this trait in the handler record of every rollout plugin. */

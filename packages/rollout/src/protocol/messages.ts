@@ -13,6 +13,12 @@
  */
 
 import { serviceNamePattern, z } from '@tserf/agent/plugin';
+import {
+  chunkReplySchema,
+  chunkRequestSchema,
+  fileRefSchema,
+  fileStateSchema,
+} from './file-ref.js';
 import { historyDigestsSchema, historyEntrySchema, historyLogSchema } from './history.js';
 import {
   idSchema,
@@ -25,6 +31,7 @@ import {
 import { progressSchema } from './progress.js';
 import { envelopeSchema, proofSchema, signedSchema, versionSchema } from './spec.js';
 import { resourceStateSchema } from './status.js';
+import { viewSchema } from './view.js';
 
 /** Raised only by a change that older members would misread. New optional fields don't need that. */
 export const protocolVersion = 1;
@@ -39,7 +46,7 @@ export const stepNames = ['prepare', 'apply', 'check', 'undo'] as const;
 
 export type StepName = (typeof stepNames)[number];
 
-export const rejectionSchema = z.object({
+const rejectionSchema = z.object({
   status: z.literal('rejected'),
   code: z.enum([
     /** The spec or command cannot be read. */
@@ -89,12 +96,12 @@ const stepShape = { ...rolloutShape, step: z.enum(stepNames) };
 
 const only = <Status extends string>(status: Status) => z.object({ status: z.literal(status) });
 
-export const acknowledgmentSchema = z.discriminatedUnion('status', [only('ok'), rejectionSchema]);
+const acknowledgmentSchema = z.discriminatedUnion('status', [only('ok'), rejectionSchema]);
 
 export type Acknowledgment = Readonly<z.output<typeof acknowledgmentSchema>>;
 
 /** Declares a query between members, with the protocol version in its input. */
-export function message<Shape extends z.ZodRawShape, Output extends z.ZodType>(
+function message<Shape extends z.ZodRawShape, Output extends z.ZodType>(
   input: Shape,
   output: Output,
 ) {
@@ -207,6 +214,17 @@ export const engineMessages = {
     { ids: z.array(idSchema).max(pageSizes.entries) },
     z.array(historyEntrySchema).max(pageSizes.entries),
   ),
+} as const;
+
+/** What the rollout plugins of members, and dashboards, ask each other. */
+export const rolloutQueries = {
+  ...engineMessages,
+  /** Asks whether a member has a file. */
+  locate: message({ file: fileRefSchema }, fileStateSchema),
+  /** Fetches a chunk of a file. The chunk travels as the bytes of the reply. */
+  chunk: message(chunkRequestSchema.shape, chunkReplySchema),
+  /** Not for readers: it has the output of failed steps. */
+  view: message({}, viewSchema),
 } as const;
 
 type Messages = typeof engineMessages;

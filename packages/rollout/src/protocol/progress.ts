@@ -39,7 +39,7 @@ export const progressPageSize = 250;
 /** Nodes mostly fail for the same reason, so only this many have their output in a list. */
 export const outputsLimit = 3;
 
-export const nodeProgressSchema = z.object({
+const nodeProgressSchema = z.object({
   name: nameSchema,
   state: z.enum(nodeStates),
   /** What the node is doing, such as `fetching 40 %`. */

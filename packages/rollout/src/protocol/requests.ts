@@ -93,10 +93,8 @@ const startReplySchema = z.discriminatedUnion('status', [
 
 export type StartReply = Readonly<z.output<typeof startReplySchema>>;
 
-const signingRuleSchema = z.object({ action: z.string(), signatures: z.enum(['require', 'log']) });
-
 /** How the commands for a resource are signed. */
-export type SigningRule = Readonly<z.output<typeof signingRuleSchema>>;
+const signingRuleSchema = z.object({ action: z.string(), signatures: z.enum(['require', 'log']) });
 
 /** The plan of a rollback. It continues whatever fails, because the version that it replaces is worse. */
 export function rollbackPlan(batch = '25%', allowDowntime = false): Plan {

@@ -12,8 +12,6 @@ export const isBad = (version: string | undefined) => version?.startsWith('bad')
 export const resourceOf = (plugin: PluginName, service: string) =>
   plugin === 'deploy' ? service : `${service}.conf`;
 
-export const serviceOf = (resource: string) => resource.replace(/\.conf$/, '');
-
 export const pluginOf = (resource: string): PluginName =>
   resource.endsWith('.conf') ? 'files' : 'deploy';
 
