@@ -10,7 +10,7 @@ import { get, Traffic } from './traffic.ts';
 export const balancer = 'balancer';
 
 /** Polls less often, because each poll is a command. */
-export const patiently = { ...generous, everyMs: 300 };
+const patiently = { ...generous, everyMs: 300 };
 
 /** Long enough for a tag to reach HAProxy on a busy machine, and for the requests in progress to finish. */
 export const drain = '3s';
