@@ -23,6 +23,8 @@ export interface ServiceChecks {
   checkNow(name: string): Promise<CheckResult | undefined>;
   /** Records a result that was not scheduled. */
   record(name: string, result: CheckResult, forMs: number): void;
+  /** Notes that a rollout has changed the service. */
+  changed(name: string): void;
 }
 
 export interface NodeServicesHost {
@@ -84,6 +86,9 @@ export class NodeServices {
     else this.#declarations.set(plugin, now);
     for (const name of [...(before?.keys() ?? []), ...now.keys()])
       if (before?.get(name)?.condition !== now.get(name)?.condition) this.#fresh.forget(name);
+    for (const [name, { condition }] of before ?? [])
+      if (condition === 'changing' && !this.isChanging(name))
+        for (const each of this.#plugins) each.changed(name);
 
     const all = [...this.#declarations.values()].flatMap((each) => [...each.values()]);
     const names = new Set(all.filter(({ isDrained }) => isDrained).map(({ name }) => name));

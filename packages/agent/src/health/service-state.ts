@@ -52,3 +52,8 @@ export function afterCheck(
     flapScore,
   };
 }
+
+/** The state after a rollout has changed the service. What flapped was the previous version, so a fix need not wait for that to end. */
+export function afterChange(state: ServiceState): ServiceState {
+  return { ...state, isFlapping: false, flapScore: 0 };
+}

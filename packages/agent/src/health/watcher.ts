@@ -2,7 +2,7 @@ import { byCodePoint, pause } from '@tserf/core/internal';
 import { downTag } from '../node/tags/down-tag.js';
 import { reasonOf } from '../system/reason-of.js';
 import type { Check, CheckResult } from './check.js';
-import { afterCheck, newService, type ServiceState } from './service-state.js';
+import { afterChange, afterCheck, newService, type ServiceState } from './service-state.js';
 
 /** A service to be watched. */
 export interface Service extends Pick<Check, 'every' | 'failures' | 'recoveries'> {
@@ -80,6 +80,12 @@ export class Watcher {
   /** The state of a service; undefined if it is not watched. */
   stateOf(name: string): ServiceState | undefined {
     return this.#watched.has(name) ? (this.states.get(name) ?? newService) : undefined;
+  }
+
+  /** Notes that a rollout has changed a service. */
+  changed(name: string): void {
+    const state = this.states.get(name);
+    if (state !== undefined) this.states.set(name, afterChange(state));
   }
 
   /** Checks a service as soon as its check in progress has finished, and records nothing. Never rejects. */

@@ -238,6 +238,20 @@ describe('a service', () => {
     expect(await probe()).toBe('down');
   });
 
+  test('that flapped serves again after a change has fixed it', async () => {
+    const { plugin, probe } = await openNode();
+    const uptime = plugin();
+    const deploy = plugin();
+    for (let count = 0; count < 8; count += 1)
+      uptime.report('shop', count % 2 === 0 ? { problem: 'broken' } : {});
+
+    await deploy.declare(undrained('changing'));
+    await deploy.declare(undrained('ready'));
+    await advance(20_000);
+
+    expect(await probe()).toBe('serving');
+  });
+
   test('with a slow check is pending, and the next request gets the late result', async () => {
     const { plugin, probe } = await openNode();
     const check = vi.fn(() => new Promise<boolean>((resolve) => setTimeout(resolve, 2_000, true)));

@@ -4,6 +4,7 @@ import {
   serviceReport,
 } from '../../../../agent/src/health/service-report.js';
 import {
+  afterChange,
   afterCheck,
   newService,
   type ServiceState,
@@ -68,6 +69,8 @@ export class AgentServices {
       else entry.declared.set(plugin, declared);
       if (before?.condition !== declared?.condition) {
         entry.fresh = undefined;
+        if (before?.condition === 'changing' && conditionOf(entry) !== 'changing')
+          entry.state &&= afterChange(entry.state);
         monitor.declared(entry.service, plugin, declared?.condition === 'changing');
       }
       if (declared?.condition === 'changing' && declared.isDrained)
