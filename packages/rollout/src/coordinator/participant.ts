@@ -20,6 +20,9 @@ const retryMs = 500;
 /** A node that has left may only be restarting its agent. */
 const restartMs = 10_000;
 
+/** How long the plugin may be absent on a node that keeps its lease. The agent renews that, even if the plugin has stopped. */
+const pluginSilenceMs = 2 * leaseTtlMs;
+
 const runningStates = {
   prepare: 'preparing',
   apply: 'applying',
@@ -89,6 +92,10 @@ export class Participant implements PlanNode {
   #heardMs: number;
   /** A coordinator that has just started takes all other members for failed ones, until it has met them. */
   #wasSeenAlive = false;
+  /** Its agent has reported the service of this target at least once. */
+  #hasReported = false;
+  /** Since when it no longer does. */
+  #unreportedMs: number | undefined;
   #isStopped = false;
 
   constructor(context: RolloutContext, record: ParticipantRecord) {
@@ -147,10 +154,9 @@ export class Participant implements PlanNode {
   availability(service: string | undefined): Availability | undefined {
     const { lease, state } = this;
     const isOwn = state !== undefined && service === this.service;
-    // A target's agent does not know the service before the first version of a file has arrived.
     const reported =
       (service === undefined ? undefined : lease.availability(service)) ??
-      (isOwn ? 'serving' : undefined);
+      (isOwn ? this.#assumedAvailability : undefined);
     const mayRun = isOwn || (state === undefined && service !== undefined);
     if (this.wasGone) return mayRun ? 'gone' : undefined;
     // A restarted coordinator has no reports yet.
@@ -164,6 +170,10 @@ export class Participant implements PlanNode {
     const { host } = this.#context;
     const result = await this.lease.keep();
     this.#wasSeenAlive ||= host.member(this.name)?.status === 'alive';
+    if (this.service !== undefined && this.lease.availability(this.service) !== undefined) {
+      this.#hasReported = true;
+      this.#unreportedMs = undefined;
+    } else if (this.#hasReported) this.#unreportedMs ??= host.nowMs();
     if (result.status !== 'silent') this.#heardMs = host.nowMs();
     return result;
   }
@@ -225,6 +235,15 @@ export class Participant implements PlanNode {
       inBackground(this.#context.host, this.#drive(step, sources, isRepeated));
   }
 
+  /**
+   * For a target whose agent does not report its service. That is normal before the first version of a file has arrived. Later, it means
+   * that the plugin is restarting, or that a reload has removed the plugin or the resource, so nothing may rely on the node.
+   */
+  get #assumedAvailability(): Availability {
+    if (this.#unreportedMs === undefined) return 'serving';
+    return this.#context.host.nowMs() - this.#unreportedMs > pluginSilenceMs ? 'empty' : 'pending';
+  }
+
   async #drive(step: StepName, sources: readonly string[], isRepeated: boolean): Promise<void> {
     const { host, spec } = this.#context;
     const name = { resource: spec.resource, rollout: spec.id, step };
@@ -233,6 +252,7 @@ export class Participant implements PlanNode {
     const isGuarded = stateBefore !== undefined;
     let isPolling = isGuarded && isRepeated;
     let wasStarted = false;
+    let silentSinceMs: number | undefined;
     while (!this.#isStopped && this.step === step) {
       const { reply } = isPolling
         ? await host.ask(this.name, 'poll', name)
@@ -242,6 +262,8 @@ export class Participant implements PlanNode {
             sources: [...sources],
           });
       if (this.step !== step) break;
+      silentSinceMs = reply === undefined ? (silentSinceMs ?? host.nowMs()) : undefined;
+      const isMute = silentSinceMs !== undefined && host.nowMs() - silentSinceMs > pluginSilenceMs;
       if (reply?.status === 'done' || reply?.status === 'failed') {
         // The next decision needs the state of the service after the step. A request that is in flight may be older.
         if (step !== 'prepare') await this.keepLease().then(() => this.keepLease());
@@ -252,7 +274,7 @@ export class Participant implements PlanNode {
         if (reply.status === 'running') this.#phase = reply.phase && clipReason(reply.phase);
       } else if (reply?.status === 'rejected' && reply.code !== 'lease-expired') {
         this.#reject(reply);
-      } else if (reply === undefined && this.isGone) {
+      } else if (reply === undefined && (this.isGone || isMute)) {
         // A node that dies in the middle of a change may have been killed by it.
         const reason = 'it stopped answering during the change';
         if (wasStarted && step !== 'prepare') this.#finish(step, { status: 'failed', reason });
