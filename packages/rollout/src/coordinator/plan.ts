@@ -69,7 +69,8 @@ export function decideUpdate(limits: Limits, nodes: readonly PlanNode[]): Update
   if (queued.length + preparing.length > 0)
     return act('prepare', queued.slice(0, Math.max(0, preparingLimit - preparing.length)));
 
-  const proven = provenNodes(nodes);
+  // A canary that dies during a pause is replaced only after `promote`.
+  const proven = limits.pauses ? updatedNodes(nodes) : provenNodes(nodes);
   const remaining = inState(nodes, 'preparing', 'waiting');
   const isBusy = nodes.some(isChanging);
   const missingCanaries = limits.canary - proven.length;
@@ -87,8 +88,14 @@ export function decideUpdate(limits: Limits, nodes: readonly PlanNode[]): Update
   return nextBatch('apply', inState(nodes, 'waiting'), { ...limits, canaryRoom }, nodes);
 }
 
-/** The nodes that show that the version works. A file on a node whose app has no release shows nothing. */
+/** The nodes that show that the version works. A canary that has died before its second check does not. */
 export function provenNodes(nodes: readonly PlanNode[]): PlanNode[] {
+  const isLost = (node: PlanNode) => node.isCanary && !node.isConfirmed && isIn(node, 'gone');
+  return updatedNodes(nodes).filter((node) => !isLost(node));
+}
+
+/** The nodes that have passed their health check on the version. A file on a node whose app has no release was not checked. */
+function updatedNodes(nodes: readonly PlanNode[]): PlanNode[] {
   return inState(nodes, 'done', 'checking').filter((node) => !isIn(node, 'empty'));
 }
 
