@@ -9,7 +9,7 @@ import { envelopeLimitBytes, jsonBytes, sampleOf } from '../protocol/limits.js';
 import type { Progress } from '../protocol/progress.js';
 import type { Change, StartReply, Turn } from '../protocol/requests.js';
 import { RolloutKey } from '../protocol/rollout-key.js';
-import { type Envelope, readSpec, type Spec } from '../protocol/spec.js';
+import { compare, type Envelope, readSpec, type Spec } from '../protocol/spec.js';
 import { type Census, CensusTaker } from './census.js';
 import { fingerprintOf, holderOf, type Intent } from './descriptions.js';
 import { Drafts } from './drafts.js';
@@ -190,9 +190,20 @@ export class Coordinator {
     if (fingerprint !== fingerprintOf(this.#host, intent)) return { status: 'waiting', behind };
     // It may only be waiting itself, or its coordinator may have died.
     const { reply } = await this.#host.ask(coordinator, 'progress', { rollout, offset: 0 });
-    if (!reply) return { status: 'waiting', behind };
+    if (!reply || !(await this.#isRunning(reply, behind))) return { status: 'waiting', behind };
     this.#queue.leave(ticket);
     return { status: 'running', rollout, coordinator };
+  }
+
+  /** A lease may outlast its rollout. And any member can hold one, and would then report a success that never happened. */
+  async #isRunning(progress: Progress, { id, fingerprint }: LeaseHolder): Promise<boolean> {
+    const { host, store, verifier } = this.#parts;
+    const spec = readSpec(progress.spec.envelope);
+    if (progress.end !== undefined || spec?.id !== id) return false;
+    const newest = store.newest(spec.resource);
+    if (newest !== undefined && compare(newest, spec) > 0) return false;
+    if (fingerprintOf(host, spec) !== fingerprint) return false;
+    return (await verifier.rejection(spec)) === undefined;
   }
 
   #supervise(rollout: Rollout, ready: Promise<void>): void {
