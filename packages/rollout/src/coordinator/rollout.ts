@@ -163,15 +163,19 @@ export class Rollout {
 
   /** Undoes the rollout, unless it has already been decided. */
   cancel(by: string): Acknowledgment {
-    if (this.#state.stage === 'committing')
-      return rejected('finished', 'the rollout has succeeded');
-    this.#stopWith(new RolloutError('canceled', 'canceled', `canceled by ${by}`));
-    return { status: 'ok' };
+    return this.#stopUndecided(new RolloutError('canceled', 'canceled', `canceled by ${by}`));
   }
 
-  /** Ends the rollout without any further step. */
-  unlock(by: string): void {
-    this.#stopWith(new RolloutError('interrupted', 'unlocked', `unlocked by ${by}`));
+  /** Ends the rollout without any further step, unless it has already been decided. */
+  unlock(by: string): Acknowledgment {
+    return this.#stopUndecided(new RolloutError('interrupted', 'unlocked', `unlocked by ${by}`));
+  }
+
+  #stopUndecided(error: RolloutError): Acknowledgment {
+    if (this.#state.stage === 'committing')
+      return rejected('finished', 'the rollout has succeeded');
+    this.#stopWith(error);
+    return { status: 'ok' };
   }
 
   async #admit(): Promise<void> {

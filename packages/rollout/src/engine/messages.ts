@@ -42,8 +42,10 @@ export function messageHandlers(parts: EngineParts): MessageHandlers {
     if ('status' in control) return control;
     const rollout = coordinator.running(control.rollout);
     const isCoordinator = rollout?.spec.resource === control.resource;
-    if (isCoordinator) rollout.unlock(control.by);
-    if ((await target.unlock(control)) || isCoordinator) return { status: 'ok' };
+    const reply = isCoordinator ? rollout.unlock(control.by) : undefined;
+    const wasLeased = await target.unlock(control);
+    if (reply !== undefined) return reply;
+    if (wasLeased) return { status: 'ok' };
     return rejected('unknown-rollout', 'the rollout holds no lease here');
   }
 
