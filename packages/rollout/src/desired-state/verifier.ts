@@ -1,4 +1,4 @@
-import { readJson } from '@tserf/agent/plugin';
+import { readJson, reasonOf } from '@tserf/agent/plugin';
 import type { AuditEntry, Expected, Verdict } from '@tserf/signing';
 import type { RolloutHost } from '../host/host.js';
 import { type Control, type ControlVerb, controlSchema } from '../protocol/control.js';
@@ -62,12 +62,16 @@ export class Verifier {
     await this.record(spec, refusal ? 'tolerated' : 'accepted', refusal ?? 'reconcile');
   }
 
-  /** Writes to the audit log. */
+  /** Writes to the audit log. Never rejects, because what it records has already happened. */
   async record(spec: Spec, result: AuditEntry['result'], reason?: string): Promise<void> {
-    const { signer, key } = await this.#verify(spec);
-    const text = signedText(spec.envelope.spec);
-    const entry = { ...this.#subject(spec), text, signer, key, result, reason };
-    await this.#host.operators?.record(entry);
+    try {
+      const { signer, key } = await this.#verify(spec);
+      const text = signedText(spec.envelope.spec);
+      const entry = { ...this.#subject(spec), text, signer, key, result, reason };
+      await this.#host.operators?.record(entry);
+    } catch (error) {
+      this.#host.log.error(`${spec.resource}: cannot write to the audit log: ${reasonOf(error)}`);
+    }
   }
 
   /** The first of these untrusted specs in which a current operator who had the content has signed this version. */

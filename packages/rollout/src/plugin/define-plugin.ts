@@ -5,6 +5,7 @@ import {
   type HandlerDefinition,
   memberSelector,
   type Protocol,
+  reasonOf,
   z,
 } from '@tserf/agent/plugin';
 import type { MemberEvent, SerfMember } from '@tserf/core';
@@ -118,8 +119,13 @@ async function start(
   const network = new Network(context, kind.protocol);
   const host = await openHost(context, kind, network, {
     resource(name) {
-      const resource = functions.resource(name, context);
-      return typeof resource === 'string' ? resource : manageResource(resource, kind, files);
+      try {
+        const resource = functions.resource(name, context);
+        return typeof resource === 'string' ? resource : manageResource(resource, kind, files);
+      } catch (error) {
+        // The engine asks in its bookkeeping too, where an error would stop the steps and the reconciliation of every resource.
+        return reasonOf(error);
+      }
     },
     resources: () => functions.resourceNames?.(context) ?? [],
     action: (name) => functions.action?.(name) ?? kind.action,
