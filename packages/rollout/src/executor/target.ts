@@ -6,7 +6,8 @@ import type { RolloutHost } from '../host/host.js';
 import { resourceKey } from '../leases/keys.js';
 import { authorize, rejected } from '../protocol/authorize.js';
 import type { Control } from '../protocol/control.js';
-import { clipReason } from '../protocol/limits.js';
+import type { HistoryEntry } from '../protocol/history.js';
+import { clipReason, sampleOf } from '../protocol/limits.js';
 import type {
   Acknowledgment,
   MessageInput,
@@ -14,7 +15,7 @@ import type {
   Rejection,
   StepName,
 } from '../protocol/messages.js';
-import { readSpec, type Spec, specIdOf } from '../protocol/spec.js';
+import { compare, readSpec, type Spec, specIdOf } from '../protocol/spec.js';
 import type { Executor } from './executor.js';
 import type { Executors } from './executors.js';
 
@@ -39,12 +40,12 @@ export class Target {
   }
 
   inspect({ resource: name }: MessageInput<'inspect'>): MessageReply<'inspect'> {
-    const { host, store, history } = this.#parts;
+    const { host, store } = this.#parts;
     const resource = host.resource(name);
     if (typeof resource === 'string')
       return { status: 'not-a-target', reason: clipReason(resource) };
     const { service } = resource;
-    return { status: 'target', service, digest: store.digest, last: history.lastRollout(name) };
+    return { status: 'target', service, digest: store.digest, last: this.#lastRollout(name) };
   }
 
   async admit(message: MessageInput<'admit'>): Promise<MessageReply<'admit'>> {
@@ -106,6 +107,30 @@ export class Target {
     const wasLeased = host.leases.revoke(control.rollout, resourceKey(host, control.resource));
     await this.#executorOf(control)?.finishRollout();
     return wasLeased;
+  }
+
+  /** A rollout whose coordinator has died leaves no history. Unless it is committed, it counts as interrupted. */
+  #lastRollout(resource: string): HistoryEntry | undefined {
+    const { store, history, executors } = this.#parts;
+    const last = history.lastRollout(resource);
+    const admitted = executors.find(resource)?.admission?.spec;
+    const newest = store.newest(resource);
+    if (admitted === undefined || newest === undefined || compare(admitted, newest) <= 0)
+      return last;
+    if (admitted.isRollback || admitted.id === last?.id) return last;
+    return {
+      id: admitted.id,
+      resource,
+      action: 'update',
+      version: admitted.version,
+      by: admitted.by,
+      coordinator: 'unknown',
+      beganMs: admitted.atMs,
+      endedMs: admitted.atMs,
+      result: 'interrupted',
+      nodes: sampleOf([]),
+      follows: newest.id,
+    };
   }
 
   async #accept(spec: Spec, grant: Grant): Promise<Rejection | undefined> {
