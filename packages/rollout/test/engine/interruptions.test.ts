@@ -1,0 +1,137 @@
+import { describe, expect, test, vi } from 'vitest';
+import { fingerprintOf } from '../../src/coordinator/descriptions.js';
+import type { AgentServices } from './world/agent-services.js';
+import { Client } from './world/client.js';
+import { minute, second } from './world/clock.js';
+import { runningCluster, statesOf } from './world/cluster.js';
+
+describe('a target whose plugin stops while its agent keeps the lease', () => {
+  test.for([
+    ['preparing', 'unreachable'],
+    ['applying', 'failed'],
+  ] as const)('while it is %s does not hold up the rollout forever', async ([state, end]) => {
+    const { world, web, begin, latest } = await runningCluster(3);
+    const rollout = begin('shop', '2');
+    await world.until(() =>
+      state === 'applying' ? !web[0].service().isServing : latest()?.nodes[0]?.state === 'queued',
+    );
+
+    world.network.drops = ({ name, to }) => to === web[0] && ['step', 'poll'].includes(name);
+
+    expect(statesOf(await world.finish(rollout, 3 * minute))['web-1']).toBe(end);
+  });
+
+  test('is not relied on to serve', async () => {
+    const { world, web, client, latest } = await runningCluster(2);
+    const plan = { pauseMs: 5 * minute };
+    const rollout = await world.finish(client.update('shop', '2', { plan }));
+    await world.until(() => latest()?.pausedUntilMs);
+
+    vi.spyOn(web[0].agent?.services as AgentServices, 'probe').mockReturnValue(undefined);
+    await world.finish(client.operator.control('promote', 'shop', rollout));
+
+    expect((await world.finish(client.follow(rollout))).end?.code).toBe('last-serving-node');
+    expect(web[1].service().started).toEqual(['1']);
+  });
+});
+
+test('a step ends even if its outcome cannot be audited', async () => {
+  const { web, deploy, versions } = await runningCluster(2);
+  vi.spyOn(web[0].disk.audit, 'push').mockImplementation((entry) => {
+    if (entry.result !== 'accepted') throw new Error('input/output error');
+    return 0;
+  });
+
+  expect((await deploy('bad')).end?.code).toBe('node-failed');
+  expect((await deploy('2')).end?.result).toBe('succeeded');
+  expect(versions()).toEqual(['2', '2']);
+});
+
+test('a rollback after a deploy whose coordinator has died keeps the good release', async () => {
+  const { world, web, ops, client, deploy, versions } = await runningCluster(2);
+  await deploy('2');
+  await world.finish(client.update('shop', '3'));
+  await world.until(() => versions()[0] === '3');
+
+  ops.crash();
+
+  await expect(world.finish(new Client(web[1]).rollback('shop'))).rejects.toThrow(
+    'nothing to roll back: shop 3 did not succeed',
+  );
+  await world.until(() => versions().every((version) => version === '2'), 2 * minute);
+});
+
+test('an unlock that comes after the commit says so', async () => {
+  const { world, ops, client } = await runningCluster(2);
+  world.network.drops = ({ name }) => name === 'commit';
+  const rollout = await world.finish(client.update('shop', '2'));
+  await world.until(() => ops.engine().parts.store.newest('shop')?.version === '2');
+
+  const { refusal } = await world.finish(client.operator.control('unlock', 'shop', rollout));
+
+  expect(refusal).toBe('ops says: the rollout has succeeded');
+});
+
+test('a hotfix for a service that flaps everywhere is not rolled back', async () => {
+  const { clock, web, deploy, versions } = await runningCluster(2);
+  for (let count = 0; count < 9; count += 1) {
+    for (const machine of web) machine.service().sicken(count % 2 ? undefined : 'until restarted');
+    await clock.run(11 * second);
+  }
+
+  expect((await deploy('2')).end?.result).toBe('succeeded');
+  expect(versions()).toEqual(['2', '2']);
+});
+
+test('a canary that has died during the pause proves nothing', async () => {
+  const { world, clock, web, client, latest } = await runningCluster(6);
+  const plan = { batch: '100%', pauseMs: 5 * minute };
+  const rollout = await world.finish(client.update('shop', '2', { plan }));
+  await world.until(() => latest()?.pausedUntilMs);
+  web[0].crash();
+  await clock.run(minute);
+
+  await world.finish(client.operator.control('promote', 'shop', rollout));
+  const applying = () => latest()?.nodes.filter(({ state }) => state === 'applying').length;
+  await world.until(applying);
+
+  expect(applying()).toBe(1);
+  expect((await world.finish(client.follow(rollout))).end?.result).toBe('succeeded');
+});
+
+describe('a command does not attach', () => {
+  test('to a rollout that a member has made up', async () => {
+    const { world, web, ops, client, latest } = await runningCluster(2);
+    const change = { type: 'update', resource: 'shop', version: '2', content: {}, to: {} } as const;
+    const { id, ...earlier } = latest() as NonNullable<ReturnType<typeof latest>>;
+    const holder = {
+      id,
+      coordinator: 'web-2',
+      description: 'a forgery',
+      fingerprint: fingerprintOf(ops.engine().parts.host, change),
+      sinceMs: 0,
+      isPreemptible: false,
+    };
+    const scope = { protocol: 1 as const, keys: ['service:shop'], services: [] };
+    const leases = web[1].agent?.leases.queries;
+    await leases?.acquire({ ...scope, holder, token: leases.survey(scope).offer });
+    const forged = { ...earlier, id, version: '2', end: undefined };
+    vi.spyOn(web[1].engine().messages, 'progress').mockReturnValue(forged);
+
+    const turn = await world.finish(client.requests.turn({ change, by: 'ada' }));
+
+    expect(turn.status).toBe('waiting');
+  });
+
+  test('to a rollout that has ended, but has left a lease behind', async () => {
+    const { world, clock, client } = await runningCluster(2);
+    world.network.drops = ({ name }) => name === 'release';
+    const first = await world.finish(client.update('shop', '2'));
+    await clock.run(second);
+    await world.finish(client.operator.control('cancel', 'shop', first));
+    await world.finish(client.follow(first));
+    world.network.drops = () => false;
+
+    expect((await world.finish(client.update('shop', '2'))).isAttached).toBe(false);
+  });
+});
