@@ -242,7 +242,7 @@ export class ResourceChanger {
     const enter = (phase: string) => change.enter(`rolling back: ${phase}`);
     let outcome =
       spec === undefined
-        ? 'this was the first version; the previous state was restored'
+        ? 'this was the first version; any previous contents were restored'
         : `rolled back to ${spec.version}`;
     try {
       await this.#switchTo(
@@ -254,7 +254,7 @@ export class ResourceChanger {
       this.isUnhealthy = true;
       outcome = change.wasDown
         ? `${outcome}, which was already down`
-        : `the previous version fails, too: ${stepError(error).message}`;
+        : `${spec === undefined ? 'undoing it' : 'the previous version'} fails, too: ${stepError(error).message}`;
     }
     await this.#confirm(spec);
     return new StepError(`${message} (${outcome})`, output);
