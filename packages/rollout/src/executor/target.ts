@@ -3,7 +3,7 @@ import type { SpecStore } from '../desired-state/spec-store.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import type { HistoryStore } from '../history/history-store.js';
 import type { RolloutHost } from '../host/host.js';
-import { resourceKey } from '../leases/keys.js';
+import { resourceKey, serviceKey } from '../leases/keys.js';
 import { authorize, rejected } from '../protocol/authorize.js';
 import type { Control } from '../protocol/control.js';
 import type { HistoryEntry } from '../protocol/history.js';
@@ -73,7 +73,8 @@ export class Target {
     // Nothing is awaited from here on, so the step starts under the facts that allowed it.
     const executor = this.#executorOf(message);
     if (executor === undefined) return unknownRollout;
-    const rejection = this.#authorize(message.step, spec, message, verdict);
+    const rejection =
+      this.#authorize(message.step, spec, message, verdict) ?? this.#unleasedService(message);
     return rejection ?? { status: executor.startStep(spec, message.step, message.sources) };
   }
 
@@ -107,6 +108,18 @@ export class Target {
     const wasLeased = host.leases.revoke(control.rollout, resourceKey(host, control.resource));
     await this.#executorOf(control)?.finishRollout();
     return wasLeased;
+  }
+
+  /** A reload may have moved the resource to another service, whose availability the coordinator does not watch. */
+  #unleasedService(message: MessageInput<'step'>): Rejection | undefined {
+    const { resource: name, step, fencingToken } = message;
+    const { host } = this.#parts;
+    const resource = host.resource(name);
+    if (step !== 'apply' || typeof resource === 'string') return undefined;
+    const { service } = resource;
+    if (service === undefined || host.leases.holderOfToken(fencingToken, serviceKey(service)))
+      return undefined;
+    return rejected('refused', `${name} now belongs to the service ${service}: repeat the command`);
   }
 
   /** A rollout whose coordinator has died leaves no history. Unless it is committed, it counts as interrupted. */

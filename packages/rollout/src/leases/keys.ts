@@ -12,11 +12,14 @@ export function resourceKey({ kind }: RolloutHost, resource: string): string {
   return `resource:${kind.plugin}:${sha256Of(resource).slice(0, 32)}`;
 }
 
+export function serviceKey(service: string): string {
+  return `service:${service}`;
+}
+
 export function scopeOf(
   host: RolloutHost,
   resource: string,
   services: readonly string[],
 ): LeaseScope {
-  const serviceKeys = services.map((service) => `service:${service}`);
-  return { keys: [resourceKey(host, resource), ...serviceKeys], services };
+  return { keys: [resourceKey(host, resource), ...services.map(serviceKey)], services };
 }

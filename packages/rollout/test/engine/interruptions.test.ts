@@ -35,6 +35,20 @@ describe('a target whose plugin stops while its agent keeps the lease', () => {
   });
 });
 
+test('a target does not apply if a reload has moved the resource to a service that is not leased', async () => {
+  const { world, web, begin, versions } = await runningCluster(3);
+  const rollout = begin('shop.conf', 'a');
+  await world.until(() => versions('shop.conf')[0] === 'a');
+
+  Object.assign(web[2].engine('files').parts.host.resource('shop.conf'), { service: 'blog' });
+
+  expect((await world.finish(rollout)).nodes[2]).toMatchObject({
+    state: 'rejected',
+    reason: 'shop.conf now belongs to the service blog: repeat the command',
+  });
+  expect(web[2].service().installed.files).toBeUndefined();
+});
+
 test('a step ends even if its outcome cannot be audited', async () => {
   const { web, deploy, versions } = await runningCluster(2);
   vi.spyOn(web[0].disk.audit, 'push').mockImplementation((entry) => {
