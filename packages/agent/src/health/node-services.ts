@@ -114,6 +114,11 @@ export class NodeServices {
     const nowMs = performance.now();
     const recent = this.#replaced.filter(({ atMs }) => nowMs - atMs < propagationMs);
     this.#replaced = [...recent, { tags: this.#announced, atMs: nowMs }];
+    // A check that has passed a moment ago must not outvote the failures since then.
+    const wereDown = downServices(this.#announced);
+    for (const name of downServices(tags))
+      if (!wereDown.includes(name) && this.#fresh.recent(name)?.status === 'passed')
+        this.#fresh.forget(name);
     this.#announced = tags;
     this.#operatorDown = downServices(operatorTags);
   }

@@ -229,6 +229,18 @@ describe('a service', () => {
     expect(await probe()).toBe('down');
   });
 
+  test('that goes down right after a successful check is down at once', async () => {
+    const { node, plugin, probe } = await openNode();
+    const uptime = plugin();
+    uptime.report('shop');
+    expect(await probe()).toBe('serving');
+
+    uptime.report('shop', { problem: 'broken' });
+    await advance(100);
+
+    expect(node.known('shop')?.availability).toBe('down');
+  });
+
   test('that flaps is down', async () => {
     const { plugin, probe } = await openNode();
     const uptime = plugin();
