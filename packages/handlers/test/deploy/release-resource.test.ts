@@ -158,7 +158,6 @@ test('the engine returns to the release before when a new one is not healthy', a
   const change = {
     ...context,
     resource,
-    wasDown: false,
     awaitsRelease: false,
     setSwitching: async () => {},
   };

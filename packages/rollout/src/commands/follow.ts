@@ -49,7 +49,9 @@ export async function followRollout(
       progress = await readProgress(requestsVia(agent, kind), rollout);
     } catch (error) {
       if (Date.now() - heardMs > leaseTtlMs)
-        throw new CommandError(`${failureText(error)}: see "${commandFor('status')}" on any agent`);
+        throw new CommandError(
+          `${failureText(error)}. If the coordinator is down, changed nodes roll back by themselves: see "${commandFor('status')}" on any agent, or repeat the command there`,
+        );
       await agent.close();
       agent = await connect(rpcTarget(flags, io.env)).catch(() => agent);
       return undefined;

@@ -147,16 +147,21 @@ function effectOf(nodes: readonly NodeProgress[]): string {
 }
 
 /** What happens next without a further command. */
-function outlookOf({ nodes, end, version }: Progress): readonly string[] {
+function outlookOf({ nodes, end, version, action, spec }: Progress): readonly string[] {
   if (end?.result === 'interrupted')
     return [
       'The nodes finish their current step, and then return to the desired state. To roll out after all, repeat the command.',
     ];
   if (end?.result === 'succeeded') {
     const isBehind = count(nodes, 'skipped', 'unreachable', 'failed', 'still-down') > 0;
-    return isBehind
-      ? [`Nodes that lack ${showValue(version)} get it by themselves as soon as they can.`]
-      : [];
+    if (!isBehind) return [];
+    const outlook = `Nodes that lack ${showValue(version)} get it by themselves as soon as they can.`;
+    const failed = count(nodes, 'failed', 'still-down');
+    if (action === 'rollback' || failed <= spec.plan.maxFailures) return [outlook];
+    return [
+      outlook,
+      `Exiting with 1, because live nodes lack it. To allow for that, use -max-failures ${failed}.`,
+    ];
   }
   const kept = nodes.filter(({ state }) => state === 'done').map(({ name }) => showValue(name));
   if (kept.length === 0) return [];

@@ -85,12 +85,12 @@ export class Coordinator {
   async turn(change: Change, by: string, ticket: string | undefined): Promise<Turn> {
     try {
       const behind = await this.#queue.ahead(ticket);
-      if (behind !== undefined) return this.#waiting(behind, this.#drafts.intentOf(change), ticket);
+      if (behind !== undefined) return await this.#waiting(behind, change, ticket);
       if (change.type === 'rollback') await this.catchUp(change.resource);
       const census = await this.census.take(this.#drafts.intentOf(change));
       const intent = this.#drafts.intentOf(change);
       const blocker = await this.#blocker(census, intent, by, ticket);
-      if (blocker !== undefined) return this.#waiting(blocker, intent, ticket);
+      if (blocker !== undefined) return await this.#waiting(blocker, change, ticket);
       const own = this.#parts.history.lastRollout(change.resource);
       const lastRollouts = [...(own ? [own] : []), ...census.lastRollouts];
       return { status: 'ready', draft: await this.#drafts.draft(change, census, lastRollouts) };
@@ -185,12 +185,22 @@ export class Coordinator {
     return this.#queue.enter(holderOf(this.#host, intent, { id: ticket, by, sinceMs }), census);
   }
 
-  async #waiting(behind: LeaseHolder, intent: Intent, ticket: string | undefined): Promise<Turn> {
+  async #waiting(behind: LeaseHolder, change: Change, ticket: string | undefined): Promise<Turn> {
     const { id: rollout, coordinator, fingerprint } = behind;
-    if (fingerprint !== fingerprintOf(this.#host, intent)) return { status: 'waiting', behind };
+    const isRepeated = fingerprint === fingerprintOf(this.#host, this.#drafts.intentOf(change));
+    const isRelative = change.type === 'rollback' && change.version === undefined;
+    if (!isRepeated && !isRelative) return { status: 'waiting', behind };
     // It may only be waiting itself, or its coordinator may have died.
     const { reply } = await this.#host.ask(coordinator, 'progress', { rollout, offset: 0 });
     if (!reply || !(await this.#isRunning(reply, behind))) return { status: 'waiting', behind };
+    if (!isRepeated) {
+      if (reply.resource !== change.resource) return { status: 'waiting', behind };
+      // After waiting, "the previous version" would mean another one, and the rollback would undo somebody else's rollout.
+      const cancel = `tserf ${this.#host.kind.command} cancel ${change.resource}`;
+      throw new Error(
+        `${behind.description} is in progress: undo it with "${cancel}", or repeat this command when it has finished`,
+      );
+    }
     this.#queue.leave(ticket);
     return { status: 'running', rollout, coordinator };
   }

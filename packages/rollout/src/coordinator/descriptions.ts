@@ -59,8 +59,13 @@ export function failureOf(
   });
   const listed = others.slice(0, 3).join(', ') + (others.length > 3 ? ', …' : '');
   const problem = `${name} is the last node that serves ${node?.service} (${listed})`;
+  const [tried] = roster.inState('still-down');
+  const doubt =
+    tried && roster.inState('done').length === 0
+      ? `, and ${version} is untested: it did not fix ${tried.name}`
+      : '';
   const remedy = 'Bring another node back first, or repeat the command with -allow-downtime';
-  return new RolloutError('failed', code, `${problem}. ${remedy}`);
+  return new RolloutError('failed', code, `${problem}${doubt}. ${remedy}`);
 }
 
 const availabilityTexts: Partial<Record<Availability, string>> = {

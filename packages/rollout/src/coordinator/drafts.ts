@@ -79,7 +79,8 @@ export class Drafts {
     lastRollouts: readonly HistoryEntry[],
   ): void {
     const previous = newest.isRollback ? newest.version : newest.before?.version;
-    const failed = lastRollouts.find(
+    const latestFirst = lastRollouts.toSorted((one, other) => other.beganMs - one.beganMs);
+    const failed = latestFirst.find(
       ({ action, result, follows }) =>
         action === 'update' && result !== 'succeeded' && follows === newest.id,
     );
@@ -88,7 +89,7 @@ export class Drafts {
       const further =
         previous === undefined || newest.isRollback ? '' : ` To go back further, run "${command}"`;
       throw new Error(
-        `nothing to roll back: ${resource} ${failed.version} did not succeed and was rolled back automatically, so ${newest.version} is still the current version.${further}`,
+        `nothing to roll back: ${resource} ${failed.version} did not succeed, and its nodes roll back by themselves. The last successful rollout (${newest.version}) still applies.${further}`,
       );
     }
     if (previous === undefined)

@@ -298,7 +298,8 @@ export class Participant implements PlanNode {
     this.#phase = undefined;
     this.isConfirmed = step === 'check';
     if (outcome.status === 'done') return;
-    if (this.state === 'failed' && this.#wasDown) this.state = 'still-down';
+    // If a restart has cured the node on its previous version, the new one is to blame after all.
+    if (this.state === 'failed' && this.#wasDown && !outcome.isRestored) this.state = 'still-down';
     this.#reason = clipReason(outcome.reason);
     this.#output = outcome.output;
   }

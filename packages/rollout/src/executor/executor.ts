@@ -10,7 +10,12 @@ import { stepError } from '../resource/service.js';
 import { Admission } from './admission.js';
 import { afterFailure, type Failure } from './backoff.js';
 import { Condition } from './condition.js';
-import { type Attempt, type ChangeContext, ResourceChanger } from './resource-changer.js';
+import {
+  type Attempt,
+  type ChangeContext,
+  ResourceChanger,
+  RestoredError,
+} from './resource-changer.js';
 
 /** How long the reply to `poll` waits for a running step. */
 const pollWaitMs = 500;
@@ -33,7 +38,7 @@ interface TaskOptions {
 }
 
 /** The state of the service before a task. */
-type Outset = Pick<ChangeContext, 'wasDown' | 'awaitsRelease'>;
+type Outset = Pick<ChangeContext, 'awaitsRelease'>;
 
 interface Task extends TaskOptions {
   phase: string | undefined;
@@ -206,8 +211,7 @@ export class Executor {
   }
 
   #run(options: TaskOptions, work: (change: ChangeContext) => Promise<void>): Promise<boolean> {
-    const { availability, awaitsRelease } = this.condition;
-    const outset = { wasDown: availability === 'down', awaitsRelease };
+    const outset = { awaitsRelease: this.condition.awaitsRelease };
     const finished = this.#last.then(() => this.#execute(task, outset, work));
     const task: Task = { ...options, phase: undefined, aborter: new AbortController(), finished };
     this.#task = task;
@@ -328,5 +332,10 @@ async function refuseUnacceptable(resource: ManagedResource, spec: Spec): Promis
 
 function outcomeOf(error: StepError | undefined): StepOutcome {
   if (error === undefined) return { status: 'done' };
-  return { status: 'failed', reason: clipReason(error.message), output: clipOutput(error.output) };
+  return {
+    status: 'failed',
+    reason: clipReason(error.message),
+    output: clipOutput(error.output),
+    isRestored: error instanceof RestoredError,
+  };
 }

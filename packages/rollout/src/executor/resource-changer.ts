@@ -53,12 +53,15 @@ const recordSchema = z.object({
 export interface ChangeContext extends EngineStep {
   readonly resource: ManagedResource;
   readonly attempt?: Attempt | undefined;
-  /** The service was down before the change, so a rollback does not wait for it to become healthy. */
-  readonly wasDown: boolean;
   /** The service has no release yet, so its health is not checked. See `Condition.awaitsRelease`. */
   readonly awaitsRelease: boolean;
   /** Takes the service out for a switch, or brings it back. Resolves when the cluster has been told. */
   setSwitching(isSwitching: boolean): Promise<void>;
+}
+
+/** A change has failed, and the previous version is healthy again. */
+export class RestoredError extends StepError {
+  override readonly name = 'RestoredError';
 }
 
 const savedPrefix = 'resource ';
@@ -194,8 +197,7 @@ export class ResourceChanger {
     }
     await enter('check', 0);
     const { timeoutMs = 0, healthyForMs = 0 } = resource.health ?? {};
-    const patienceMs = begun.failure !== undefined && change.wasDown ? 0 : timeoutMs;
-    await this.#awaitHealth(change, { patienceMs, isStarting: true });
+    await this.#awaitHealth(change, { patienceMs: timeoutMs, isStarting: true });
     this.isUnhealthy = false;
     await change.setSwitching(false);
     await this.#awaitHealth(change, { forMs: healthyForMs });
@@ -240,10 +242,6 @@ export class ResourceChanger {
     // A plugin that stops has no time for it. The next start does it.
     if (signal.aborted) return failure;
     const enter = (phase: string) => change.enter(`rolling back: ${phase}`);
-    let outcome =
-      spec === undefined
-        ? 'this was the first version; any previous contents were restored'
-        : `rolled back to ${spec.version}`;
     try {
       await this.#switchTo(
         { ...back, isRollingBack: true, failure: { message, output } },
@@ -252,11 +250,14 @@ export class ResourceChanger {
     } catch (error) {
       if (signal.aborted) return failure;
       this.isUnhealthy = true;
-      outcome = change.wasDown
-        ? `${outcome}, which was already down`
-        : `${spec === undefined ? 'undoing it' : 'the previous version'} fails, too: ${stepError(error).message}`;
+      await this.#confirm(spec);
+      const what = spec === undefined ? 'undoing it' : 'the previous version';
+      return new StepError(`${message} (${what} fails, too: ${stepError(error).message})`, output);
     }
     await this.#confirm(spec);
+    if (spec !== undefined)
+      return new RestoredError(`${message} (rolled back to ${spec.version})`, output);
+    const outcome = 'this was the first version; any previous contents were restored';
     return new StepError(`${message} (${outcome})`, output);
   }
 

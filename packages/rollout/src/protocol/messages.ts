@@ -77,7 +77,13 @@ export type Rejection = Readonly<z.output<typeof rejectionSchema>>;
 
 export const stepOutcomeSchema = z.discriminatedUnion('status', [
   z.object({ status: z.literal('done') }),
-  z.object({ status: z.literal('failed'), reason: reasonSchema, output: outputSchema.optional() }),
+  z.object({
+    status: z.literal('failed'),
+    reason: reasonSchema,
+    output: outputSchema.optional(),
+    /** The node has rolled back, and is healthy on its previous version. */
+    isRestored: z.boolean().optional(),
+  }),
 ]);
 
 export type StepOutcome = Readonly<z.output<typeof stepOutcomeSchema>>;

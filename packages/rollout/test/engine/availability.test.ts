@@ -34,6 +34,17 @@ describe('with one of two servers out', () => {
     expect(web[0].service().started).toEqual(['1']);
   });
 
+  test('a bad release is condemned by a server that its previous release has revived', async () => {
+    const { clock, web, deploy } = await runningCluster(3);
+    web[1].service().sicken('until restarted');
+    await clock.run(20 * second);
+
+    const progress = await deploy('bad');
+
+    expect([progress.end?.code, statesOf(progress)['web-2']]).toEqual(['node-failed', 'failed']);
+    expect([web[0].service().started, web[2].service().started]).toEqual([['1'], ['1']]);
+  });
+
   test('a server that has only just become unhealthy is not relied on', async () => {
     const { web, deploy } = await runningCluster(2);
     web[1].service().sicken('lasting');

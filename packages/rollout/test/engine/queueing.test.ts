@@ -95,3 +95,15 @@ test('the next command starts when the leases of a dead coordinator have expired
 
   expect(versions()).toEqual(['3', '3']);
 });
+
+test('a rollback does not queue behind another deploy of its app, which it would then undo', async () => {
+  const { world, web, client, deploy, latest, versions } = await runningCluster(2);
+  await deploy('2');
+  await world.finish(client.update('shop', '3', { plan: { pauseMs: 5 * minute } }));
+  await world.until(() => latest()?.pausedUntilMs);
+
+  await expect(world.finish(new Client(web[1]).rollback('shop'))).rejects.toThrow(
+    'is in progress: undo it with "tserf deploy cancel shop"',
+  );
+  expect(versions()).toEqual(['3', '2']);
+});
