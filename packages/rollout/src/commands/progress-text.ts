@@ -148,10 +148,15 @@ function effectOf(nodes: readonly NodeProgress[]): string {
 
 /** What happens next without a further command. */
 function outlookOf({ nodes, end, version, action, spec }: Progress): readonly string[] {
-  if (end?.result === 'interrupted')
+  if (end?.result === 'interrupted') {
+    const isFirst = action === 'update' && spec.before === undefined;
+    const next = isFirst
+      ? 'keep what they have, because there is no earlier version'
+      : 'then return to the desired state';
     return [
-      'The nodes finish their current step, and then return to the desired state. To roll out after all, repeat the command.',
+      `The nodes finish their current step, and ${next}. To roll out after all, repeat the command.`,
     ];
+  }
   if (end?.result === 'succeeded') {
     const isBehind = count(nodes, 'skipped', 'unreachable', 'failed', 'still-down') > 0;
     if (!isBehind) return [];

@@ -242,11 +242,16 @@ export class Rollout {
     const { spec } = this;
     const envelope = { ...spec.envelope, commit: this.#key.prove(spec.id, { type: 'commit' }) };
     const entry = this.#entryOf({ result: 'succeeded' });
-    await this.#store.learn([envelope]);
+    const [own] = await this.#store.learn([envelope]);
     const isConfirmed = await this.#roster.farewell(
       (name) => this.#host.ask(name, 'commit', { envelope, entry }),
       { needsQuorum: true },
     );
+    // For example, the operator's key was revoked during the rollout.
+    if (own?.status === 'rejected' && !isConfirmed) {
+      const reason = `the commit was rejected: ${own.message}`;
+      return this.#abort(new RolloutError('interrupted', 'rejected', reason).outcome);
+    }
     const reason =
       'most targets have not confirmed the commit; they get it when they can be reached';
     await this.#finish({

@@ -196,11 +196,13 @@ export class ResourceChanger {
       }
     }
     await enter('check', 0);
+    // Undoing the first version may leave nothing that could pass a check.
+    const isChecked = version !== undefined || !(await resource.isEmpty?.());
     const { timeoutMs = 0, healthyForMs = 0 } = resource.health ?? {};
-    await this.#awaitHealth(change, { patienceMs: timeoutMs, isStarting: true });
+    if (isChecked) await this.#awaitHealth(change, { patienceMs: timeoutMs, isStarting: true });
     this.isUnhealthy = false;
     await change.setSwitching(false);
-    await this.#awaitHealth(change, { forMs: healthyForMs });
+    if (isChecked) await this.#awaitHealth(change, { forMs: healthyForMs });
   }
 
   /** Resolves when the service has been healthy for `forMs`. Rejects when it has not been for `patienceMs`. */

@@ -149,3 +149,21 @@ describe('a command does not attach', () => {
     expect((await world.finish(client.update('shop', '2'))).isAttached).toBe(false);
   });
 });
+
+test('a rollout whose commit nobody accepts has not succeeded', async () => {
+  const { world, web, ops, begin, versions } = await runningCluster(2);
+  const progress = begin('shop', '2');
+  await world.until(() => versions().every((version) => version === '2'));
+
+  for (const node of [ops, ...web])
+    vi.spyOn(node.engine().parts.verifier, 'rejection').mockResolvedValue({
+      status: 'rejected',
+      code: 'unauthorized',
+      message: 'the key of ada is revoked',
+    });
+
+  expect((await world.finish(progress)).end).toMatchObject({
+    result: 'interrupted',
+    reason: 'the commit was rejected: the key of ada is revoked',
+  });
+});

@@ -180,6 +180,7 @@ const samples: Readonly<Record<string, unknown>> = {
   'mdns.interface': loopback,
   syslog_facility: 'LOCAL1',
   http_addr: '127.0.0.1:7380',
+  health_addr: '127.0.0.1:7381',
 };
 
 const withField = settingRows.filter(([key, { field }]) => field && key !== 'enable_compression');
