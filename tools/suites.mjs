@@ -63,7 +63,6 @@ export const suites = [
     env: { SERF_UNDER_TEST: stableSerf.path },
     missing: () => serfIsMissing(stableSerf),
   },
-  { name: 'compose', lane: 'parallel', missing: composeIsMissing },
   { name: 'pages', lane: 'parallel', missing: labIsMissing },
   { name: 'like-macos', lane: 'parallel', missing: macImitationIsMissing },
   { name: 'packages', lane: 'parallel' },
@@ -83,6 +82,7 @@ export const suites = [
   { name: 'shells', lane: 'parallel', missing: shellsAreMissing },
 
   { name: 'docker', lane: 'serial', missing: dockerIsMissing },
+  { name: 'compose', lane: 'serial', missing: composeIsMissing },
   { name: 'debian', lane: 'serial', missing: debianIsMissing },
   { name: 'examples', lane: 'serial', missing: serversAreMissing },
   { name: 'browser', lane: 'serial', missing: browserIsMissing },

@@ -6,10 +6,12 @@ import { afterAll, expect, test } from 'vitest';
 import { eventually } from '../harness/eventually.ts';
 import { freePort } from '../harness/ports.ts';
 import { run } from '../harness/processes.ts';
+import { Haproxy } from './haproxy.ts';
 import { generous, Site } from './site.ts';
 import { Traffic } from './traffic.ts';
 
 const site = new Site();
+const haproxy = new Haproxy(site.folder, { service: 'web' });
 const servers: Server[] = [];
 
 afterAll(async () => {
@@ -26,11 +28,11 @@ test('when the service of a node dies, the load balancer, DNS and people know, a
   const webhook = { url: `http://127.0.0.1:${(chat.address() as AddressInfo).port}/` };
   const dns = await freePort();
   // Without checks of its own, and without second attempts.
-  await site.haproxy.start((config) =>
+  await haproxy.start((config) =>
     config.replace('option redispatch 1', 'retries 0').replace(/default-server check.*/, ''),
   );
   const followers = [
-    site.haproxy.plugin,
+    haproxy.plugin,
     { use: '@tserf/handlers/dns', with: { zone: 'test', port: dns, port_tag: 'http' } },
     { use: '@tserf/handlers/notify', with: { webhook, collect: '1s' } },
   ];
@@ -59,7 +61,7 @@ test('when the service of a node dies, the load balancer, DNS and people know, a
 
   end(web2);
   await use('web-1', 'web-3');
-  const traffic = new Traffic(site.haproxy.port);
+  const traffic = new Traffic(haproxy.port);
   await eventually(
     () => expect(messages).toEqual(['web on web-2: down (connection refused)']),
     generous,

@@ -15,7 +15,7 @@ test.each([
   ['event a b c', 'unexpected argument "c"'],
   ['force-leave a b', 'unexpected argument "b"'],
   ['rtt a b c', 'unexpected argument "c"'],
-  ['deploy rollback shop 1.0', 'unexpected argument "1.0"'],
+  ['deploy rollback shop 1.0 1.1', 'unexpected argument "1.1"'],
   ['config schema x', 'unexpected argument "x"'],
   ['query', 'missing argument: name'],
   ['join', 'missing argument: address'],
