@@ -14,6 +14,13 @@ const member = (name: string, status = 'alive', tags = {}) =>
 const open = (folder = temporaryFolder(), log = () => {}) =>
   new Recorder(folder, member('self'), log);
 
+/** An entry's ID consists of its time and a counter, so a restart within the same millisecond would repeat one. */
+async function reopen(folder: string): Promise<Recorder> {
+  const closedMs = Date.now();
+  await vi.waitUntil(() => Date.now() > closedMs, { interval: 1 });
+  return open(folder);
+}
+
 async function entriesOf(recorder: Recorder) {
   await recorder.stop();
   return newestFirst((await recorder.lines()).flatMap((line) => readJson(entrySchema, line) ?? []));
@@ -65,7 +72,7 @@ test('zero bytes from a power failure do not hide the entry before them', async 
   await open(folder).stop();
   appendFileSync(join(folder, 'node-timeline.jsonl'), Buffer.alloc(100));
 
-  expect(await entriesOf(open(folder))).toHaveLength(2);
+  expect(await entriesOf(await reopen(folder))).toHaveLength(2);
 });
 
 test('while the disk fails, entries stay in memory, with one warning', async () => {
@@ -80,7 +87,7 @@ test('while the disk fails, entries stay in memory, with one warning', async () 
 
   rmSync(folder);
   await recorder.stop();
-  expect(await entriesOf(open(folder))).toHaveLength(2);
+  expect(await entriesOf(await reopen(folder))).toHaveLength(2);
 });
 
 test.each(['deploy-failed', 'push-succeeded', 'build-failed'])(

@@ -37,7 +37,7 @@ test('it shows state, problem, queue, last result and last error of each handler
       state: 'setup failed',
       problem: 'the port is taken',
       waiting: 4,
-      nextRun: { at: ago(-630), member: 'web-2' },
+      nextRun: { at: ago(-615), member: 'web-2' },
       counters: { reloads: 3 },
       gauges: [{ name: 'servers', value: 2, labels: { pool: 'web' } }],
       failed: 2,

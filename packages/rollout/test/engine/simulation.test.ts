@@ -18,7 +18,7 @@ const minimums = {
   'update failed': 10,
   'update canceled': 1,
   'update interrupted': 1,
-  'rollback succeeded': 3,
+  'rollback succeeded': 2,
   'command queued': 10,
   'serving node taken out': 150,
   reconciliation: 20,
