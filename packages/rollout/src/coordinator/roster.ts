@@ -79,8 +79,12 @@ export class Roster {
     try {
       const reachable = this.all.filter(({ wasGone }) => !wasGone);
       let hasLost = false;
+      // Each node's first request below shares this one.
+      const holdsAny = Promise.allSettled(reachable.map((node) => node.keepLease())).then(() =>
+        reachable.some(({ lease }) => lease.isFresh),
+      );
       const acquisitions = reachable.map((node) =>
-        this.#acquire(node, () => hasLost).catch((error) => {
+        this.#acquire(node, holdsAny, () => hasLost).catch((error) => {
           hasLost = true;
           throw error;
         }),
@@ -152,14 +156,20 @@ export class Roster {
     await Promise.all(reachable.map(({ lease }) => lease.release(peers)));
   }
 
-  async #acquire(node: Participant, hasLost: () => boolean): Promise<void> {
+  async #acquire(
+    node: Participant,
+    holdsAny: Promise<boolean>,
+    hasLost: () => boolean,
+  ): Promise<void> {
     const host = this.#host;
     const untilMs = host.nowMs() + contendMs;
     for (let silences = 0; silences < tries && !hasLost(); ) {
       const result = await node.keepLease();
       if (result.status === 'held') {
         const isJunior = result.by.id <= this.#context.holder.id;
-        if (isJunior || host.nowMs() > untilMs) throw new LeaseHeldError(result.by);
+        // A rival that has all the leases has started, and will not give up.
+        if (isJunior || host.nowMs() > untilMs || !(await holdsAny))
+          throw new LeaseHeldError(result.by);
         await host.pause(retryMs);
       } else if (result.status === 'silent') silences += 1;
       else return node.startRenewing();

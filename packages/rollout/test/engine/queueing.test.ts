@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { BusyError } from '../../src/client/operator.js';
 import { Client } from './world/client.js';
 import { minute, second } from './world/clock.js';
@@ -106,4 +106,27 @@ test('a rollback does not queue behind another deploy of its app, which it would
     'is in progress: undo it with "tserf deploy cancel shop"',
   );
   expect(versions()).toEqual(['3', '2']);
+});
+
+test('a deploy that finds all leases taken gives up at once, whichever ID is lower', async () => {
+  const { world, clock, web, client } = await runningCluster(2);
+  const late = new Client(web[1]);
+  const { start } = late.requests;
+
+  for (let round = 0; round < 6; round += 1) {
+    let startMs = 0;
+    vi.spyOn(late.requests, 'start').mockImplementation(async (input) => {
+      await client.update('shop', `first-${round}`);
+      const beganMs = clock.nowMs;
+      const reply = await start(input);
+      startMs = clock.nowMs - beganMs;
+      return reply;
+    });
+
+    const loser = late.update('shop', `second-${round}`, { waits: false });
+
+    await expect(world.finish(loser)).rejects.toThrow(BusyError);
+    expect(startMs).toBeLessThan(3_000);
+    await clock.run(minute);
+  }
 });
