@@ -147,7 +147,7 @@ export class AgentProcess {
       this.#reloader = this.#makeReloader(agent, { config, settings });
       // Only now: an agent that cannot start must not replace the file of one that runs.
       if (config.pidFile !== undefined) await writePidFile(config.pidFile);
-      // Whoever reads the banner may join this agent at once.
+      // A script may join this agent as soon as it sees the banner, so the agent must be online first.
       await agent.online;
       signal.throwIfAborted();
       this.#showBanner(agent);

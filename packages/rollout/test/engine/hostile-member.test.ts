@@ -59,7 +59,7 @@ test('a member that knows a spec but not its key can neither start, perform, und
   expect(started).toEqual(['1', '2', '1']);
 });
 
-test('a spec that no operator has signed is rejected and audited, whoever has its key', async () => {
+test('a spec that no operator has signed is rejected and audited, despite a valid proof', async () => {
   const { victim, rogue, audit } = await startVictim();
   const forged = seal({ version: '9', atMs: victim.clockMs() }, (fields) => mallory.sign(fields));
   await rogue.lease(forged);
