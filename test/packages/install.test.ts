@@ -139,8 +139,8 @@ test('a server that runs an agent installs few packages of others', async () => 
   const lock = readFileSync(join(home, 'node_modules', '.package-lock.json'), 'utf8');
   const names = Object.keys(JSON.parse(lock).packages);
   const others = names.filter((path) => !/node_modules\/(@tserf\/[^/]+|tserf)$/.test(path));
-  // Eight of them encrypt secrets: age-encryption and what it needs. Three are croner, p-limit and its queue.
-  expect(others.length).toBeLessThanOrEqual(38);
+  // Eight of them encrypt secrets: age-encryption and what it needs. Three are croner, p-limit and its queue. Three are socks and its two.
+  expect(others.length).toBeLessThanOrEqual(41);
 });
 
 /** Installs a package into a folder of its own, once, and returns the folder. */

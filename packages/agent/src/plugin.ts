@@ -80,6 +80,13 @@ export {
 export type { TimelineEntry, TimelineNote } from './node/timeline.js';
 export { timelineEntrySchema, timelineQuery } from './node/timeline-protocol.js';
 
+// HTTP requests.
+
+export { httpRequest } from './http-client/client.js';
+export { HttpError, type HttpErrorCode } from './http-client/http-error.js';
+export type { HttpRequestOptions, HttpResponse } from './http-client/types.js';
+export { redactUrl } from './http-client/urls.js';
+
 // Processes, threads and files.
 
 export { freeBytes } from '@tserf/core/free-bytes';

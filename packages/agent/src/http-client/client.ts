@@ -1,0 +1,19 @@
+import type { HttpRequestOptions, HttpResponse } from './types.js';
+
+/**
+ * Sends an HTTP request with the defaults that `curl` has on this machine: its trust store, its proxy variables and its way to connect.
+ * See docs/http-client.md. A login in the URL becomes Basic authentication. The client is loaded by the first call.
+ *
+ * @returns The response as soon as its headers have arrived, whatever its status. Iterate over its `body`, or `close` it.
+ * @throws {HttpError} If there is no response. After an abort, the signal's reason is thrown instead.
+ * @example
+ * const response = await httpRequest('https://example.com/app.tgz', { signal });
+ * await pipeline(response.body, createWriteStream('app.tgz'));
+ */
+export async function httpRequest(
+  url: string | URL,
+  options: HttpRequestOptions = {},
+): Promise<HttpResponse> {
+  const { request } = await import('./request.js');
+  return request(url, options);
+}

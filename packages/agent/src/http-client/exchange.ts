@@ -1,0 +1,20 @@
+/** One request on a connection of its own, in any version of HTTP. */
+export interface WireRequest {
+  readonly method: string;
+  /** The path and query, or the whole URL for a proxy. */
+  readonly target: string;
+  /** By lowercase name, including `host`. */
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: Uint8Array | undefined;
+}
+
+export interface WireResponse {
+  readonly status: number;
+  readonly statusText: string;
+  readonly headers: Readonly<Record<string, string | string[] | number | undefined>>;
+  /** Throws if the connection closes before the body is complete. */
+  readonly body: AsyncIterable<Uint8Array>;
+}
+
+/** Maximum size of the headers of a response, as in curl. The default of Node.js is 16 KiB. */
+export const headerLimitBytes = 300 * 1_024;

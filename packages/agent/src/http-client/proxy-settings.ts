@@ -1,0 +1,65 @@
+import { isIP } from 'node:net';
+import { Networks } from '@tserf/core/internal';
+import { HttpError } from './http-error.js';
+import { type Endpoint, hostOf, type Login, loginOf } from './urls.js';
+
+const schemes = ['http', 'https', 'socks4', 'socks4a', 'socks5', 'socks5h'] as const;
+
+export interface ProxyServer extends Endpoint {
+  readonly scheme: (typeof schemes)[number];
+  readonly login: Login | undefined;
+}
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+/**
+ * The proxy that curl would use for a URL, or undefined for a direct connection.
+ *
+ * @throws {HttpError} With the code `PROXY` if the variable that applies is invalid.
+ */
+export function proxyFor(url: URL, environment: Environment): ProxyServer | undefined {
+  // `HTTP_PROXY` is ignored, because CGI sets it from a header of the request.
+  const own = url.protocol === 'https:' ? ['https_proxy', 'HTTPS_PROXY'] : ['http_proxy'];
+  const variable = [...own, 'all_proxy', 'ALL_PROXY'].find((name) => environment[name]);
+  if (variable === undefined) return undefined;
+  if (isExempt(hostOf(url), environment['no_proxy'] || environment['NO_PROXY'] || ''))
+    return undefined;
+  return parseProxy(variable, environment[variable] ?? '');
+}
+
+function parseProxy(variable: string, value: string): ProxyServer {
+  const [, given = 'http', rest] = /^(?:([a-z][a-z\d+.-]*):\/\/)?(.*)$/is.exec(value.trim()) ?? [];
+  const name = given.toLowerCase();
+  const scheme = schemes.find((each) => each === (name === 'socks' ? 'socks4' : name));
+  // With a scheme that `URL` does not know, it keeps a port that would be the default.
+  const text = `proxy://${rest}`;
+  const url = URL.canParse(text) ? new URL(text) : undefined;
+  if (scheme === undefined || url === undefined || url.hostname === '') {
+    const expected = `[SCHEME://][USER:PASSWORD@]HOST[:PORT], with one of ${schemes.join(', ')}`;
+    throw new HttpError('PROXY', `the variable ${variable} is invalid: expected ${expected}`);
+  }
+  const port = Number(url.port || (scheme === 'https' ? 443 : 1080));
+  return { scheme, host: hostOf(url), port, login: loginOf(url) };
+}
+
+/** A name matches itself and its subdomains. An address matches addresses and networks. Names are never resolved. */
+function isExempt(host: string, noProxy: string): boolean {
+  if (noProxy.trim() === '*') return true;
+  const entries = noProxy.toLowerCase().split(/[\s,]+/);
+  if (isIP(host)) return entries.some((entry) => isInNetwork(host, entry));
+  const name = `.${withoutOuterDots(host)}`;
+  return entries.some((entry) => entry !== '' && name.endsWith(`.${withoutOuterDots(entry)}`));
+}
+
+function withoutOuterDots(name: string): string {
+  return name.replace(/^\.|\.$/g, '');
+}
+
+function isInNetwork(address: string, entry: string): boolean {
+  try {
+    return new Networks([entry]).includes(address);
+  } catch (error) {
+    if (error instanceof RangeError) return false;
+    throw error;
+  }
+}

@@ -1,0 +1,73 @@
+import type { HttpRequestOptions, HttpResponse } from './types.js';
+import { basicAuthorization, loginOf } from './urls.js';
+
+/** One request of a chain of redirects. */
+export interface Hop {
+  /** Where to connect. It has no login. */
+  readonly url: URL;
+  readonly method: string;
+  /** By lowercase name. */
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: Uint8Array | undefined;
+}
+
+const redirectStatuses = new Set([301, 302, 303, 307, 308]);
+
+/** Moves the login of a URL into the header `authorization`, unless there is one already. */
+export function withLoginAsHeader(hop: Hop): Hop {
+  const login = loginOf(hop.url);
+  if (login === undefined) return hop;
+  const url = new URL(hop.url);
+  url.username = '';
+  url.password = '';
+  return { ...hop, url, headers: { authorization: basicAuthorization(login), ...hop.headers } };
+}
+
+/** The URL as the server sees it, which differs from `url` if there is a header `host`. */
+export function siteOf({ url, headers: { host } }: Hop): URL {
+  const text = `${url.protocol}//${host}${url.pathname}${url.search}`;
+  return host !== undefined && URL.canParse(text) ? new URL(text) : url;
+}
+
+/** The request that follows a response, or undefined if the response is final. */
+export function nextHop(
+  hop: Hop,
+  { status, headers: { location } }: Pick<HttpResponse, 'status' | 'headers'>,
+  policy: HttpRequestOptions['redirects'],
+): Hop | undefined {
+  if (policy === 'none' || !redirectStatuses.has(status) || !location) return undefined;
+  const site = siteOf(hop);
+  const url = parseLocation(location, site);
+  if (url === undefined) return undefined;
+  const isSameSite = url.hostname === site.hostname;
+  if (policy === 'same-host' && !isSameSite && url.hostname !== hop.url.hostname) return undefined;
+
+  const headers = { ...hop.headers };
+  const isSameOrigin = url.origin === site.origin;
+  if (!isSameOrigin && url.origin !== hop.url.origin) {
+    delete headers['authorization'];
+    delete headers['cookie'];
+  }
+  if (!isSameSite) delete headers['host'];
+  else if (headers['host'] !== undefined) {
+    // The caller chose a server for this site. The site's name may lead to another one, such as a load balancer.
+    headers['host'] = url.host;
+    url.hostname = hop.url.hostname;
+    if (isSameOrigin) url.port = hop.url.port;
+  }
+
+  const becomesGet = status === 303 ? hop.method !== 'HEAD' : status < 303 && hop.method === 'POST';
+  if (!becomesGet) return withLoginAsHeader({ ...hop, url, headers });
+  delete headers['content-type'];
+  return withLoginAsHeader({ url, method: 'GET', headers, body: undefined });
+}
+
+function parseLocation(location: string, base: URL): URL | undefined {
+  // Node.js decodes headers as Latin-1, and some servers send paths in raw UTF-8.
+  const text = location.replace(
+    /[\x80-\xff]/g,
+    (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase()}`,
+  );
+  const url = URL.canParse(text, base.href) ? new URL(text, base) : undefined;
+  return url?.protocol === 'http:' || url?.protocol === 'https:' ? url : undefined;
+}

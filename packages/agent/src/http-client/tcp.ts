@@ -1,0 +1,116 @@
+import { connect, isIPv6, type Socket } from 'node:net';
+import { abortable, after, Resolver, type Timer } from '@tserf/core/internal';
+import { HttpError, toHttpError } from './http-error.js';
+import { type Endpoint, isLocalhostName } from './urls.js';
+
+/** Why an IP address must not be contacted; undefined if it may. */
+export type AddressRefusal = (address: string) => string | undefined;
+
+export interface TcpOptions {
+  /** Aborts the attempt. It has no effect on the socket once that is returned. */
+  readonly signal?: AbortSignal | undefined;
+  /** Applies to all addresses of a name. The connection uses the addresses that were checked. */
+  readonly refusal?: AddressRefusal | undefined;
+}
+
+/** The head start of each address over the next (RFC 8305 §5). */
+const attemptDelayMs = 200;
+
+/** Keeps NAT entries alive while a slow server prepares its response, and detects a dead peer. */
+const keepAliveMs = 60_000;
+
+/** The deadline leaves the system's resolver time to fail over to its second and third name server. */
+const resolver = new Resolver(undefined, { deadlineMs: 30_000 });
+
+/**
+ * Connects to the first address of a host that accepts.
+ *
+ * @throws {HttpError} With the code `CONNECTION`.
+ */
+export async function connectTcp(
+  { host, port }: Endpoint,
+  { signal, refusal }: TcpOptions = {},
+): Promise<Socket> {
+  try {
+    const addresses = await addressesOf(host, signal);
+    const reason = addresses.map((address) => refusal?.(address)).find(Boolean);
+    if (reason !== undefined) throw new HttpError('CONNECTION', reason);
+    return await raceConnections(alternateFamilies(addresses), port, signal);
+  } catch (error) {
+    signal?.throwIfAborted();
+    throw toHttpError(error);
+  }
+}
+
+export async function addressesOf(host: string, signal?: AbortSignal): Promise<readonly string[]> {
+  if (isLocalhostName(host)) return ['127.0.0.1', '::1'];
+  return abortable(signal, () => resolver.addressesOf(host));
+}
+
+/** Keeps the resolver's order within each family, so that a broken family delays the other only once (RFC 8305 §4). */
+function alternateFamilies(addresses: readonly string[]): string[] {
+  const prefersIPv6 = isIPv6(addresses[0] ?? '');
+  const preferred = addresses.filter((address) => isIPv6(address) === prefersIPv6);
+  const others = addresses.filter((address) => isIPv6(address) !== prefersIPv6);
+  return [
+    ...preferred.flatMap((address, index) => [address, ...others.slice(index, index + 1)]),
+    ...others.slice(preferred.length),
+  ];
+}
+
+/**
+ * Happy Eyeballs: earlier attempts keep running while later ones start. The `autoSelectFamily` of Node.js cancels them instead, so it
+ * fails when the only working address is more than 250 ms away.
+ */
+function raceConnections(addresses: string[], port: number, signal?: AbortSignal): Promise<Socket> {
+  return new Promise((resolve, reject) => {
+    signal?.throwIfAborted();
+    const attempts = new Set<Socket>();
+    const errors: NodeJS.ErrnoException[] = [];
+    let timer: Timer | undefined;
+
+    function stop(): void {
+      timer?.cancel();
+      signal?.removeEventListener('abort', abort);
+      for (const attempt of attempts) attempt.destroy();
+    }
+    function abort(): void {
+      stop();
+      reject(signal?.reason);
+    }
+    function startNext(): void {
+      timer?.cancel();
+      const host = addresses.shift();
+      if (host === undefined) {
+        if (attempts.size > 0) return;
+        stop();
+        // A refusal comes from the host itself, so it says more than a family without a route.
+        reject(errors.find(({ code }) => code === 'ECONNREFUSED') ?? errors[0]);
+        return;
+      }
+      const socket = connect({
+        host,
+        port,
+        noDelay: true,
+        keepAlive: true,
+        keepAliveInitialDelay: keepAliveMs,
+      });
+      attempts.add(socket);
+      // This listener stays, so an error between two users of the socket is never uncaught.
+      socket.on('error', (error) => {
+        if (!attempts.delete(socket)) return;
+        errors.push(error);
+        startNext();
+      });
+      socket.once('connect', () => {
+        attempts.delete(socket);
+        stop();
+        resolve(socket);
+      });
+      if (addresses.length > 0) timer = after(attemptDelayMs, startNext);
+    }
+
+    signal?.addEventListener('abort', abort);
+    startNext();
+  });
+}

@@ -1,0 +1,74 @@
+import { X509Certificate } from 'node:crypto';
+import { once } from 'node:events';
+import { isIP, type Socket } from 'node:net';
+import {
+  type ConnectionOptions,
+  checkServerIdentity,
+  connect,
+  type PeerCertificate,
+  type TLSSocket,
+} from 'node:tls';
+import { toHttpError } from './http-error.js';
+import { trustedContext } from './trust-store.js';
+
+export interface TrustOptions {
+  /** A PEM file with the only certificates to trust, instead of the machine's. */
+  readonly caFile?: string | undefined;
+  /** Accepts any certificate. */
+  readonly insecure?: boolean | undefined;
+}
+
+/** The options of `tls.connect` that verify the certificate of `host` against the machine's trust store. */
+export async function tlsOptions(
+  host: string,
+  { caFile, insecure = false }: TrustOptions = {},
+): Promise<ConnectionOptions> {
+  // SNI has no trailing dot, and is never an IP address (RFC 6066 §3).
+  const name = host.replace(/\.$/, '');
+  const servername = isIP(name) ? '' : name;
+  if (insecure) return { servername, rejectUnauthorized: false };
+  return {
+    servername,
+    secureContext: await trustedContext(caFile),
+    checkServerIdentity: (_, certificate) => checkIdentity(name, certificate),
+  };
+}
+
+/** Starts TLS on a connected socket. The socket is closed if that fails. */
+export async function startTls(
+  socket: Socket,
+  host: string,
+  options: TrustOptions & {
+    readonly protocols: string[];
+    readonly signal?: AbortSignal | undefined;
+  },
+): Promise<TLSSocket> {
+  const { protocols, signal } = options;
+  let secure: TLSSocket | undefined;
+  try {
+    const settings = await tlsOptions(host, options);
+    if (socket.destroyed) throw socket.errored ?? new Error('connection closed before TLS started');
+    secure = connect({ ...settings, socket, ALPNProtocols: protocols });
+    // The next user of the socket reports its errors. Until then, they must not be uncaught.
+    secure.on('error', () => socket.destroy());
+    await once(secure, 'secureConnect', signal && { signal });
+    return secure;
+  } catch (error) {
+    secure?.destroy();
+    socket.destroy();
+    throw toHttpError(error, 'TLS');
+  }
+}
+
+function checkIdentity(host: string, certificate: PeerCertificate): Error | undefined {
+  const matches = isIP(host)
+    ? isForAddress(host, certificate)
+    : checkServerIdentity(host, certificate) === undefined;
+  return matches ? undefined : new Error(`the certificate is not valid for ${host}`);
+}
+
+/** Like curl, and unlike Node.js, this accepts an address as the common name of a certificate that has no alternative names. */
+function isForAddress(address: string, { raw, subject, subjectaltname }: PeerCertificate): boolean {
+  if (subjectaltname === undefined) return subject?.CN === address;
+  return new X509Certificate(raw).checkIP(address) !== undefined;
+}

@@ -1,0 +1,118 @@
+import { readdir, readFile, stat } from 'node:fs/promises';
+import { delimiter, join } from 'node:path';
+import tls, { type SecureContext } from 'node:tls';
+import { systemErrorText } from '@tserf/core/internal';
+import { HttpError } from './http-error.js';
+
+/** Where systems keep their CA bundle. The first that exists counts. */
+const systemBundles = [
+  '/etc/ssl/certs/ca-certificates.crt', // Debian, Ubuntu, Alpine, Arch
+  '/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem', // Fedora, RHEL, Amazon Linux
+  '/etc/ssl/ca-bundle.pem', // SUSE
+  '/etc/ssl/cert.pem', // macOS, the BSDs
+];
+
+const systemDir = '/etc/ssl/certs';
+
+/** OpenSSL finds certificates in a directory only under the names that `openssl rehash` gives them. */
+const hashedName = /^[\da-f]{8}\.\d+$/;
+
+const pemCertificate = /-----BEGIN (TRUSTED )?CERTIFICATE-----[^-]+-----END \1CERTIFICATE-----/g;
+
+/** Maximum number of cached contexts. Beyond it, the oldest is dropped. */
+const cacheLimit = 100;
+
+/** By CA file; the machine's store is under ''. Parsing a whole store takes about 50 ms. */
+const cache = new Map<string, { version: string; context: Promise<SecureContext> }>();
+
+/**
+ * The certificates that this machine trusts, or only those in `caFile`. They are read again when their files change.
+ *
+ * @throws {HttpError} With the code `TLS` if `caFile`, or the bundle that the environment names, is unusable.
+ */
+export async function trustedContext(caFile?: string): Promise<SecureContext> {
+  const store = caFile === undefined ? machineStore() : fileStore(caFile);
+  const version = (await Promise.all(store.paths.map(versionOf))).join('\n');
+  const key = caFile ?? '';
+  const cached = cache.get(key);
+  if (cached?.version === version) return cached.context;
+
+  // As in curl, an intermediate certificate in the store is a trust anchor, even without its root.
+  const context = store
+    .read()
+    .then((ca) => tls.createSecureContext({ ca: [...new Set(ca)], allowPartialTrustChain: true }));
+  cache.set(key, { version, context });
+  context.catch(() => cache.delete(key));
+  if (cache.size > cacheLimit) cache.delete(cache.keys().next().value as string);
+  return context;
+}
+
+interface Store {
+  /** The files and directories whose change makes `read` return something else. */
+  readonly paths: readonly string[];
+  read(): Promise<string[]>;
+}
+
+function fileStore(file: string): Store {
+  return { paths: [file], read: () => requiredCertificates(file) };
+}
+
+function machineStore(): Store {
+  const { CURL_CA_BUNDLE, SSL_CERT_FILE, SSL_CERT_DIR, NODE_EXTRA_CA_CERTS } = process.env;
+  const bundle = CURL_CA_BUNDLE || SSL_CERT_FILE;
+  const dirs = SSL_CERT_DIR ? SSL_CERT_DIR.split(delimiter) : [systemDir];
+  const extras = NODE_EXTRA_CA_CERTS ? [NODE_EXTRA_CA_CERTS] : [];
+  return {
+    paths: [...(bundle ? [bundle] : systemBundles), ...dirs, ...extras],
+    async read() {
+      const found = bundle ? await requiredCertificates(bundle) : await systemCertificates();
+      for (const file of [...(await hashedFiles(dirs)), ...extras])
+        found.push(...(await optionalCertificates(file)));
+      return found;
+    },
+  };
+}
+
+async function systemCertificates(): Promise<string[]> {
+  const found = keychainCertificates();
+  for (const file of systemBundles) {
+    const bundle = await optionalCertificates(file);
+    if (bundle.length > 0) return [...found, ...bundle];
+  }
+  // Windows fetches most roots on demand, and minimal containers have no store at all.
+  return [...found, ...tls.rootCertificates];
+}
+
+/** The stores of macOS and Windows are not files. Node.js reads them since version 22.15. */
+function keychainCertificates(): string[] {
+  if (process.platform !== 'darwin' && process.platform !== 'win32') return [];
+  const { getCACertificates } = tls as { getCACertificates?(type: 'system'): string[] };
+  return [...(getCACertificates?.('system') ?? [])];
+}
+
+async function hashedFiles(dirs: readonly string[]): Promise<string[]> {
+  const files: string[] = [];
+  for (const dir of dirs) {
+    const names = await readdir(dir).catch(() => []);
+    files.push(...names.filter((name) => hashedName.test(name)).map((name) => join(dir, name)));
+  }
+  return files;
+}
+
+async function requiredCertificates(file: string): Promise<string[]> {
+  const text = await readFile(file, 'latin1').catch((error) => {
+    throw new HttpError('TLS', `cannot read the CA file ${file}: ${systemErrorText(error)}`);
+  });
+  const found = text.match(pemCertificate);
+  if (found === null) throw new HttpError('TLS', `the CA file ${file} has no PEM certificate`);
+  return [...found];
+}
+
+function optionalCertificates(file: string): Promise<string[]> {
+  return requiredCertificates(file).catch(() => []);
+}
+
+async function versionOf(path: string): Promise<string> {
+  const stats = await stat(path).catch(() => undefined);
+  return `${path} ${stats?.ino} ${stats?.size} ${stats?.ctimeMs}`;
+}
