@@ -13,7 +13,10 @@ export class DeploySite {
     const site = new DeploySite();
     const key = join(site.#dir, 'ada');
     await run('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', key]);
-    writeFileSync(join(site.#dir, 'operators'), `ada ${readFileSync(`${key}.pub`)}`);
+    writeFileSync(
+      join(site.#dir, 'operators'),
+      `ada namespaces="*@tserf" ${readFileSync(`${key}.pub`)}`,
+    );
     return site;
   }
 

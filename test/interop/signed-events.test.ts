@@ -21,8 +21,8 @@ beforeAll(async () => {
   const operators = join(folder, 'operators');
   const lines = [
     `ada namespaces="query.hello@tserf,event.hello@tserf" ${ada.line}`,
-    `rsa ${rsa.line}`,
-    `*@example.com cert-authority ${authority.line}`,
+    `rsa namespaces="*@tserf" ${rsa.line}`,
+    `*@example.com cert-authority,namespaces="*@tserf" ${authority.line}`,
   ];
   writeFileSync(operators, lines.join('\n'));
   const script = 'echo "$TSERF_SIGNER says $(cat)"';

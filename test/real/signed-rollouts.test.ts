@@ -170,7 +170,7 @@ test('only an admin changes the operators, and cannot lock herself out', async (
 
   writeFileSync(file, bobs);
   expect((await push()).result.reason).toContain('would lock you out');
-  writeFileSync(file, `ada ${site.ada.line}\n${bobs}`);
+  writeFileSync(file, `ada namespaces="*@tserf" ${site.ada.line}\n${bobs}`);
   expect(await push()).toMatchObject({ code: 0 });
 
   expect((await push(asBob)).result).toContain('bob does not have the role admin@tserf');

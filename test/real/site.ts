@@ -215,7 +215,8 @@ export class Site {
     mkdirSync(root, { recursive: true });
     if (!existsSync(join(root, 'greeting'))) writeFileSync(join(root, 'greeting'), 'hello');
     const operators = join(root, 'operators');
-    if (!existsSync(operators)) writeFileSync(operators, `ada@example.com ${this.ada.line}\n`);
+    if (!existsSync(operators))
+      writeFileSync(operators, `ada@example.com namespaces="*@tserf" ${this.ada.line}\n`);
     const restart = await this.restartCommand(name);
     const service = {
       health: `http://127.0.0.1:${ports.shop}/`,

@@ -35,7 +35,7 @@ test('after init, an admin pushes the operators, and is shown the nodes that kee
   const [a, b] = await Promise.all([start('a'), start('b')]);
   await a.join(b);
   const file = join(folder, 'new');
-  writeFileSync(file, `ada ${ada.line}\n`);
+  writeFileSync(file, `ada namespaces="*@tserf" ${ada.line}\n`);
   const push = ({ node, rpc }: Agent, ...more: string[]) =>
     call(
       tserf,
@@ -55,7 +55,7 @@ test('after init, an admin pushes the operators, and is shown the nodes that kee
 
   for (const node of ['a', 'b'])
     expect(readFileSync(operatorsOf(node), 'utf8')).toContain(
-      `ada ${ada.line}\n# tserf: signed at `,
+      `ada namespaces="*@tserf" ${ada.line}\n# tserf: signed at `,
     );
 });
 
@@ -63,7 +63,7 @@ test('a push of operators warns of a role that never matches, and of a removed k
   const { node, rpc } = await start('c');
   const push = async (text: string) => {
     const file = join(folder, 'next');
-    writeFileSync(file, `ada ${ada.line}\n${text}`);
+    writeFileSync(file, `ada namespaces="*@tserf" ${ada.line}\n${text}`);
     const flags = [`-path=${operatorsOf(node)}`, `-rpc-addr=${rpc}`, `-identity=${ada.path}`];
     return (await call(tserf, 'push', file, ...flags)).stderr.match(/^Warning: .*/gm);
   };

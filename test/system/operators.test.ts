@@ -36,7 +36,7 @@ beforeAll(async () => {
   const lines = [
     `ada namespaces="*@tserf,event.x" ${ada.line}`,
     `bob namespaces="deploy.*@tserf" ${bob.line}`,
-    `carol cert-authority ${authority.line}`,
+    `carol cert-authority,namespaces="*@tserf" ${authority.line}`,
   ];
   writeFileSync(operators, lines.join('\n'));
   const limits = { allow: ['sleep *'], time_limit: '1s' };
@@ -84,7 +84,7 @@ test('operators shows who may do what, and where the nodes differ', async () => 
 });
 
 test('the start, config check and operators warn of a role that never matches', async () => {
-  const warning = 'the role "event.x" of ada never matches';
+  const warning = 'line 1: the role "event.x" of ada never matches';
 
   expect(nodes[0]?.process.stdout).toContain(warning);
   expect((await call(tserf, 'config', 'check', join(folder, 'a.json'))).stderr).toContain(warning);

@@ -7,6 +7,7 @@ import { afterAll, expect, test } from 'vitest';
 import {
   joinSignedText,
   parseTrust,
+  readSignature,
   roleFor,
   splitSignedText,
   verifyCommand,
@@ -20,6 +21,7 @@ afterAll(() => rmSync(folder, { recursive: true }));
 const ada = TestKey.make(folder, 'ada');
 const authority = TestKey.make(folder, 'authority', '-t ecdsa');
 const name = 'ada@example.com';
+const all = 'namespaces="*@tserf"';
 const everybody = `*@example.com cert-authority,namespaces="deploy.*@tserf" ${authority.line}`;
 
 /** The name of the signer, or the refusal. OpenSSH must come to the same decision. */
@@ -41,16 +43,17 @@ test.for(['ed25519', 'rsa -b 2048', 'ecdsa -b 256', 'ecdsa -b 384', 'ecdsa -b 52
     const key = TestKey.make(folder, type, `-t ${type}`);
     const changed = key.order({ version: '1' }).replace('"1"', '"2"');
 
-    expect(decide(key.order(), `${name} ${key.line}`)).toBe(name);
-    expect(decide(changed, `${name} ${key.line}`)).toContain('does not match');
+    expect(decide(key.order(), `${name} ${all} ${key.line}`)).toBe(name);
+    expect(decide(changed, `${name} ${all} ${key.line}`)).toContain('does not match');
     expect(decide(authority.certify(key, `-n root,${name} -V +8h`).order(), everybody)).toBe(name);
-    expect(decide(key.certify(ada, `-n ${name}`).order(), `* cert-authority ${key.line}`)).toBe(
-      name,
-    );
+    expect(
+      decide(key.certify(ada, `-n ${name}`).order(), `* cert-authority,${all} ${key.line}`),
+    ).toBe(name);
   },
 );
 
-test('a key on a FIDO device signs', () => {
+/** A signed command from an imitated FIDO device, and the line of its owner. */
+function signOnDevice(flags: number) {
   const { publicKey, privateKey } = generateKeyPairSync('ed25519');
   const type = 'sk-ssh-ed25519@openssh.com';
   const role = 'deploy.shop@tserf';
@@ -62,14 +65,28 @@ test('a key on a FIDO device signs', () => {
   const hash = (data: string | Buffer) => createHash('sha256').update(data).digest();
   const { json } = splitSignedText(ada.order());
   const data = Buffer.concat([Buffer.from('SSHSIG'), sshStrings(role, '', 'sha256', hash(json))]);
-  const flagsAndCounter = Buffer.of(1, 0, 0, 0, 7);
+  const flagsAndCounter = Buffer.of(flags, 0, 0, 0, 7);
   const raw = sign(null, Buffer.concat([hash('ssh:'), flagsAndCounter, hash(data)]), privateKey);
   const inner = Buffer.concat([sshStrings(type, raw), flagsAndCounter]);
   const parts = [Buffer.from('SSHSIG\0\0\0\x01'), sshStrings(key, role, '', 'sha256', inner)];
+  return {
+    text: joinSignedText(json, Buffer.concat(parts)),
+    operators: `${name} ${all} ${type} ${key.toString('base64')}`,
+  };
+}
 
-  const order = joinSignedText(json, Buffer.concat(parts));
+test('a key on a FIDO device signs', () => {
+  const { text, operators } = signOnDevice(0x01);
 
-  expect(decide(order, `${name} ${type} ${key.toString('base64')}`)).toBe(name);
+  expect(decide(text, operators)).toBe(name);
+});
+
+test.for([0x00, 0x04])('a FIDO device that was not touched cannot sign (flags %i)', (flags) => {
+  const { text, operators } = signOnDevice(flags);
+  const { json, signature } = splitSignedText(text);
+
+  expect(verifyCommand(text, parseTrust({ operators })).refusal).toContain('without a touch');
+  expect(readSignature(signature).isFor(json, 'deploy.shop@tserf')).toBe(false);
 });
 
 test.for([
@@ -82,9 +99,9 @@ test.for([
     `${name} does not have the role deploy.db@tserf`,
   ],
   ['namespaces="deploy.s.op@tserf"', 'shop', `${name} does not have the role deploy.shop@tserf`],
-  ['valid-after="20200101",valid-before="20990101"', 'shop', name],
-  ['valid-after="209901011200"', 'shop', `the key of ${name} is not valid yet`],
-  ['valid-before="20200102"', 'shop', expect.stringContaining('expired at 2020-01')],
+  [`${all},valid-after="20200101",valid-before="20990101"`, 'shop', name],
+  [`${all},valid-after="209901011200"`, 'shop', `the key of ${name} is not valid yet`],
+  [`${all},valid-before="20200102"`, 'shop', expect.stringContaining('expired at 2020-01')],
   ['cert-authority', 'shop', expect.stringContaining('is not in the operators file')],
 ])('the options %s decide about an order for %s', ([options, resource, expected]) => {
   expect(decide(ada.order({ resource }), `# people\n\n${name} ${options} ${ada.line}`)).toEqual(
@@ -109,13 +126,13 @@ test('a certificate that allows one command only cannot give orders', () => {
 });
 
 test('a signature for another purpose, such as a commit, is refused', () => {
-  expect(decide(ada.order({}, 'git'), `${name} ${ada.line}`)).toContain('does not match');
+  expect(decide(ada.order({}, 'git'), `${name} ${all} ${ada.line}`)).toContain('does not match');
 });
 
 test('a revoked key is refused, also with a certificate, and so are those of a revoked authority', () => {
   const certified = authority.certify(ada, `-n ${name}`).order();
 
-  expect(decide(ada.order(), `${name} ${ada.line}`, ada.line)).toContain('revoked');
+  expect(decide(ada.order(), `${name} ${all} ${ada.line}`, ada.line)).toContain('revoked');
   expect(decide(certified, everybody, ada.line)).toContain('revoked');
   expect(decide(certified, everybody, authority.line)).toContain('revoked');
 });
@@ -129,9 +146,37 @@ test.for([
   `ada namespaces="event.*@tserf" ${ada.line.split(' ')[1]}`,
   `ada valid-before="soon" ${ada.line}`,
   `ada ${ada.line.slice(0, 50)}`,
+  `@revoked ${ada.line}`,
+  `@revoked ${all} ${ada.line}`,
+  `!ada ${all} ${ada.line}`,
+  `namespace="x" ${ada.line}`,
+  `ada ${ada.line} ${all}`,
+  `ada ${all} ${ada.line} valid-before="20200101"`,
+  `ada ${all} revoked ${ada.line.split(' ')[1]}`,
+  `ada ${all} ${ada.line} ${authority.line}`,
+  `ada namespaces="deploy.*@tserf,!deploy.db" ${ada.line}`,
+  `ada namespaces="deploy.*@tserf, !deploy.db@tserf" ${ada.line}`,
 ])('a mistake in the operators file gives no roles, but an error with its line (%#)', (line) => {
   expect(() => parseTrust({ operators: `# people\n${line}` })).toThrow('operators:2: invalid line');
 });
+
+test('a missing line break does not hide a revoked key', () => {
+  const revokedKeys = ada.line + authority.line;
+
+  expect(() => parseTrust({ operators: '', revokedKeys })).toThrow('revoked_keys:1: invalid line');
+});
+
+test.for(['', 'namespaces=""', 'valid-before="20990101"'])(
+  'a line with the options [%s] grants nothing, and is reported by its number',
+  (options) => {
+    const trust = parseTrust({ operators: `# people\nada ${options} ${ada.line}` });
+
+    expect(verifyCommand(ada.order(), trust).refusal).toMatch(/not have the role .*line 2/);
+    expect(roleMistakes(trust.signers, [])).toEqual([
+      expect.stringContaining('line 2: ada has no roles'),
+    ]);
+  },
+);
 
 const mistakesIn = (roles: string) =>
   roleMistakes(parseTrust({ operators: `ada namespaces="${roles}" ${ada.line}` }).signers, [
@@ -142,7 +187,6 @@ const mistakesIn = (roles: string) =>
 
 test.for([
   ['deploy.shop', 'deploy.shop@tserf'],
-  ['!deploy.db', '!deploy.db@tserf'],
   [' event.*@tserf', 'event.*@tserf'],
   ['push./etc/a.conf@serf', 'push./etc/a.conf@tserf'],
   ['deploy@tserf', 'deploy.*@tserf'],
@@ -152,7 +196,7 @@ test.for([
   ['!deplyo.db@tserf', '!deploy.db@tserf'],
 ])('the role "%s" is reported, because it never matches', ([role, meant]) => {
   expect(mistakesIn(`git,${role}`)).toEqual([
-    `the role "${role}" of ada never matches (write "${meant}")`,
+    `line 1: the role "${role}" of ada never matches (write "${meant}")`,
   ]);
 });
 

@@ -270,7 +270,11 @@ test('the operators file neither rolls back, nor is a copy of it replaced by an 
   const ada = TestKey.make(root, 'ada');
   const operators = { policy: { files: { operators: join(root, path) } } };
   const push = async (text: string, atMs: number) => {
-    const fields = { ...(await spec(`ada ${ada.line}\n${text}`)), atMs, envelope: undefined };
+    const fields = {
+      ...(await spec(`ada namespaces="*@tserf" ${ada.line}\n${text}`)),
+      atMs,
+      envelope: undefined,
+    };
     const signed = ada.order({ ...fields, action: 'admin' }, 'admin@tserf');
     const [command = '', signature] = signed.split('\n');
     const envelope = { spec: { command, signature } };

@@ -1,11 +1,13 @@
 import { isSignedBy, readKeyLine, type SshKey } from './key.js';
-import { SshFormatError } from './reader.js';
+import { SshFormatError, SshReader } from './reader.js';
 
 /** A line of a file in the format "allowed signers" of ssh-keygen(1). */
 export interface AllowedSigner {
+  /** The number of its line, from 1. */
+  readonly line: number;
   /** Patterns for names, separated by commas: `ada@example.com`, `*@example.com`. */
   readonly principals: string;
-  /** Patterns for what may be signed, separated by commas. */
+  /** Patterns for what may be signed, separated by commas. Unlike in OpenSSH, a line without them allows nothing. */
   readonly namespaces: string;
   /** The key signs certificates, whose keys sign the messages. */
   readonly isAuthority: boolean;
@@ -28,13 +30,17 @@ export function readAllowedSigners(text: string, file: string): AllowedSigner[] 
 export function readKeyList(text: string, file: string): SshKey[] {
   if (text.startsWith('SSHKRL\n'))
     throw new SshFormatError(`${file}: expected public keys, one in each line, got a binary KRL`);
-  return readLines(text, file, readKeyLine);
+  return readLines(text, file, readOnlyKey);
 }
 
-function readLines<Line>(text: string, file: string, read: (line: string) => Line): Line[] {
+function readLines<Line>(
+  text: string,
+  file: string,
+  read: (text: string, line: number) => Line,
+): Line[] {
   return text.split('\n').flatMap((line, index) => {
     try {
-      return /^\s*(#|$)/.test(line) ? [] : [read(line.trim())];
+      return /^\s*(#|$)/.test(line) ? [] : [read(line.trim(), index + 1)];
     } catch (cause) {
       if (!(cause instanceof SshFormatError)) throw cause;
       throw new SshFormatError(`${file}:${index + 1}: invalid line: ${cause.message}`, { cause });
@@ -42,26 +48,59 @@ function readLines<Line>(text: string, file: string, read: (line: string) => Lin
   });
 }
 
-function readSigner(line: string): AllowedSigner {
+function readSigner(text: string, line: number): AllowedSigner {
   const [, principals, optionList = '', keyLine = ''] =
-    /^("[^"]*"|\S+)\s+(?:((?:"[^"]*"|[^\s"])+)\s+)??(\S+\s+AAAA.*)$/.exec(line) ?? [];
+    /^("[^"]*"|\S+)\s+(?:((?:"[^"]*"|[^\s"])+)\s+)??(\S+\s+AAAA.*)$/.exec(text) ?? [];
   if (principals === undefined)
     throw new SshFormatError('expected NAME namespaces="ROLE,ROLE" ssh-ed25519 AAAA…');
-  // Otherwise a forgotten name would give the key all roles.
-  if (/namespaces=|cert-authority|valid-\w+=/i.test(principals))
-    throw new SshFormatError('it must begin with a name, such as ada@example.com');
-  const key = readKeyLine(keyLine);
   const options = readOptions(optionList);
-  if (key.certificate !== undefined || /^[^\s]*[="]|^cert-authority/i.test(keyLine))
+  const isAuthority = options.has('cert-authority');
+  const key = readOnlyKey(keyLine);
+  if (key.certificate !== undefined)
     throw new SshFormatError('expected the public key of a person or of a certificate authority');
+  if (/[\s,#](cert-authority|namespaces?\s*=|valid-\w+\s*=|[\w-]+=")/i.test(keyLine))
+    throw new SshFormatError('options must come before the key; after it, they are a comment');
   return {
-    principals: principals.replaceAll('"', ''),
-    namespaces: options.get('namespaces') ?? '*',
-    isAuthority: options.has('cert-authority'),
+    line,
+    principals: readPrincipals(principals.replace(/^"(.*)"$/, '$1'), isAuthority),
+    namespaces: readNamespaces(options.get('namespaces') ?? ''),
+    isAuthority,
     validAfterMs: readTime(options.get('valid-after')) ?? Number.NEGATIVE_INFINITY,
     validBeforeMs: readTime(options.get('valid-before')) ?? Number.POSITIVE_INFINITY,
     key,
   };
+}
+
+/** Refuses a line whose key could be overlooked: one after another word, or after another key, as when a line break is missing. */
+function readOnlyKey(text: string): SshKey {
+  const key = readKeyLine(text);
+  const [type = '', encoded = '', ...comment] = text.split(/\s+/);
+  const actual = new SshReader(Buffer.from(encoded, 'base64')).text();
+  if (type !== actual) throw new SshFormatError(`expected ${actual} before this key`);
+  if (comment.some((word) => /^AAAA[A-Za-z\d+/]{40}/.test(word)))
+    throw new SshFormatError('it has several keys (put each on a line of its own)');
+  return key;
+}
+
+function readPrincipals(list: string, isAuthority: boolean): string {
+  // The patterns of an authority select among the names in its certificates. Anywhere else, these look like a ban but are a name.
+  if (/(^|,)@/.test(list) || (list.includes('!') && !isAuthority))
+    throw new SshFormatError(
+      'markers such as @revoked and ! are not supported (remove the line, or put the key into revoked_keys)',
+    );
+  if (/^$|["=]|cert-authority/i.test(list))
+    throw new SshFormatError('it must begin with a name, such as ada@example.com');
+  return list;
+}
+
+/** An exclusion that matches nothing would grant the role that it was meant to withhold. */
+function readNamespaces(list: string): string {
+  const exclusions = list.split(',').filter((pattern) => /^\s*!|\s!/.test(pattern));
+  const wrong = exclusions.find((pattern) => !/^!(?!\s).*(@tserf|\*)$/.test(pattern));
+  if (wrong === undefined) return list;
+  throw new SshFormatError(
+    `the exclusion "${wrong}" never matches (write it as in "deploy.*@tserf,!deploy.db@tserf")`,
+  );
 }
 
 function readOptions(list: string): ReadonlyMap<string, string> {

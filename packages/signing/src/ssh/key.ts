@@ -149,7 +149,7 @@ export function fingerprintOf({ bytes }: SshKey): string {
   return `SHA256:${sha256(bytes).toString('base64').replace(/=$/, '')}`;
 }
 
-/** Checks a signature in the form of RFC 4253 §6.6. A damaged key or signature gives false. */
+/** Checks a signature in the form of RFC 4253 §6.6. A damaged key or signature gives false, and so does one that `lacksPresence`. */
 export function isSignedBy(key: SshKey, data: Buffer, signature: Buffer): boolean {
   const { type, jwk, application } = key;
   const keyType = keyTypes.get(type);
@@ -162,13 +162,22 @@ export function isSignedBy(key: SshKey, data: Buffer, signature: Buffer): boolea
       ? Buffer.concat([sha256(application), reader.bytes(5), sha256(data)])
       : data;
     reader.end();
-    if (hash === undefined) return false;
+    if (hash === undefined || lacksPresence(key, signature)) return false;
     const publicKey = createPublicKey({ key: jwk, format: 'jwk' });
     const converted = keyType?.convert?.(raw) ?? raw;
     return verify(hash, signed, { key: publicKey, dsaEncoding: 'ieee-p1363' }, converted);
   } catch {
     return false;
   }
+}
+
+/**
+ * Whether a FIDO device has signed without a touch, which any program on its machine can ask for. Its signature ends with a byte of
+ * flags and a counter of four bytes (PROTOCOL.u2f of OpenSSH).
+ */
+export function lacksPresence({ application }: SshKey, signature: Buffer): boolean {
+  const userPresent = 0x01;
+  return application !== undefined && ((signature.at(-5) ?? 0) & userPresent) === 0;
 }
 
 function sha256(bytes: Buffer): Buffer {

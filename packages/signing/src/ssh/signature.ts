@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { isSignedBy, readKey, type SshKey } from './key.js';
+import { isSignedBy, lacksPresence, readKey, type SshKey } from './key.js';
 import { SshFormatError, SshReader, sshStrings } from './reader.js';
 
 const magic = Buffer.from('SSHSIG');
@@ -8,6 +8,8 @@ const magic = Buffer.from('SSHSIG');
 export interface SshSignature {
   /** The key that the signature claims to be from. */
   readonly key: SshKey;
+  /** It is from a FIDO device that was not touched, so `isFor` is false. */
+  readonly lacksPresence: boolean;
   /** Whether this key has signed exactly this message for this namespace. */
   isFor(message: string, namespace: string): boolean;
 }
@@ -27,6 +29,7 @@ export function readSignature(bytes: Buffer): SshSignature {
     throw new SshFormatError('its hash function is unknown');
   return {
     key,
+    lacksPresence: lacksPresence(key, signature),
     isFor(message, namespace) {
       const digest = createHash(hash).update(message).digest();
       const signed = Buffer.concat([magic, sshStrings(namespace, reserved, hash, digest)]);

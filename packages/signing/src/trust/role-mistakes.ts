@@ -2,13 +2,14 @@ import { nearestWord } from '@tserf/core/internal';
 import { type AllowedSigner, matchesPatterns } from '../ssh/allowed-signers.js';
 
 /** The roles that every agent has, in the form of `pluginRoles`. */
-const agentRoles = ['event.*', 'query.*', 'admin', 'audit'];
+const agentRoles = ['event.*', 'query.*', 'admin'];
 
 /** What looks like a role. Other programs have other namespaces in the same file, such as `git` or `release@example.com`. */
 const likeRole = /^([\w-]+|\*)(?:\.([^@]+))?(@\w*)?$/;
 
 /**
- * Returns a sentence for each role that is meant for tserf, but matches no command.
+ * Returns a sentence for each line without roles, and for each role that is meant for tserf, but matches no command. Each begins with
+ * the number of its line.
  *
  * @param pluginRoles The roles that the node's plugins check: `ACTION.*` if they name a resource, otherwise `ACTION`.
  */
@@ -17,15 +18,18 @@ export function roleMistakes(
   pluginRoles: readonly string[],
 ): string[] {
   const known = [...agentRoles, ...pluginRoles, '*.*'];
-  return signers.flatMap(({ principals, namespaces }) =>
-    namespaces.split(',').flatMap((pattern) => {
+  return signers.flatMap(({ line, principals, namespaces }) => {
+    const patterns = namespaces.split(',');
+    if (patterns.every((pattern) => pattern === '' || pattern.startsWith('!')))
+      return `line ${line}: ${principals} has no roles (list them before the key; namespaces="*@tserf" grants all)`;
+    return patterns.flatMap((pattern) => {
       const [, not = '', role = ''] = /^\s*(!?)(.*?)\s*$/s.exec(pattern) ?? [];
       const meant = intendedRoles(role, known);
       const matches = (each: string) => matchesPatterns(pattern.replace(/^!/, ''), each);
       if (meant.length === 0 || meant.some(matches)) return [];
-      return `the role "${pattern}" of ${principals} never matches (write "${not}${meant[0]}")`;
-    }),
-  );
+      return `line ${line}: the role "${pattern}" of ${principals} never matches (write "${not}${meant[0]}")`;
+    });
+  });
 }
 
 /** What the author of a role may have meant. Empty if it seems to be for another program, or for a plugin of another node. */

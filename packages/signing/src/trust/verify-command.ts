@@ -45,6 +45,12 @@ export function verifyCommand(text: string, trust: Trust): Verdict {
     // First, so that a stranger cannot choose an expensive key for this node to compute with.
     if (linesFor(signature.key, trust).length === 0)
       return { key, refusal: unknownKey(signature.key) };
+    if (signature.lacksPresence)
+      return {
+        key,
+        refusal:
+          'the FIDO device signed without a touch (keys with no-touch-required are not accepted)',
+      };
     if (!signature.isFor(json, roleFor(command)))
       return { key, refusal: 'the signature does not match the command' };
     return { command, ...checkKey(signature.key, roleFor(command), command.atMs, trust) };
@@ -68,7 +74,11 @@ export function checkKey(sshKey: SshKey, role: string, atMs: number, trust: Trus
   const lapse = certificate && lapseOf(certificate, atMs);
   if (lapse !== undefined) return refuse(`the certificate of ${signer} ${lapse}`);
   const withRole = lines.filter(({ namespaces }) => matchesPatterns(namespaces, role));
-  if (withRole[0] === undefined) return refuse(`${signer} does not have the role ${role}`);
+  if (withRole[0] === undefined) {
+    const bare = lines.find(({ namespaces }) => namespaces === '');
+    const hint = bare ? ` (line ${bare.line} of the operators file lists no roles)` : '';
+    return refuse(`${signer} does not have the role ${role}${hint}`);
+  }
   const valid = withRole.find((line) => lapseOf(line, atMs) === undefined);
   if (valid === undefined) return refuse(`the key of ${signer} ${lapseOf(withRole[0], atMs)}`);
   return { key, signer: valid.name };

@@ -66,7 +66,10 @@ function makeOperators(dir: string) {
   );
   const authority = TestKey.make(dir, 'authority');
   const files = { operators: join(dir, 'operators') };
-  const lines = [...plain.map(({ line }) => `ada ${line}`), `* cert-authority ${authority.line}`];
+  const lines = [
+    ...plain.map(({ line }) => `ada namespaces="*@tserf" ${line}`),
+    `* cert-authority,namespaces="*@tserf" ${authority.line}`,
+  ];
   writeFileSync(files.operators, lines.join('\n'));
   const operators = new Operators({
     policy: () => ({ cluster: 'test', signatures: 'require', files }),

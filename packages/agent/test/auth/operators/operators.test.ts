@@ -18,7 +18,7 @@ async function startNode(
   dir = mkdtempSync(`${root}/`),
 ) {
   const files = { operators: join(dir, 'operators'), revokedKeys: join(dir, 'revoked') };
-  writeFileSync(files.operators, `ada ${ada.line}`);
+  writeFileSync(files.operators, `ada namespaces="*@tserf" ${ada.line}`);
   writeFileSync(files.revokedKeys, '');
   const path = join(dir, 'audit');
   const syslog = { write: vi.fn() };
