@@ -174,7 +174,9 @@ test('the page leads from empty servers to a deploy, a broken release and a dead
   expect(inside(balancer, 'tserf members')).toContain('down=shop');
   inside(machine('web-2'), 'systemctl start nginx');
   await isTold('shop on web-2: up');
-  expect(inside(balancer, 'tserf history -verify')).toMatch(/^web-3 +[1-9]/m);
+  expect(inside(machine('web-3'), 'tserf history -verify /var/lib/tserf/*/audit.jsonl')).toMatch(
+    /audit\.jsonl +[1-9]/,
+  );
   expect(inside(balancer, 'cd /etc/tserf; stat -Lc "%U:%G %a" agent.yaml operators')).toBe(
     'root:tserf 640\ntserf:tserf 640',
   );

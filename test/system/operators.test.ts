@@ -200,29 +200,23 @@ test('what one receiver knows neither starts nor reads the command on another', 
   expect(await askA('b', {})).toContain('does not know the command');
 });
 
-test('history -verify reads long logs of members, and finds a changed record', async () => {
-  const verify = () => command('history', '-verify', `-operators=${operators}`, ...signer);
+test('history -verify accepts the log of an agent, and finds a changed record', async () => {
+  const verify = () => call(tserf, 'history', '-verify', `-operators=${operators}`, auditOf('b'));
   await exec('-to=name=b', `echo ${'long'.repeat(1_000)}`);
-  const record = `${lastRecord('b')}\n`;
-  appendFileSync(auditOf('b'), record.repeat(100));
-  expect(await verify()).toMatchObject({ code: 0, stdout: expect.stringMatching(/^b +1\d\d /m) });
+  expect(await verify()).toMatchObject({ code: 0, stdout: expect.stringMatching(/jsonl +[1-9]/) });
 
-  appendFileSync(auditOf('b'), record.replace('"ada"', '"bob"'));
+  appendFileSync(auditOf('b'), `${lastRecord('b')?.replace('"ada"', '"bob"')}\n`);
 
   expect(await verify()).toMatchObject({
     code: 1,
-    stdout: expect.stringMatching(/^b:1\d\d: the signer is 'bob'/m),
+    stdout: expect.stringMatching(/jsonl:\d+: the signer is 'bob'/),
   });
 });
 
 test('a node that does not answer makes each of the commands fail', async () => {
   await nodes[1]?.kill();
 
-  const results = await Promise.all([
-    exec('-to=role=web', 'true'),
-    command('operators'),
-    command('history', '-verify', `-operators=${operators}`, ...signer),
-  ]);
+  const results = await Promise.all([exec('-to=role=web', 'true'), command('operators')]);
 
   for (const { code, stdout, stderr } of results) {
     expect(stdout + stderr).toMatch(/b: (failed: )?(no answer|the node is down)/);

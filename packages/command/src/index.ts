@@ -59,7 +59,7 @@ export {
 } from './output/output.js';
 export { formatTags } from './output/tags.js';
 export { isoTime, showDuration } from './output/time.js';
-export { type AskMember, memberAsker } from './rpc/ask-node.js';
+export { type AskMember, memberAsker } from './rpc/ask-member.js';
 export {
   type AgentContext,
   agentFlags,

@@ -19,11 +19,7 @@ export { isTrustFiles, parseTrust, readTrustFiles, type TrustFiles } from './tru
 export { checkKey, type Trust, type Verdict, verifyCommand } from './trust/verify-command.js';
 export {
   type AuditEntry,
-  type AuditPage,
   type AuditRecord,
-  auditQuery,
-  auditSubject,
-  parseAuditPage,
   parseAuditRecord,
   recordedResource,
 } from './verifier/audit.js';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { parseAuditPage, parseAuditRecord, parseOperatorsReport } from '../src/index.js';
+import { parseAuditRecord, parseOperatorsReport } from '../src/index.js';
 
 const report = {
   cluster: 'prod',
@@ -22,12 +22,10 @@ const record = {
   reason: 'none',
   skipped: 1,
 };
-const page = { bytes: 'AA==', inode: 7, problem: 'none' };
 
 test.each([
   ['an operators report', parseOperatorsReport, report],
   ['an audit record', parseAuditRecord, record],
-  ['an audit page', parseAuditPage, page],
 ])('%s is accepted only if every field has its type', (_, parse, valid) => {
   expect(parse(JSON.stringify(valid))).toEqual(valid);
   for (const [field, value] of Object.entries(valid))

@@ -25,7 +25,7 @@ import {
   type TagChanges,
 } from '@tserf/core';
 import { errorText, goQuote, printable, statsOf } from '@tserf/core/internal';
-import { auditQuery, unwrapPayload } from '@tserf/signing';
+import { unwrapPayload } from '@tserf/signing';
 import { Access } from '../auth/access.js';
 import { pluginAction } from '../auth/actions.js';
 import type { Action } from '../auth/permissions.js';
@@ -268,9 +268,6 @@ export class Agent<Config = unknown> {
     // Declared queries are frequent and may carry secrets, so they stay out of the log.
     if (name.startsWith(declaredQueryPrefix))
       return this.#cluster.query(name, payload, declaredQueryOptions(options));
-    // This one is for one member, and repeats quickly. Neither the other members nor the log should see it.
-    if (name === auditQuery)
-      return this.#cluster.query(name, payload, { ...options, isDirect: true });
     const text = `${printable(name)}. Payload: ${shown(payload)}`;
     this.log('DEBUG', `agent: Requesting query send: ${text}`);
     const sending = this.#cluster.query(name, payload, options).catch((error) => {

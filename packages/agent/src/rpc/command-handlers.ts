@@ -19,7 +19,6 @@ import {
 import { type KeyReport, KeysError, type LogLevel } from '@tserf/core';
 import { freeBytes } from '@tserf/core/free-bytes';
 import { errorText, GoRegexError, printable, wireMember } from '@tserf/core/internal';
-import { auditQuery } from '@tserf/signing';
 import { maySee } from '../auth/actions.js';
 import type { Budget } from '../auth/budget.js';
 import type { Permissions } from '../auth/permissions.js';
@@ -335,15 +334,13 @@ function queryTimeoutMs(askedMs: number, { isReadOnly }: Permissions): number {
   return isReadOnly && askedMs !== 0 ? Math.min(Math.max(askedMs, 1_000), 60_000) : askedMs;
 }
 
-const queriesWithPayload = [eventResultsQuery, auditQuery];
-
 /**
  * Clients may not send internal queries. Allowed without a payload are the ping that tests reachability (protocol/rpc §8.11), and what
- * agents and plugins of tserf answer, such as the question for the handlers of all agents. Only a few may have a payload.
+ * agents and plugins of tserf answer, such as the question for the handlers of all agents. Only the one for the results of an event may have a payload.
  */
 function isReserved(name: string, payload: Uint8Array | undefined): boolean {
   if (parseWireName(name) !== undefined) return false;
-  if (!name.startsWith('_serf_') || queriesWithPayload.includes(name)) return false;
+  if (!name.startsWith('_serf_') || name === eventResultsQuery) return false;
   const isAllowed = name === '_serf_ping' || name.startsWith('_serf_tserf_');
   return !isAllowed || payload !== undefined;
 }

@@ -75,7 +75,6 @@ describe('a client without a token', () => {
     ['event:x', (client) => client.query(eventResultsQuery, 'x')],
     ['query:load', (client) => client.query('load')],
     ['all', (client) => client.query('_serf_tserf_deploy')],
-    ['all', (client) => client.query('_serf_tserf_audit', '{"offset":0}')],
     ['plugin:exec', (client) => client.query('_serf_tserf_plugin/plugin/exec/poll', '{}')],
     ['all', (client) => client.query('_serf_tserf_plugin/member/uptime/check', '{}')],
     ['all', (client) => client.query('_serf_tserf_plugin/read/a/b', 'x'.repeat(5_000))],

@@ -24,7 +24,7 @@ export const command = defineCommand({
   argument: 'file',
   description: [
     'Shows the rollouts of the cluster: who changed what, when, and with which result. Asks all members, for each kind of rollout that the agent has a plugin for.',
-    'With -verify, checks that operators have signed what the audit logs say. To fetch the logs of members, your SSH key needs the role audit@tserf. Files need no agent, and - is standard input. Exits with 1 when a record is invalid or a log cannot be read.',
+    'With -verify, checks that operators have signed what the given audit logs say. This needs no agent, and - is standard input. Exits with 1 when a record is invalid or a log cannot be read.',
   ],
   flags: {
     since: duration(
@@ -39,7 +39,10 @@ export const command = defineCommand({
     ['tserf history -verify -operators operators audit.jsonl', 'Check the copy of an audit log.'],
   ],
   check({ flags, args, given }) {
-    if (flags.verify) return undefined;
+    if (flags.verify)
+      return args.length > 0
+        ? undefined
+        : '-verify needs the files to check ("tserf info" on a node shows its audit_log)';
     if (args.length > 0) return `unexpected argument "${args[0]}" (files are for -verify)`;
     const flag = given.find(({ name }) => name !== 'verify' && name in verifyFlags);
     return flag && `-${flag.name} needs -verify`;

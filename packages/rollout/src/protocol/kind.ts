@@ -48,7 +48,7 @@ export interface RolloutKindDefinition<C extends Content> {
 }
 
 /** These actions grant something else, so a kind must not sign with them by default. */
-const reservedActions = ['admin', 'audit', 'event', 'query'];
+const reservedActions = ['admin', 'event', 'query'];
 
 /**
  * Declares a kind of rollout. Pass the result to `defineRolloutPlugin` and to `defineRolloutCommand`.

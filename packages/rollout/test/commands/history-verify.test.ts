@@ -69,3 +69,10 @@ test('revoked keys and missing files fail the check, and -since skips records', 
   expect((await verify({}, join(folder, 'missing'))).code).toBe(1);
   expect((await verify({ signer: 'bob' }, '-since=1h')).code).toBe(0);
 });
+
+test('without a file, it fails instead of reporting that nothing is invalid', async () => {
+  const { code, stdout, stderr } = await invokeCommand(command, ['-verify']);
+
+  expect(code).toBe(1);
+  expect(stdout + stderr).toContain('needs the files');
+});

@@ -6,7 +6,7 @@ export const signedTextLimit = 32_768;
 
 /** What a command asks for. It decides which role the signer needs. */
 export interface Subject {
-  /** `event`, `query`, `admin`, `audit`, or an action of a plugin. Lowercase letters and dashes. */
+  /** `event`, `query`, `admin`, or an action of a plugin. Lowercase letters and dashes. */
   readonly action: string;
   /** What the action applies to, such as an app or the name of an event. Empty if the role covers the whole action. */
   readonly resource: string;
@@ -26,7 +26,7 @@ export interface SignedCommand extends Subject {
 }
 
 /**
- * The namespace of the signature, as the operators file names it: `event.restart@tserf`, or `audit@tserf` without a resource. An admin
+ * The namespace of the signature, as the operators file names it: `event.restart@tserf`, or `exec@tserf` without a resource. An admin
  * decides who has which role, so there is no point in limiting that role to a resource.
  */
 export function roleFor({ action, resource }: Subject): string {

@@ -45,25 +45,3 @@ export type AuditEntry = Omit<
 
 /** The `resource` of a record. The command has all of a long one. */
 export const recordedResource = (resource: string): string => resource.slice(0, 500);
-
-/** Asks one agent for its audit log, from `{"offset":BYTES}` on. It answers with an `AuditPage` as JSON. */
-export const auditQuery = '_serf_tserf_audit';
-
-/** The answer of a node to `auditQuery`. */
-export interface AuditPage {
-  /** The next bytes of the audit log, in base64. Empty at its end. */
-  readonly bytes: string;
-  /** Changes when the log is rotated. */
-  readonly inode?: number | undefined;
-  readonly problem?: string | undefined;
-}
-
-/** Parses a member's answer. Undefined if it is not a page. */
-export function parseAuditPage(json: string): AuditPage | undefined {
-  const { bytes, inode, problem } = parseObject(json) ?? {};
-  const isValid = isString(bytes) && isOptionalNumber(inode) && isOptionalString(problem);
-  return isValid ? { bytes, inode, problem } : undefined;
-}
-
-/** The command to read the log. It needs a signature, because the log contains the commands of `exec`. */
-export const auditSubject = { action: 'audit', resource: '' } as const;

@@ -3,7 +3,6 @@ import type { Stats } from '@tserf/client';
 import type { QueryResponder, SerfMember } from '@tserf/core';
 import { errorText } from '@tserf/core/internal';
 import {
-  auditQuery,
   Operators,
   type OperatorsReport,
   operatorsQuery,
@@ -15,7 +14,6 @@ import type { Log } from '../../system/log/log-record.js';
 import { AgentStartError } from '../../system/start-error.js';
 import { Syslog } from '../../system/syslog/syslog.js';
 import { AuditLog } from './audit-log.js';
-import { auditResponder } from './audit-page.js';
 import { ReplayLog } from './replay-log.js';
 import type { OperatorConfig } from './settings.js';
 
@@ -56,7 +54,6 @@ export async function openOperators(
     },
   });
   const operators = new Operators({ policy, self: () => agent.local, used, audit });
-  agent.onQuery(auditQuery, auditResponder(path, config.node, operators));
   agent.onQuery(operatorsQuery, async () =>
     agent.config.operators ? JSON.stringify(await reportOf(policy(), pluginRoles())) : undefined,
   );

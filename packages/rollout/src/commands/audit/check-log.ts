@@ -7,7 +7,7 @@ import {
   verifyCommand,
 } from '@tserf/signing';
 
-/** What records are compared with. Nothing of it comes from a member. */
+/** What records are compared with. */
 export interface Rules {
   readonly trust: Trust;
   readonly cluster: string | undefined;
@@ -17,7 +17,7 @@ export interface Rules {
 
 /** The result for one audit log. The numbers count records. */
 export interface LogReport {
-  /** The name of the node or of the file. */
+  /** The path of the file. */
   readonly source: string;
   valid: number;
   /** The node did not carry out these commands, so they need no valid signature. */

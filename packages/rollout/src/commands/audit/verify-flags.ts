@@ -1,10 +1,7 @@
-import { bool, type FlagTable, signerFlags, text } from '@tserf/command';
+import { bool, type FlagTable, text } from '@tserf/command';
 
 export const verifyFlags = {
-  verify: bool(
-    'Check the signatures in the audit logs of all members, or in the given files.',
-    false,
-  ),
+  verify: bool('Check the signatures in the given audit logs.', false),
   operators: text(
     'FILE',
     'For -verify: the operators whom you trust. Default: the file that "tserf init" has written on this machine.',
@@ -13,7 +10,6 @@ export const verifyFlags = {
     'FILE',
     'For -verify: all commands signed by these keys are invalid, whatever their time.',
   ),
-  identity: signerFlags.identity,
   'trust-domain': text(
     'NAME',
     'For -verify: your trust domain. Commands signed for others are invalid.',

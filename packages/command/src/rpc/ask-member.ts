@@ -1,5 +1,4 @@
-import type { InputOf, OutputOf, Received, Reply, TwoWayQuery } from '@tserf/client';
-import { onlyTserf } from '@tserf/core/internal';
+import type { InputOf, OutputOf, Reply, TwoWayQuery } from '@tserf/client';
 import type { RpcClient } from '../connection/rpc-client.js';
 
 /** Sends a declared query to one member. Resolves to its reply, or to undefined after three seconds. */
@@ -7,9 +6,6 @@ export type AskMember<Query extends TwoWayQuery> = (
   node: string,
   input: InputOf<Query>,
 ) => Promise<Reply<OutputOf<Query>> | undefined>;
-
-/** Sends a request as JSON to one member. Resolves to its answer, or to undefined after three seconds. */
-export type AskNode = (node: string, request: object) => Promise<Received | undefined>;
 
 /** An agent runs at most 256 queries for one client. */
 const parallelLimit = 200;
@@ -28,19 +24,6 @@ export function memberAsker<Query extends TwoWayQuery>(
       // The loop runs to its end, because the query counts toward the limit until then.
       for await (const each of client.ask(query, input, { nodes: [node], timeoutMs })) reply = each;
       return reply;
-    });
-}
-
-/** Like `memberAsker`, for the agent's own queries, which are not declared. */
-export function nodeAsker(client: RpcClient, name: string): AskNode {
-  const inTurn = limiter();
-  return (node, request) =>
-    inTurn(async () => {
-      const options = { filterNodes: [node], filterTags: onlyTserf, early: true, timeoutMs };
-      let answer: Received | undefined;
-      for await (const update of await client.query(name, JSON.stringify(request), options))
-        if (update.type === 'response' && update.from === node) answer = update;
-      return answer;
     });
 }
 
