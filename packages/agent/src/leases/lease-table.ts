@@ -1,6 +1,7 @@
 import { CallError, type InputOf, type OutputOf } from '@tserf/client';
 import { byCodePoint } from '@tserf/core/internal';
 import type { ServiceReport } from '../health/service-report.js';
+import { leaseLimits } from './limits.js';
 import type { LeaseHolder, leaseProtocol } from './protocol.js';
 import { ServicePeers } from './service-peers.js';
 
@@ -26,6 +27,8 @@ export interface LocalLeases {
   revoke(holderId: string, key: string): boolean;
   /** What is known about a service, without running its checks. Undefined if this node doesn't run it. */
   availability(service: string): ServiceReport | undefined;
+  /** The other members that were said to run a service, live or not. Undefined if there may be more than this node can remember. */
+  peersOf(service: string): readonly string[] | undefined;
 }
 
 /** What a `LeaseTable` needs from an agent or a simulation. */
@@ -69,6 +72,7 @@ export class LeaseTable implements LocalLeases {
     renew: (input: Input<'renew'>) => this.#renew(input),
     wait: (input: Input<'wait'>) => this.#wait(input),
     release: (input: Input<'release'>) => this.#release(input),
+    introduce: (input: Input<'introduce'>) => this.#introduce(input),
   };
   readonly #host: LeaseHost;
   readonly #peers: ServicePeers;
@@ -102,6 +106,11 @@ export class LeaseTable implements LocalLeases {
   };
 
   readonly availability: LocalLeases['availability'] = (service) => this.#host.known(service);
+
+  readonly peersOf: LocalLeases['peersOf'] = (service) => {
+    const peers = this.#peers.of([service]);
+    return peers.length < leaseLimits.peersPerService ? peers : undefined;
+  };
 
   #survey({ keys, services }: Input<'survey'>): Output<'survey'> {
     const holder = this.holderOf(keys);
@@ -164,6 +173,14 @@ export class LeaseTable implements LocalLeases {
     if (lease !== undefined) this.#peers.remember(lease.services, peers);
     this.#forget(token);
     return null;
+  }
+
+  #introduce({ service, peers }: Input<'introduce'>): Output<'introduce'> {
+    const report = this.#host.known(service);
+    if (report === undefined) return { status: 'not-running' };
+    const before = this.#peers.of([service]);
+    this.#peers.remember([service], peers);
+    return { status: 'remembered', availability: report.availability, peers: before };
   }
 
   /** Checks the services of a lease. Undefined if there is no such lease, or it ended during the checks. */

@@ -2,7 +2,7 @@
 export const leaseLimits = {
   keys: 32,
   services: 16,
-  /** In one `release`, and remembered for one service. */
+  /** In one `release` or `introduce`, and remembered for one service. */
   peersPerService: 8,
   peersPerSurvey: 16,
   memberNameLength: 512,

@@ -15,6 +15,7 @@ const memberName = z.string().min(1).max(leaseLimits.memberNameLength);
 const serviceName = z.string().regex(serviceNamePattern);
 const keys = z.array(z.string().min(1).max(200)).max(leaseLimits.keys);
 const services = z.array(serviceName).max(leaseLimits.services);
+const peers = z.array(memberName).max(leaseLimits.peersPerService);
 
 /** Who holds a lease, or waits for one. */
 export const leaseHolderSchema = z.object({
@@ -63,7 +64,7 @@ export const leaseProtocol = defineProtocol({
       output: z.object({
         offer: token,
         services: reports,
-        /** Other members that ran these services during earlier leases. */
+        /** Other members that were said to run these services, in `release` or `introduce`. */
         peers: z.array(memberName).max(leaseLimits.peersPerSurvey),
         holder: leaseHolderSchema.optional(),
         waiter: leaseHolderSchema.optional(),
@@ -101,12 +102,21 @@ export const leaseProtocol = defineProtocol({
     /** Gives up a lease, a place in the queue or an offer. `peers` names other members that run the lease's services. */
     release: {
       permission: 'member',
-      input: z.object({
-        protocol,
-        token,
-        peers: z.array(memberName).max(leaseLimits.peersPerService),
-      }),
+      input: z.object({ protocol, token, peers }),
       output: z.null(),
+    },
+    /** Names members that run a service, for the node to remember if it runs it, too. The reply has the peers that it knew before. */
+    introduce: {
+      permission: 'member',
+      input: z.object({ protocol, service: serviceName, peers }),
+      output: z.discriminatedUnion('status', [
+        z.object({
+          status: z.literal('remembered'),
+          availability: serviceReportSchema.shape.availability,
+          peers,
+        }),
+        z.object({ status: z.literal('not-running') }),
+      ]),
     },
   },
 });

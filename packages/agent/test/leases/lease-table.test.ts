@@ -200,6 +200,20 @@ describe('peers', () => {
     expect(survey(['a'], ['blog']).peers).toEqual([]);
   });
 
+  test('can be introduced without a lease, but only for a service that the node runs', () => {
+    const introduce = (service: string, peers: string[]) =>
+      table.queries.introduce({ protocol, service, peers });
+    introduce('shop', ['old']);
+
+    expect(introduce('shop', ['new'])).toEqual({
+      status: 'remembered',
+      availability: 'serving',
+      peers: ['old'],
+    });
+    expect(introduce('blog', ['other'])).toEqual({ status: 'not-running' });
+    expect(survey().peers).toEqual(['new', 'old']);
+  });
+
   test('of every service are among the sixteen of a survey', async () => {
     for (const service of ['a', 'b', 'c'])
       release(await lease(holder('x'), ['a'], [service]), names(service, 8));

@@ -35,6 +35,8 @@ export interface Census {
   readonly nodes: readonly Found[];
   /** Members that are down or silent, and might be targets. */
   readonly unknown: readonly string[];
+  /** Members that are down or silent, and that others remember as nodes of the services. */
+  readonly lostPeers: readonly string[];
   /** The rollouts that hold a lease or wait for one, each with a node that knows of it. Holders come first. */
   readonly ahead: readonly { readonly node: string; readonly holder: LeaseHolder }[];
   /** The most recent rollout of the resource that each target remembers. */
@@ -134,6 +136,7 @@ export class CensusTaker {
       scope,
       nodes,
       unknown: unknown.sort(byCodePoint),
+      lostPeers: nodes.flatMap(({ name, offer }) => (!offer && peers.has(name) ? name : [])),
       ahead: [...aheadOf('holder'), ...aheadOf('waiter')],
       lastRollouts: [...targets.values()].flatMap(({ last }) => last ?? []),
     };

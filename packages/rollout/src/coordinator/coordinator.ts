@@ -211,7 +211,7 @@ export class Coordinator {
     const spec = readSpec(progress.spec.envelope);
     if (progress.end !== undefined || spec?.id !== id) return false;
     const newest = store.newest(spec.resource);
-    if (newest !== undefined && compare(newest, spec) > 0) return false;
+    if (newest !== undefined && compare(newest, spec) >= 0) return false;
     if (fingerprintOf(host, spec) !== fingerprint) return false;
     return (await verifier.rejection(spec)) === undefined;
   }

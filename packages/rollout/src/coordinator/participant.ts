@@ -52,6 +52,8 @@ export const participantSchema = z.object({
   /** Its service was down before this rollout changed it. */
   wasDown: z.boolean().default(false),
   wasGone: z.boolean().default(false),
+  /** It was down when the rollout began, but other nodes remember that it runs the service. */
+  isLostPeer: z.boolean().default(false),
   token: z.string().optional(),
 });
 
@@ -76,6 +78,7 @@ export interface RolloutContext {
 export class Participant implements PlanNode {
   readonly name: string;
   readonly service: string | undefined;
+  readonly isLostPeer: boolean;
   readonly lease: NodeLease;
   state: NodeState | undefined;
   isCanary: boolean;
@@ -106,6 +109,7 @@ export class Participant implements PlanNode {
     this.isCanary = record.isCanary;
     this.isConfirmed = record.isConfirmed;
     this.wasGone = record.wasGone;
+    this.isLostPeer = record.isLostPeer;
     this.lease = new NodeLease(host, record.name, scope, holder);
     this.lease.token = record.token;
     this.#context = context;
@@ -116,9 +120,9 @@ export class Participant implements PlanNode {
   }
 
   get record(): ParticipantRecord {
-    const { name, state, service, isCanary, isConfirmed, wasGone } = this;
+    const { name, state, service, isCanary, isConfirmed, wasGone, isLostPeer } = this;
     const own = { reason: this.#reason, wasDown: this.#wasDown, token: this.lease.token };
-    return { name, state, service, isCanary, isConfirmed, wasGone, ...own };
+    return { name, state, service, isCanary, isConfirmed, wasGone, isLostPeer, ...own };
   }
 
   /** Undefined for a bystander. */

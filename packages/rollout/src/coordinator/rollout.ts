@@ -10,7 +10,7 @@ import { sampleOf } from '../protocol/limits.js';
 import { type Acknowledgment, sourcesLimit } from '../protocol/messages.js';
 import { type Outcome, outputsLimit, type Progress } from '../protocol/progress.js';
 import { RolloutKey } from '../protocol/rollout-key.js';
-import { batchSize, type Spec } from '../protocol/spec.js';
+import { batchSize, type Envelope, type Spec } from '../protocol/spec.js';
 import { failureOf, holderOf } from './descriptions.js';
 import type { Participant } from './participant.js';
 import {
@@ -141,7 +141,8 @@ export class Rollout {
       beganMs,
       action: this.spec.isRollback ? 'rollback' : 'update',
       coordinator: this.#host.self.name,
-      spec: this.spec,
+      spec:
+        this.#end?.result === 'succeeded' ? { ...this.spec, envelope: this.#committed } : this.spec,
       nodeCount: all.length,
       nodes: all.map((node) => (withOutput.includes(node) ? node : { ...node, output: undefined })),
       unknown,
@@ -239,8 +240,7 @@ export class Rollout {
 
   /** From here on, the spec is the desired state, and nothing takes that back. */
   async #commit(): Promise<HistoryEntry> {
-    const { spec } = this;
-    const envelope = { ...spec.envelope, commit: this.#key.prove(spec.id, { type: 'commit' }) };
+    const envelope = this.#committed;
     const entry = this.#entryOf({ result: 'succeeded' });
     const [own] = await this.#store.learn([envelope]);
     const isConfirmed = await this.#roster.farewell(
@@ -318,6 +318,10 @@ export class Rollout {
     else if (nowMs - this.#quorumMs > leaseTtlMs)
       throw new RolloutError('interrupted', 'no-quorum', 'most targets have stopped answering');
     return hasQuorum;
+  }
+
+  get #committed(): Envelope {
+    return { ...this.spec.envelope, commit: this.#key.prove(this.spec.id, { type: 'commit' }) };
   }
 
   get #limits(): Limits {

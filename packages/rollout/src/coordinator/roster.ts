@@ -1,5 +1,6 @@
 import { leaseTtlMs } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
+import { peersLimit } from '../protocol/limits.js';
 import type { Acknowledgment } from '../protocol/messages.js';
 import type { NodeState } from '../protocol/progress.js';
 import type { Census } from './census.js';
@@ -32,7 +33,7 @@ export class Roster {
   readonly #context: RolloutContext;
   readonly #host: RolloutHost;
 
-  static recordsOf({ nodes }: Census): ParticipantRecord[] {
+  static recordsOf({ nodes, lostPeers }: Census): ParticipantRecord[] {
     return nodes.map(({ name, role, service, offer, silence }) => {
       const absence = silence === undefined ? 'skipped' : 'unreachable';
       return participantSchema.parse({
@@ -42,6 +43,7 @@ export class Roster {
         state: { target: 'queued', absent: absence, bystander: undefined }[role],
         reason: role === 'absent' ? (silence ?? 'it has failed') : undefined,
         wasGone: (role !== 'target' && offer === undefined) || role === 'absent',
+        isLostPeer: lostPeers.includes(name),
       });
     });
   }
@@ -147,10 +149,11 @@ export class Roster {
       services.some(
         (service) => ![undefined, 'empty', 'gone'].includes(node.availability(service)),
       );
-    const peers = this.all
-      .filter(runsService)
+    const lost = this.all.filter(({ isLostPeer }) => isLostPeer);
+    // One more than the limit, because each node is left out of its own list.
+    const peers = [...this.all.filter(runsService), ...lost]
       .map(({ name }) => name)
-      .slice(0, 9);
+      .slice(0, peersLimit + 1);
     const reachable = this.all.filter((node) => !node.isGone);
     for (const node of this.all) node.stop();
     await Promise.all(reachable.map(({ lease }) => lease.release(peers)));

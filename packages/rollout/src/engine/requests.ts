@@ -1,9 +1,12 @@
 import { readJson } from '@tserf/agent/plugin';
 import { askAll, type NoReply } from '../host/host.js';
 import { controlSchema } from '../protocol/control.js';
-import { sampleOf } from '../protocol/limits.js';
+import { clipReason, sampleOf } from '../protocol/limits.js';
+import type { Progress } from '../protocol/progress.js';
 import type { EngineRequests } from '../protocol/requests.js';
-import type { Envelope, Signed } from '../protocol/spec.js';
+import { isProven } from '../protocol/rollout-key.js';
+import { type Envelope, readSpec, type Signed } from '../protocol/spec.js';
+import type { RolloutRef } from '../protocol/status.js';
 import type { EngineParts } from './parts.js';
 import { clusterStatus } from './status.js';
 
@@ -20,7 +23,7 @@ export function requestHandlers(parts: EngineParts): EngineRequests {
     async progress({ coordinator: member, ...input }) {
       const { reply, failure } = await host.ask(member, 'progress', input);
       if (failure !== undefined) throw noReply(member, failure);
-      return reply;
+      return reply && withProvenEnd(reply, { rollout: input.rollout, coordinator: member });
     },
     control: ({ command, coordinator: member }) => control(parts, command, member),
     async managed({ resource }) {
@@ -34,6 +37,19 @@ export function requestHandlers(parts: EngineParts): EngineRequests {
     status: (input) => clusterStatus(parts, input, { withOutput: false }),
     statusWithOutput: (input) => clusterStatus(parts, input, { withOutput: true }),
   };
+}
+
+/** Any member can pose as the coordinator of a spec that it has recorded, but only the rollout key can prove a success. */
+function withProvenEnd(progress: Progress, { rollout, coordinator }: RolloutRef): Progress {
+  const { end } = progress;
+  if (end?.result !== 'succeeded') return progress;
+  const spec = readSpec(progress.spec.envelope);
+  if (spec?.id === rollout && isProven(spec, { type: 'commit' }, spec.envelope.commit))
+    return progress;
+  const reason = clipReason(
+    `${coordinator} reports a success, but has no valid commit: repeat the command`,
+  );
+  return { ...progress, end: { result: 'interrupted', code: 'rejected', reason, atMs: end.atMs } };
 }
 
 async function control({ host }: EngineParts, command: Signed, coordinator: string) {

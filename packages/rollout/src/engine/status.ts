@@ -68,8 +68,11 @@ export async function clusterStatus(
     .slice(0, limit);
 
   const resources = names.map((resource) => {
+    const servers = knownServers(
+      replies.flatMap(({ states }) => states.filter((state) => state.resource === resource)),
+    );
     const nodes = members.flatMap(
-      (member) => lineOf(parts, resource, member, answers.get(member.name)) ?? [],
+      (member) => lineOf(parts, { resource, servers }, member, answers.get(member.name)) ?? [],
     );
     const shown = nodes.filter(({ output }) => withOutput && output).slice(0, outputsLimit);
     return {
@@ -85,10 +88,18 @@ export async function clusterStatus(
   };
 }
 
+/** The members that the live nodes of a resource remember. Undefined if that may not be all that have it. */
+function knownServers(states: readonly ResourceState[]): ReadonlySet<string> | undefined {
+  const installed = states.filter(({ version }) => version !== undefined);
+  if (installed.length === 0 || installed.some(({ peers }) => peers === undefined))
+    return undefined;
+  return new Set(states.flatMap(({ peers }) => peers ?? []));
+}
+
 /** Undefined if the member neither has the resource nor should have it. */
 function lineOf(
   { store, antiEntropy }: EngineParts,
-  resource: string,
+  { resource, servers }: { resource: string; servers: ReadonlySet<string> | undefined },
   member: Member,
   answer: Answer<MessageReply<'status'>> | undefined,
 ): NodeStatus | undefined {
@@ -97,18 +108,18 @@ function lineOf(
   const desired = spec?.content && spec.version;
   const state = answer?.reply?.states.find((each) => each.resource === resource);
   if (state !== undefined) {
-    const { resource: _, ...reported } = state;
+    const { resource: _resource, peers: _peers, ...reported } = state;
     const isCurrent = state.isCurrent && (desired ?? state.version) === state.version;
     return { name, ...reported, desired: desired ?? state.desired, isCurrent };
   }
   if (spec === undefined || desired === undefined) return undefined;
-  if (member.status === 'failed')
+  // Without patterns, a spec selects all members, also those that have nothing to do with the resource.
+  const isExplicit = Object.keys(spec.to).length > 0;
+  if (member.status === 'failed' && (isExplicit || servers === undefined || servers.has(name)))
     return { name, desired, isCurrent: false, problem: 'this member has failed' };
   if (answer?.failure === 'incompatible')
     return { name, desired, isCurrent: false, problem: 'it speaks another protocol version' };
-  // Without patterns, a silent member may be a Serf agent that has nothing to do with the resource.
-  const isExpected = Object.keys(spec.to).length > 0 || antiEntropy.isPeer(name);
-  if (answer?.failure === 'silent' && isExpected)
+  if (answer?.failure === 'silent' && (isExplicit || antiEntropy.isPeer(name)))
     return { name, desired, isCurrent: false, problem: 'it does not answer' };
   return undefined;
 }

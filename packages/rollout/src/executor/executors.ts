@@ -78,7 +78,8 @@ export class Executors {
     const desired = this.#store.desiredFor(host.self, name);
     const isForgotten = desired !== undefined && desired.content === undefined;
     const holder = host.leases.holderOf([resourceKey(host, name)]);
-    if (executor === undefined || typeof host.resource(name) === 'string') return undefined;
+    const resource = host.resource(name);
+    if (executor === undefined || typeof resource === 'string') return undefined;
     if (isForgotten && holder === undefined) return undefined;
     const isCurrent = desired === undefined || executor.has(desired);
     const problem = isCurrent ? await executor.condition.damage() : await this.#obstacle(executor);
@@ -92,6 +93,7 @@ export class Executors {
       leasedTo: isRollout ? { rollout: holder.id, coordinator: holder.coordinator } : undefined,
       problem: problem && clipReason(problem),
       output: clipOutput(executor.failure?.error.output ?? ''),
+      peers: resource.service === undefined ? undefined : host.leases.peersOf(resource.service),
     };
   }
 

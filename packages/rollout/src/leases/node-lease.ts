@@ -5,6 +5,7 @@ import {
   type ServiceReport,
 } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
+import { peersLimit } from '../protocol/limits.js';
 import type { LeaseScope } from './keys.js';
 
 /** Leases are renewed three times per lifetime, so one lost renewal does no harm. */
@@ -71,7 +72,7 @@ export class NodeLease {
     this.#isGranted = false;
     this.#isAnswering = false;
     if (token === undefined) return;
-    const input = { token, peers: peers.filter((name) => name !== this.node).slice(0, 8) };
+    const input = { token, peers: peers.filter((name) => name !== this.node).slice(0, peersLimit) };
     const { failure } = await this.#host.askAgent(this.node, 'release', input);
     // Otherwise the next rollout waits until the lease has expired.
     if (failure === 'silent') void this.#host.askAgent(this.node, 'release', input).catch(() => {});

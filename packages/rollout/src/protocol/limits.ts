@@ -14,6 +14,9 @@ const outputLimit = 4_000;
 /** How many names a counted list of nodes contains. */
 const sampleLimit = 10;
 
+/** How many other members a node remembers for each service. */
+export const peersLimit = 8;
+
 export const idSchema = z.string().min(1).max(64);
 export const resourceSchema = z.string().min(1).max(1_024);
 export const versionNameSchema = z.string().min(1).max(64);

@@ -3,6 +3,7 @@ import {
   idSchema,
   nameSchema,
   outputSchema,
+  peersLimit,
   reasonSchema,
   resourceSchema,
   versionNameSchema,
@@ -29,7 +30,11 @@ const stateSchema = z.object({
   output: outputSchema.optional(),
 });
 
-export const resourceStateSchema = stateSchema.extend({ resource: resourceSchema });
+export const resourceStateSchema = stateSchema.extend({
+  resource: resourceSchema,
+  /** The other members that run its service. Missing if it has none, or if the node cannot remember all of them. */
+  peers: z.array(nameSchema).max(peersLimit).readonly().optional(),
+});
 
 /** A resource on one node. */
 export type ResourceState = Readonly<z.output<typeof resourceStateSchema>>;

@@ -7,12 +7,10 @@ import { type LeaseScope, scopeOf } from '../leases/keys.js';
 import { NodeLease, renewMs } from '../leases/node-lease.js';
 import { clipReason } from '../protocol/limits.js';
 import { batchSize, type Spec } from '../protocol/spec.js';
+import { searchWidth } from './introduce.js';
 
 /** Maximum number of other nodes that are leased. Beyond it, a very small batch is no longer honored exactly. */
 const escortsLimit = 16;
-
-/** How many members are asked at a time while looking for escorts. */
-const searchWidth = 32;
 
 /** How long to wait for a node's health check. */
 const pendingLimitMs = 5_000;

@@ -8,12 +8,13 @@ import { deservesAlert } from '../executor/backoff.js';
 import type { Executor } from '../executor/executor.js';
 import type { Executors } from '../executor/executors.js';
 import type { HistoryStore } from '../history/history-store.js';
-import { inBackground, type RolloutHost } from '../host/host.js';
+import { inBackground, type Member, type RolloutHost } from '../host/host.js';
 import { Wakeup } from '../host/wakeup.js';
 import type { HistoryEntry } from '../protocol/history.js';
 import { clipReason, sampleOf } from '../protocol/limits.js';
 import { compare, type Spec } from '../protocol/spec.js';
 import { Clearance } from './clearance.js';
+import { introduce } from './introduce.js';
 
 /** A node that has just started knows neither the members nor the newest specs. */
 export const startMs = 5_000;
@@ -161,9 +162,21 @@ export class Reconciler {
     const change = async () => {
       if (!isStillDue() || !clearance.isValid) return;
       effort.isPrepared = false;
-      if (await executor.reconcile(spec, 'apply')) await this.#record(spec, 'succeeded', beganMs);
+      if (!(await executor.reconcile(spec, 'apply'))) return;
+      inBackground(this.#host, this.#introduce(spec));
+      await this.#record(spec, 'succeeded', beganMs);
     };
     await this.#whenCleared(executor, clearance, effort, change, () => antiEntropy.sync());
+  }
+
+  async #introduce({ resource: name }: Spec): Promise<void> {
+    const { host, store } = this.#parts;
+    const resource = host.resource(name);
+    if (typeof resource === 'string' || resource.service === undefined) return;
+    // A file may arrive before the first release of its service.
+    if (host.leases.availability(resource.service)?.availability === 'empty') return;
+    const isTarget = (member: Member) => store.desiredFor(member, name)?.content !== undefined;
+    await introduce(host, resource.service, isTarget);
   }
 
   async #refresh(executor: Executor, actual: Spec, effort: Effort): Promise<void> {

@@ -1,8 +1,10 @@
 import { readJson, z } from '@tserf/agent/plugin';
 import { TestOperator } from '@tserf/agent/testing';
-import { expect, test, vi } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { fuzz } from '../../../agent/test/auth/operators/fuzz.js';
+import { holderOf } from '../../src/coordinator/descriptions.js';
 import { stepNames } from '../../src/protocol/messages.js';
+import type { Progress } from '../../src/protocol/progress.js';
 import { RolloutKey } from '../../src/protocol/rollout-key.js';
 import { readSpec, type SpecFields } from '../../src/protocol/spec.js';
 import { rolloutMessages } from './fuzz.js';
@@ -243,6 +245,46 @@ test('the last message of a rollout can be sent, whatever reason a node gives', 
 
   expect((await world.finish(rollout)).end?.code).toBe('node-failed');
   expect(web[0].engine().parts.history.lastRollout('shop')?.result).toBe('failed');
+});
+
+describe('a member that replays the spec of a repeated command', () => {
+  /** Deploys a version, and makes `web-1` pretend that it is still doing so. */
+  async function replaying(version: string) {
+    const cluster = await runningCluster(2);
+    const { world, web } = cluster;
+    const original = await cluster.deploy(version);
+    const { host } = web[0].engine().parts;
+    const { id } = original;
+    const faked: { end: Progress['end'] } = { end: undefined };
+    vi.spyOn(web[0].engine().messages, 'progress').mockImplementation(async () => ({
+      ...original,
+      ...faked,
+    }));
+    await new Rogue(web[0]).lease(
+      { id },
+      holderOf(host, original.spec, { id, by: '', sinceMs: 0 }),
+    );
+    const repeat = () => world.finish(cluster.client.update('shop', version, { waits: false }));
+    return { ...cluster, faked, repeat };
+  }
+
+  test('gets no command to attach to a rollout that has been committed', async () => {
+    const { repeat } = await replaying('2');
+
+    await expect(repeat()).rejects.toThrow('goes first');
+  });
+
+  test('cannot turn a failed rollout into a success', async () => {
+    const { world, client, faked, repeat } = await replaying('bad');
+    const attached = await repeat();
+
+    faked.end = { result: 'succeeded', atMs: 1 };
+
+    expect((await world.finish(client.follow(attached))).end).toMatchObject({
+      result: 'interrupted',
+      reason: expect.stringContaining('web-1 reports a success, but has no valid commit'),
+    });
+  });
 });
 
 test('no sequence of messages starts a forged spec, goes back behind a success, or repeats without end', async () => {

@@ -1,3 +1,4 @@
+import type { LeaseHolder } from '@tserf/agent/plugin';
 import { splitSignedText } from '@tserf/signing';
 import { scopeOf } from '../../../src/leases/keys.js';
 import type { MessageName, StepName } from '../../../src/protocol/messages.js';
@@ -47,9 +48,15 @@ export class Rogue {
   }
 
   /** Takes the lease on `shop` in the name of a rollout, which any member can do. */
-  async lease({ id }: Pick<Sealed, 'id'>): Promise<void> {
+  async lease({ id }: Pick<Sealed, 'id'>, claimed?: LeaseHolder): Promise<void> {
     const scope = scopeOf(this.#victim.engine().parts.host, 'shop', ['shop']);
-    const holder = { id, coordinator: 'evil', description: '', sinceMs: 0, isPreemptible: false };
+    const holder = claimed ?? {
+      id,
+      coordinator: 'evil',
+      description: '',
+      sinceMs: 0,
+      isPreemptible: false,
+    };
     await this.release();
     const { offer } = (await this.#ask('agent', 'survey', { ...scope })) as { offer: string };
     await this.#ask('agent', 'acquire', { ...scope, token: offer, holder });

@@ -1,0 +1,46 @@
+// See docs/protocol/rollouts.md, "Service peers".
+
+import { type Member, type RolloutHost, shuffled } from '../host/host.js';
+import { peersLimit } from '../protocol/limits.js';
+
+/** How many members are asked at a time while looking for the other nodes of a service. */
+export const searchWidth = 32;
+
+/**
+ * Tells other nodes of a service that this node runs it now, and learns who they are. A node that has changed by itself took no part
+ * in a rollout, so neither side would otherwise miss the other after a crash.
+ *
+ * @param isTarget Such members probably run the service, so they are asked first.
+ */
+export async function introduce(
+  host: RolloutHost,
+  service: string,
+  isTarget: (member: Member) => boolean,
+): Promise<void> {
+  const self = host.self.name;
+  const others = host.members().filter(({ name, status }) => name !== self && status === 'alive');
+  const candidates = shuffled(host, others).sort(
+    (one, other) => Number(isTarget(other)) - Number(isTarget(one)),
+  );
+  const servers: string[] = [];
+  const remembered: string[] = [];
+  const answered = new Set([self]);
+  for (let start = 0; start < candidates.length && servers.length === 0; start += searchWidth) {
+    const introductions = candidates.slice(start, start + searchWidth).map(async ({ name }) => {
+      const { reply } = await host.askAgent(name, 'introduce', { service, peers: [self] });
+      if (reply === undefined) return;
+      answered.add(name);
+      if (reply.status === 'not-running') return;
+      if (reply.availability !== 'empty') servers.push(name);
+      remembered.push(...reply.peers);
+    });
+    await Promise.all(introductions);
+  }
+
+  // A node that is down can be learned only from those that remember it.
+  const absent = remembered.filter(
+    (name) => !answered.has(name) && host.member(name)?.status !== 'left',
+  );
+  const peers = [...new Set([...servers, ...absent])].slice(0, peersLimit);
+  await host.askAgent(self, 'introduce', { service, peers });
+}
