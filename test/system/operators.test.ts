@@ -77,7 +77,7 @@ test('operators shows who may do what, and where the nodes differ', async () => 
     /^bob +deploy\.\*@tserf +SHA256:\S+ +a, b\n(.*\n)?bob +none: revoked .* db$/m,
   );
   expect(JSON.parse(json.stdout)).toMatchObject({
-    clusters: [{ name: 'test', nodes: ['a', 'b', 'db'] }],
+    trust_domains: [{ name: 'test', nodes: ['a', 'b', 'db'] }],
     differences: ['operators', 'revoked', 'signatures'],
     without: ['laptop'],
   });

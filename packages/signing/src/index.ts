@@ -15,8 +15,23 @@ export { newTickets, ticketRefusal } from './commands/tickets.js';
 export { fingerprintOf, isSignedBy, readKey, readKeyLine, type SshKey } from './ssh/key.js';
 export { readSignature } from './ssh/signature.js';
 export { roleMistakes } from './trust/role-mistakes.js';
+export {
+  preconditionOf,
+  readStamp,
+  readStampedFiles,
+  type Stamp,
+  withoutStamps,
+  withPrecondition,
+  withStamp,
+} from './trust/stamp.js';
 export { isTrustFiles, parseTrust, readTrustFiles, type TrustFiles } from './trust/trust-files.js';
-export { checkKey, type Trust, type Verdict, verifyCommand } from './trust/verify-command.js';
+export {
+  checkKey,
+  type SignerExpiry,
+  type Trust,
+  type Verdict,
+  verifyCommand,
+} from './trust/verify-command.js';
 export {
   type AuditEntry,
   type AuditRecord,

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { parseAuditRecord, parseOperatorsReport } from '../src/index.js';
 
 const report = {
-  cluster: 'prod',
+  trustDomain: 'prod',
   signatures: 'require',
   pluginRoles: ['backup.*'],
   files: { operators: '/etc/operators', revokedKeys: '/etc/revoked' },

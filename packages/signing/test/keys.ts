@@ -33,7 +33,7 @@ export class TestKey {
   order(fields: Readonly<Record<string, unknown>> = {}, role?: string): string {
     const atMs = Number(fields['atMs'] ?? Date.now());
     const order = {
-      cluster: 'test',
+      trustDomain: 'test',
       id: randomUUID(),
       atMs,
       expiresMs: atMs + 300_000,

@@ -62,7 +62,7 @@ export class RunningPlugins {
     const { handler, plugin, ...call } = request;
     const from = this.#node();
     const runner = this.#runnerFor(request);
-    if (runner !== undefined) return runner.answer({ ...call, kind: 'request', from });
+    if (runner !== undefined) return runner.answer({ ...call, kind: 'request', handler, from });
     const running = this.#runnersOf(plugin);
     if (handler === plugin && running.length > 1) {
       const problem = `several handlers on node '${printable(from)}' use the plugin '${plugin}'`;

@@ -134,7 +134,7 @@ export class AgentProcess {
       // The container image sets this variable, so that its health check works with any command line.
       const healthAddr = config.healthAddr || (process.env['TSERF_HEALTH_ADDR'] ?? '');
       this.#starting = startAgent(
-        { ...config, healthAddr },
+        { ...config, healthAddr, configPaths: this.#flags.configPaths },
         {
           onLog: (record) => this.#log(record),
           httpApp: this.#httpApp,

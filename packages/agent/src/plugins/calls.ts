@@ -55,6 +55,8 @@ type AnyCallFunction = (input: never, call: Call) => unknown;
 export interface IncomingCall extends CallBody {
   readonly kind: CallKind;
   readonly name: string;
+  /** The handler that a request was addressed to. */
+  readonly handler?: string | undefined;
   readonly from: string;
   /** When the sender stops waiting, in milliseconds since the epoch. Requests and one-way queries have none. */
   readonly deadline?: number | undefined;

@@ -25,14 +25,14 @@ export class SignedCall {
   async authorize(resource: string): Promise<Authorization> {
     if (this.#operators === undefined)
       return failure('REFUSED', "this node has no setting 'operators'");
-    const { kind, name, signedCommand: text } = this.#call;
+    const { kind, name, handler, signedCommand: text } = this.#call;
     const subject = { action: this.#action, resource };
     const { refusal, signer, key } = await this.#operators.accept(text, {
       ...subject,
       check: ({ inputSha256 }) =>
-        inputSha256 === bodyDigest({ kind, plugin: this.#plugin, name }, this.#call)
+        inputSha256 === bodyDigest({ kind, plugin: this.#plugin, handler, name }, this.#call)
           ? undefined
-          : 'the input is not the signed one',
+          : 'the handler or the input is not the signed one',
     });
     if (refusal !== undefined) return failure('REFUSED', refusal);
     this.#accepted = { ...subject, text, signer, key };

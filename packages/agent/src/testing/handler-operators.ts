@@ -20,7 +20,7 @@ export async function openHandlerOperators(
   const files = { operators: writeOperators(dir, operators) };
   const path = join(dir, 'audit.jsonl');
   const verifier = new Operators({
-    policy: () => ({ cluster: trustDomain, signatures: 'require', files }),
+    policy: () => ({ trustDomain, signatures: 'require', files }),
     self,
     used: await ReplayLog.open(join(dir, 'replay-log')),
     audit: new AuditLog({ path, node: self().name, log() {} }),

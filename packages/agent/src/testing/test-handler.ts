@@ -337,7 +337,13 @@ export class TestHandler {
       throw new CallError('NO_PLUGIN', `the plugin '${plugin}' does not run in this test`);
     const signedCommand = await signedCommandOf(request, input, options);
     const body = callBody(input, { ...options, signedCommand });
-    const outcome = await this.#runner.answer({ ...body, kind: 'request', name, from: this.#node });
+    const outcome = await this.#runner.answer({
+      ...body,
+      kind: 'request',
+      name,
+      handler: options.handler,
+      from: this.#node,
+    });
     const reply = outcome.status === 'ok' ? outcome.reply : encodeFailure(outcome);
     return requestOutput(request, reply, options);
   }

@@ -22,7 +22,7 @@ export const trustDomain = 'test';
 
 /**
  * Fields of a signed command, which replace or extend the defaults: a new `id`, the current time as `atMs`, `expiresMs` five minutes later,
- * all nodes as `to`, and the trust domain `test` as `cluster`.
+ * all nodes as `to`, and `test` as `trustDomain`.
  */
 export type CommandFields = Partial<SignedCommand>;
 
@@ -34,6 +34,8 @@ export interface Signing {
   readonly signedCommand?: string | undefined;
   /** Binary data, which the plugin gets as `call.bytes`. */
   readonly bytes?: Uint8Array | undefined;
+  /** For a request: the name of the handler, if it is not that of the plugin. */
+  readonly handler?: string | undefined;
 }
 
 /**
@@ -67,7 +69,7 @@ export class TestOperator {
   sign(fields: Subject & CommandFields): string {
     const { atMs = Date.now() } = fields;
     const json = JSON.stringify({
-      cluster: trustDomain,
+      trustDomain,
       id: randomBytes(9).toString('base64url'),
       atMs,
       expiresMs: atMs + commandLifetimeMs,
@@ -86,7 +88,7 @@ export class TestOperator {
   async signCall<Call extends DeclaredRequest | DeclaredQuery>(
     call: Call,
     input: InputOf<Call>,
-    { bytes, ...fields }: CommandFields & Pick<Signing, 'bytes'> = {},
+    { bytes, handler, ...fields }: CommandFields & Pick<Signing, 'bytes' | 'handler'> = {},
   ): Promise<string> {
     if (call.signed === undefined)
       throw new TypeError(`the ${call.kind} '${call.name}' is not declared as signed`);
@@ -95,7 +97,7 @@ export class TestOperator {
     return this.sign({
       action: call.signed.action,
       resource: signedResource(call.signed, parsed),
-      inputSha256: inputDigest(call, input, bytes),
+      inputSha256: inputDigest({ ...call, handler }, input, bytes),
       ...fields,
     });
   }
@@ -118,9 +120,9 @@ export class TestOperator {
 export async function signedCommandOf<Call extends DeclaredRequest | DeclaredQuery>(
   call: Call,
   input: InputOf<Call>,
-  { signer, signedCommand, bytes }: Signing,
+  { signer, signedCommand, bytes, handler }: Signing,
 ): Promise<string | undefined> {
-  return signedCommand ?? signer?.signCall(call, input, { bytes });
+  return signedCommand ?? signer?.signCall(call, input, { bytes, handler });
 }
 
 /** Returns the path of the new operators file. */

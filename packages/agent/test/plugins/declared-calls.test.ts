@@ -306,6 +306,14 @@ describe.each(['main', 'thread'])('a plugin on the node %s', (node) => {
     });
   });
 
+  test('refuses a request that was signed for another handler of the plugin', async () => {
+    await using own = await connect(node);
+    const inputSha256 = inputDigest({ ...requests.wipe, handler: 'scratch' }, 'db');
+    const signedCommand = signedFor(requests.wipe, 'db', { inputSha256 });
+
+    await expect(own.call(requests.wipe, 'db', { signedCommand })).rejects.toThrow('the handler');
+  });
+
   test('runs a signed request only with its signature', async () => {
     await using own = await connect(node);
     const signedCommand = signedFor(requests.wipe, 'db');

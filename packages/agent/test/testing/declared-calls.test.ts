@@ -32,7 +32,7 @@ test.each([
   ['an unknown key', async () => ({ signer: new TestOperator('ada') }), /key/],
   ['another input', () => signedWith({}, { volume: 'db' }), /not the signed one/],
   ['another target', () => signedWith({ to: { name: 'other' } }), /not for this node/],
-  ['another trust domain', () => signedWith({ cluster: 'staging' }), /'staging'/],
+  ['another trust domain', () => signedWith({ trustDomain: 'staging' }), /'staging'/],
   ['an old signature', () => signedWith({ atMs: Date.now() - 600_000 }), /expired/],
 ])('a query with %s is refused and audited', async (_, signing, reason) => {
   await using handler = await TestHandler.start(backup, { operators });

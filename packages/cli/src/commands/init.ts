@@ -17,7 +17,7 @@ import {
 } from '@tserf/command';
 import { configDir } from '@tserf/command/signing';
 import { errorText, joinHostPort, shellPath } from '@tserf/core/internal';
-import { fingerprintOf, parseTrust, readTrustFiles } from '@tserf/signing';
+import { fingerprintOf, parseTrust, readStampedFiles } from '@tserf/signing';
 import { firstOperators } from '../init/first-operators.js';
 import { decodeInvitation, encodeInvitation, type Invitation } from '../init/invitation.js';
 import { ownAddress } from '../init/own-address.js';
@@ -130,7 +130,7 @@ async function invitationOf(config: AgentConfig, dir: string): Promise<Invitatio
     name,
     key,
     join: [...new Set([own, ...config.retryJoin])],
-    trust: await asUser(serviceUser(dir), () => readTrustFiles({ operators, revokedKeys })),
+    trust: await asUser(serviceUser(dir), () => readStampedFiles({ operators, revokedKeys })),
   };
 }
 

@@ -57,7 +57,7 @@ function summarize(all: readonly Node[]) {
   const rules = {
     operators: collect(({ rules }) => rules?.operators),
     revoked: collect(({ rules }) => rules?.revoked.map((key) => ({ key }))),
-    clusters: collect(({ rules }) => rules && [{ name: rules.cluster }]),
+    trustDomains: collect(({ rules }) => rules && [{ name: rules.trustDomain }]),
     signatures: collect(({ rules }) => rules && [{ mode: rules.signatures }]),
   };
   const differences = (Object.keys(rules) as (keyof typeof rules)[]).filter((part) =>
@@ -76,12 +76,12 @@ function summarize(all: readonly Node[]) {
 const partNames = {
   operators: 'operators',
   revoked: 'revoked keys',
-  clusters: "'trust_domain'",
+  trustDomains: "'trust_domain'",
   signatures: "'signatures'",
 };
 
 function textOf(summary: ReturnType<typeof summarize>): string {
-  const { operators, revoked, clusters, signatures, differences, without, problems } = summary;
+  const { operators, revoked, trustDomains, signatures, differences, without, problems } = summary;
   const everybody = [...summary.nodes, ...without, ...problems.flatMap(({ nodes }) => nodes)];
   const on = (nodes: readonly string[]) => {
     const others = everybody.filter((node) => !nodes.includes(node));
@@ -100,7 +100,7 @@ function textOf(summary: ReturnType<typeof summarize>): string {
   const differing = differences.map((part) => partNames[part]).join(', ');
   const lines = [
     ...revoked.map(({ key, nodes }) => `Revoked: ${key} on ${on(nodes)}`),
-    ...clusters.map(({ name, nodes }) => `Trust domain: ${name} on ${on(nodes)}`),
+    ...trustDomains.map(({ name, nodes }) => `Trust domain: ${name} on ${on(nodes)}`),
     ...signatures.map(({ mode, nodes }) => `Signatures: ${mode} on ${on(nodes)}`),
     differing && `The nodes differ in: ${differing}`,
     without.length > 0 ? `No setting 'operators' on ${on(without)}` : '',

@@ -39,7 +39,7 @@ test('the next machine gets the key, the address, and the present operators of t
     disableNameResolution: true,
   });
   expect(read('next/operators')).toContain(`ada namespaces="*@tserf" ${ada.line.slice(0, -4)}\n`);
-  expect(read('next/revoked_keys')).toBe(bob.line);
+  expect(read('next/revoked_keys')).toContain(`${bob.line}\n# tserf: edited at `);
   expect(fs.statSync(join(home, 'next/agent.yaml')).mode & 0o777).toBe(0o600);
 });
 

@@ -96,21 +96,25 @@ export function decodeQuery(
   return { json: second.line, bytes: second.rest, signedCommand, isOneWay: isOneWay === true };
 }
 
-export function bodyDigest({ kind, plugin, name }: CallAddress, body: CallBody): string {
+/** What a signature is valid for. A request goes to one `handler`, by default the one that is named after the plugin. */
+type SignedAddress = CallAddress & { readonly handler?: string | undefined };
+
+export function bodyDigest(address: SignedAddress, body: CallBody): string {
+  const { kind, plugin, name, handler = plugin } = address;
   // Loaded on first use: most clients never sign, and the module slows down their start.
   const { createHash } = process.getBuiltinModule('node:crypto');
   return createHash('sha256')
-    .update(`${kind} ${plugin} ${name} ${body.json.length}\n`)
+    .update(`${JSON.stringify([kind, plugin, handler, name, body.json.length])}\n`)
     .update(body.json)
     .update(body.bytes)
     .digest('base64url');
 }
 
 /**
- * The field `inputSha256` of the signed command for a request or query. It binds the signature to this call of this plugin, its input and
- * its attached bytes.
+ * The field `inputSha256` of the signed command for a request or query. It binds the signature to this call of this plugin and handler,
+ * its input and its attached bytes.
  */
-export function inputDigest(call: CallAddress, input: unknown, bytes?: Uint8Array): string {
+export function inputDigest(call: SignedAddress, input: unknown, bytes?: Uint8Array): string {
   return bodyDigest(call, callBody(input, { bytes }));
 }
 

@@ -138,8 +138,8 @@ export function summarizeTargets<Output>(
 }
 
 /**
- * Like `client.call`, but first signs a request that is declared as `signed`. The signature is valid only on the agent that the client is
- * connected to. The command needs the flags `signerFlags`.
+ * Like `client.call`, but first signs a request that is declared as `signed`. The signature is valid only for this handler on the agent that
+ * the client is connected to. The command needs the flags `signerFlags`.
  *
  * @throws {CommandError} If no key has the role.
  * @throws {CallError} If the input is invalid, or the plugin is missing, refuses or fails.
@@ -156,6 +156,7 @@ export async function callSigned<Request extends DeclaredRequest>(
   const signedCommand = await signCall(context, client, request, {
     input,
     bytes: options.bytes,
+    handler: options.handler,
     to,
   });
   return client.call(request, input, { ...options, signedCommand });
@@ -166,7 +167,12 @@ async function signCall(
   context: SignerContext,
   client: RpcClient,
   call: CallSpec & CallAddress,
-  { input, bytes, to }: { input: unknown; bytes: Uint8Array | undefined; to: Patterns },
+  {
+    input,
+    bytes,
+    handler,
+    to,
+  }: Pick<RequestOptions, 'bytes' | 'handler'> & { input: unknown; to: Patterns },
 ): Promise<string | undefined> {
   const body = callBody(input, { bytes });
   const parsed = await parseInput(call.input, body.json);
@@ -176,6 +182,6 @@ async function signCall(
     action: call.signed.action,
     resource: signedResource(call.signed, parsed),
     to,
-    inputSha256: bodyDigest(call, body),
+    inputSha256: bodyDigest({ ...call, handler }, body),
   });
 }

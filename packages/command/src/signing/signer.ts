@@ -31,7 +31,7 @@ export class NoKeyError extends CommandError {}
 
 /**
  * Finds an SSH key of the user for commands about a subject. The returned function signs one, and resolves to its text. The agent only helps
- * to find the key and the name of the cluster.
+ * to find the key and the trust domain.
  *
  * @throws {CommandError}
  */
@@ -41,8 +41,8 @@ export async function findSigner(
   subject: Subject,
 ): Promise<(fields: Unsigned) => Promise<string>> {
   const report = await askOperators(client);
-  const cluster = flags['trust-domain'] || io.env['TSERF_TRUST_DOMAIN'] || report?.cluster;
-  if (cluster === undefined)
+  const trustDomain = flags['trust-domain'] || io.env['TSERF_TRUST_DOMAIN'] || report?.trustDomain;
+  if (trustDomain === undefined)
     throw new CommandError(
       "the agent has no setting 'operators': use another, or give -trust-domain",
     );
@@ -52,11 +52,11 @@ export async function findSigner(
     ? await keyOrCertificate(path, role, report)
     : choose(await findIdentities(io), role, trustOf(report));
   return async (fields) => {
-    printLine(io.stderr, `Signing ${showValue(role)} for the cluster '${showValue(cluster)}'`);
+    printLine(io.stderr, `Signing ${showValue(role)} for the cluster '${showValue(trustDomain)}'`);
     const { atMs = Date.now() } = fields;
     const id = randomBytes(9).toString('base64url');
     const message = JSON.stringify({
-      cluster,
+      trustDomain,
       id,
       atMs,
       expiresMs: atMs + commandLifetimeMs,

@@ -11,7 +11,7 @@ import { decryptSecret, hasHint } from './secret/index.js';
 import type { NodeKey } from './secret/node-key.js';
 import { renderTemplate } from './template.js';
 import type { TemplateMembers } from './template-members.js';
-import { checkTrustFile, refuseOlder, trustFileAt, withStamp } from './trust-file.js';
+import { checkTrustFile, stampTrustFile, trustFileAt } from './trust-file.js';
 
 export interface FileResourceHost {
   readonly context: Pick<
@@ -90,8 +90,6 @@ class FileResource implements Resource {
   async prepare(spec: Spec, context: StepContext): Promise<void> {
     await this.#protect(spec, context);
     const change = await this.#change(spec, context);
-    if (trustFileAt(spec.resource, this.#host.context))
-      await refuseOlder(spec, this.#file.path, change.content);
     await this.#file.check(change);
   }
 
@@ -219,7 +217,8 @@ class FileResource implements Resource {
     const content = await readFile(await files.fetch(file, { from: sources, signal, onProgress }));
     if (secretFor !== undefined)
       return decryptSecret(spec.resource, content, (await key()).identity);
-    if (trustFileAt(spec.resource, context)) return withStamp(content, spec);
+    if (trustFileAt(spec.resource, context))
+      return stampTrustFile(this.#file.path, content, spec, context);
     if (!isTemplate) return content;
     await members.ready(signal);
     const cluster = { self: context.self, members: () => members.current(), signal };

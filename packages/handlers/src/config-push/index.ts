@@ -1,3 +1,4 @@
+import { reasonOf } from '@tserf/agent/plugin';
 import { defineRolloutPlugin, type ProposedUpdate, type Rollouts } from '@tserf/rollout';
 import { fileContentSchema, fileLimitBytes, pathProblem, problemsOf } from './file-content.js';
 import { fileResource } from './file-resource.js';
@@ -8,7 +9,7 @@ import { hostProofIn, keyStatement } from './secret/host-proof.js';
 import { makeNodeKey, nodeKeyIn } from './secret/node-key.js';
 import { renderTemplate } from './template.js';
 import { TemplateMembers } from './template-members.js';
-import { trustFileAt } from './trust-file.js';
+import { isSensitivePath, recordInitialFiles, trustFileAt } from './trust-file.js';
 
 /** Writes the files that `tserf push` sends, and keeps templates current when members change. */
 export default defineRolloutPlugin({
@@ -21,6 +22,7 @@ export default defineRolloutPlugin({
   async setup(context, rollouts) {
     // With a full disk, the first use tries again and reports the error.
     await makeNodeKey(context.dir).catch(() => {});
+    await recordInitialFiles(context).catch((error) => context.log.warn(reasonOf(error)));
     const key = nodeKeyIn(context.dir);
     const proofOf = hostProofIn(context.dir);
     const members = new TemplateMembers(context, rollouts.refresh);
@@ -29,6 +31,7 @@ export default defineRolloutPlugin({
     return {
       resource: (path) => fileResource(path, host),
       action: (path) => (trustFileAt(path, context) ? adminAction : undefined),
+      isSensitive: ({ resource }) => isSensitivePath(resource, context),
       async admit(update) {
         const { isTemplate } = checkedSettings(update, rollouts);
         if (isTemplate) await renderTemplate(new TextDecoder().decode(update.bytes), context);
@@ -43,7 +46,7 @@ export default defineRolloutPlugin({
         async claim({ path }) {
           if (pathProblem(path) !== undefined || !ruleFor(path, context.options)) return null;
           const { publicKey } = await key();
-          const cluster = context.operators?.policy.cluster ?? '';
+          const cluster = context.operators?.policy.trustDomain ?? '';
           const statement = keyStatement({ cluster, node: context.self.name, key: publicKey });
           return { key: publicKey, proof: await proofOf(statement, context.options.root) };
         },

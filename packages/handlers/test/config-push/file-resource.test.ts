@@ -292,7 +292,7 @@ test('the operators file neither rolls back, nor is a copy of it replaced by an 
     (find({}, { operators }) as ManagedResource).activate(undefined, back),
   ).rejects.toThrow('never');
 
-  expect(await read()).toMatch(/Bob\n# with Carol\n# tserf: signed at \S+:03.000Z\n$/);
+  expect(await read()).toMatch(/Bob\n# with Carol\n# tserf: signed at \S+:03.000Z \w+\n$/);
 });
 
 test('reconciliation never replaces a file that was changed by hand, whatever the spec says', async () => {

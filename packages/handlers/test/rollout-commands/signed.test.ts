@@ -50,7 +50,7 @@ test.for([`deploy shop 1.2 -artifact=${file}`, `push ${file} -path=/a`])(
     const { given } = await give(`${line} -to=role=web`);
 
     expect(given).toMatchObject({
-      cluster: 'test',
+      trustDomain: 'test',
       to: { role: 'web' },
       content: { file: { sha256 } },
       rolloutKey: expect.any(String),

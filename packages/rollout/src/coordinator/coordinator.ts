@@ -143,7 +143,7 @@ export class Coordinator {
 
   /** Reads a new spec from a client. Each target verifies it again; this check keeps a bad one from taking their leases. */
   async verified(envelope: Envelope): Promise<Spec> {
-    const { host, verifier } = this.#parts;
+    const { host, store, verifier } = this.#parts;
     if (jsonBytes(envelope) > envelopeLimitBytes)
       throw new Error(`the spec is larger than ${envelopeLimitBytes} bytes`);
     const spec = readSpec(envelope);
@@ -151,7 +151,7 @@ export class Coordinator {
     const isSigned = envelope.spec.signature !== undefined;
     if (!isSigned && host.operators?.policy.signatures === 'require')
       throw new Error('this cluster accepts only signed commands: use the command line');
-    const rejection = await verifier.rejection(spec);
+    const rejection = (await verifier.rejection(spec)) ?? (await store.expiryRejection(spec));
     if (rejection !== undefined) {
       await verifier.record(spec, 'refused', rejection.message);
       throw new Error(rejection.message);

@@ -22,6 +22,10 @@ export class Originals {
       .reverse();
   }
 
+  has({ resource, envelope }: Spec): boolean {
+    return this.#all(resource).some(({ command }) => command === envelope.spec.command);
+  }
+
   /** Remembers the original in a verified spec. */
   async add({ resource, isKept, envelope }: Spec): Promise<void> {
     const original = isKept ? envelope.original : envelope.spec;

@@ -2,7 +2,7 @@ import { type MemberSelector, memberSelector, readJson, z } from '@tserf/agent/p
 import { type Member, type RolloutHost, tryToWrite } from '../host/host.js';
 import { authorize, rejected } from '../protocol/authorize.js';
 import { sha256Of } from '../protocol/file-ref.js';
-import type { Acknowledgment } from '../protocol/messages.js';
+import type { Acknowledgment, Rejection } from '../protocol/messages.js';
 import {
   compare,
   type Envelope,
@@ -11,7 +11,9 @@ import {
   remember,
   type Spec,
 } from '../protocol/spec.js';
+import { stillCounts } from './expiry.js';
 import { Originals } from './originals.js';
+import { Presence } from './presence.js';
 import type { Verifier } from './verifier.js';
 
 /** Far more than a cluster needs. Further resources are rejected. */
@@ -20,11 +22,23 @@ const resourcesLimit = 10_000;
 /** How many rejected specs are remembered, so that each is written to the audit log only once. */
 const auditedLimit = 1_000;
 
+/** For how many resources a spec with an expired signer is remembered, for `status`. */
+const expiredLimit = 1_000;
+
 const fileName = 'specs';
+
+/** A committed spec that this node does not accept, because a signer has expired. */
+export interface ExpiredSpec {
+  readonly spec: Spec;
+  readonly message: string;
+}
 
 /** The desired state: the committed specs, by resource. Anti-entropy replicates it to all members. */
 export class SpecStore {
   readonly originals: Originals;
+  readonly presence: Presence;
+  /** Whether this node has admitted or coordinates the spec's rollout, which began while its signer was valid. */
+  hasJoined: (spec: Spec) => boolean = () => false;
   /** Called after a new spec was stored. */
   onChange: () => void = () => {};
   readonly #host: RolloutHost;
@@ -33,6 +47,8 @@ export class SpecStore {
   readonly #specs = new Map<string, readonly Spec[]>();
   readonly #selectors = new WeakMap<Spec, MemberSelector>();
   readonly #audited = new Set<string>();
+  /** The newest one for this node, by resource. After a restart, anti-entropy offers them again. */
+  readonly #expired = new Map<string, ExpiredSpec>();
   #digest: string | undefined;
 
   static async open(host: RolloutHost, verifier: Verifier): Promise<SpecStore> {
@@ -47,6 +63,7 @@ export class SpecStore {
 
   private constructor(host: RolloutHost, verifier: Verifier) {
     this.originals = new Originals(host);
+    this.presence = new Presence(host);
     this.#verifier = verifier;
     this.#host = host;
   }
@@ -91,23 +108,49 @@ export class SpecStore {
     return this.#selectors.get(spec)?.(member) ?? false;
   }
 
+  /** The resources for which `expiredFor` may have a spec. */
+  get expiredResources(): readonly string[] {
+    return [...this.#expired.keys()];
+  }
+
+  /** The spec that would be this node's desired state if its signer had not expired. */
+  async expiredFor(resource: string): Promise<ExpiredSpec | undefined> {
+    const expired = this.#expired.get(resource);
+    if (expired === undefined) return undefined;
+    const desired = this.desiredFor(this.#host.self, resource);
+    const isReplaced = desired !== undefined && compare(desired, expired.spec) >= 0;
+    if (!isReplaced && (await this.#verifier.rejection(expired.spec)) === undefined) return expired;
+    this.#expired.delete(resource);
+    return undefined;
+  }
+
+  /** Why a verified spec must not begin a rollout: its signer has expired, or that of evidence that this node cannot confirm. */
+  expiryRejection(spec: Spec): Promise<Rejection | undefined> {
+    return this.#expiryRejection(spec, 'new', !this.#specs.has(spec.resource));
+  }
+
   /** Stores untrusted specs that have a valid signature and commit. Resolves after the write, with a reply for each envelope. */
   async learn(envelopes: readonly Envelope[]): Promise<Acknowledgment[]> {
     const before = this.digest;
     const replies: Acknowledgment[] = [];
-    for (const envelope of envelopes) replies.push(await this.#learn(readSpec(envelope)));
+    const specs = envelopes.map(readSpec);
+    // A resource can have several specs, for different targets. Their order in the list must not matter.
+    const first = specs.filter((spec) => spec !== undefined && !this.#specs.has(spec.resource));
+    for (const spec of specs) replies.push(await this.#learn(spec, first.includes(spec)));
     if (this.digest === before) return replies;
     await tryToWrite(this.#host, fileName, JSON.stringify(this.all.map((spec) => spec.envelope)));
     this.onChange();
     return replies;
   }
 
-  async #learn(spec: Spec | undefined): Promise<Acknowledgment> {
+  async #learn(spec: Spec | undefined, isFirst: boolean): Promise<Acknowledgment> {
     if (spec === undefined) return rejected('malformed', 'the spec cannot be read');
     const known = this.of(spec.resource);
     if (remember(known, spec) === known) return { status: 'ok' };
     const verdict = await this.#verifier.rejection(spec);
-    const rejection = authorize({ type: 'commit', proof: spec.envelope.commit }, { spec, verdict });
+    const rejection =
+      authorize({ type: 'commit', proof: spec.envelope.commit }, { spec, verdict }) ??
+      (await this.#rejectExpired(spec, isFirst));
     if (rejection !== undefined) {
       await this.#audit(spec, rejection.message);
       return rejection;
@@ -115,6 +158,46 @@ export class SpecStore {
     const reply = await this.#add(spec);
     if (reply.status === 'ok') await this.originals.add(spec);
     return reply;
+  }
+
+  async #rejectExpired(spec: Spec, isFirst: boolean): Promise<Rejection | undefined> {
+    if (this.hasJoined(spec)) return undefined;
+    const rejection = await this.#expiryRejection(spec, 'committed', isFirst);
+    if (rejection === undefined || !(await this.#isTarget(spec))) return rejection;
+    const other = this.#expired.get(spec.resource)?.spec;
+    if (other ? compare(spec, other) > 0 : this.#expired.size < expiredLimit)
+      this.#expired.set(spec.resource, { spec, message: rejection.message });
+    return rejection;
+  }
+
+  async #expiryRejection(spec: Spec, use: 'new' | 'committed', isFirst: boolean) {
+    for (const { signed, expiry } of await this.#verifier.expiring(spec)) {
+      const isEvidence = signed !== spec;
+      const counts = stillCounts({
+        use: isEvidence ? 'evidence' : use,
+        signedMs: signed.atMs,
+        expiresMs: expiry.atMs,
+        nowMs: this.#host.clockMs(),
+        isKnown:
+          this.originals.has(signed) || this.of(spec.resource).some(({ id }) => id === signed.id),
+        isSensitive: this.#host.isSensitive(spec),
+        isFirst,
+        isTarget: await this.#isTarget(spec),
+        isRollback: spec.isRollback ?? false,
+        presence: this.presence.periods,
+      });
+      if (counts) continue;
+      const about = `it relies on an earlier spec for ${signed.version} that this node has not seen, and `;
+      return rejected('unauthorized', isEvidence ? about + expiry.message : expiry.message);
+    }
+    return undefined;
+  }
+
+  async #isTarget({ resource, to }: Spec): Promise<boolean> {
+    const selector = await memberSelector(to).catch(() => undefined);
+    return (
+      selector?.(this.#host.self) === true && typeof this.#host.resource(resource) !== 'string'
+    );
   }
 
   async #add(spec: Spec): Promise<Acknowledgment> {

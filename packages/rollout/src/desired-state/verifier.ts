@@ -1,5 +1,5 @@
 import { readJson, reasonOf } from '@tserf/agent/plugin';
-import type { AuditEntry, Expected, Verdict } from '@tserf/signing';
+import type { AuditEntry, Expected, SignerExpiry, Verdict } from '@tserf/signing';
 import type { RolloutHost } from '../host/host.js';
 import { type Control, type ControlVerb, controlSchema } from '../protocol/control.js';
 import { clipReason } from '../protocol/limits.js';
@@ -28,12 +28,31 @@ export class Verifier {
     this.#host = host;
   }
 
-  /** Why a spec of any age must not be stored or applied; undefined if it may. Records nothing. */
+  /** What is wrong with the signatures of a spec of any age, as of their own times. See also `expiring`. Records nothing. */
   async rejection(spec: Spec): Promise<Rejection | undefined> {
     if (spec.atMs > this.#host.clockMs() + unsignedLeadLimitMs)
       return rejectionOf({ refusal: 'the spec is over a year in the future', isTooEarly: true });
     const isRequired = this.#host.operators?.policy.signatures === 'require';
     return isRequired ? rejectionOf(await this.#verify(spec)) : undefined;
+  }
+
+  /** Those of a verified spec and the evidence that it needs whose signers expire, or have. */
+  async expiring(spec: Spec): Promise<{ readonly signed: Spec; readonly expiry: SignerExpiry }[]> {
+    const { operators } = this.#host;
+    if (operators?.policy.signatures !== 'require') return [];
+    const { original, undoes } = spec.envelope;
+    const evidence = [spec.isKept && original, spec.isRollback && undoes].flatMap(
+      (each) => (each && readSpec({ spec: each })) || [],
+    );
+    const found = [];
+    for (const signed of [spec, ...evidence]) {
+      const verdict = await operators.verify(
+        signedText(signed.envelope.spec),
+        this.#subject(signed),
+      );
+      if (verdict.signerExpiry !== undefined) found.push({ signed, expiry: verdict.signerExpiry });
+    }
+    return found;
   }
 
   /** The verified name of the operator, or else the name that the spec claims. */

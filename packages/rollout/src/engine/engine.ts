@@ -44,12 +44,16 @@ export class Engine {
     this.messages = messageHandlers(this.parts);
     this.requests = requestHandlers(this.parts);
     this.#reconciler = new Reconciler(shared);
+    store.hasJoined = ({ id, resource }) =>
+      shared.executors.find(resource)?.admission?.spec.id === id ||
+      this.parts.coordinator.running(id) !== undefined;
     store.onChange = () => this.#reconciler.wake();
   }
 
   /** Resumes what a restart has interrupted, and starts anti-entropy and reconciliation. Resolves when the services are declared. */
   async start(): Promise<void> {
-    const { host, executors, coordinator, antiEntropy } = this.parts;
+    const { host, store, executors, coordinator, antiEntropy } = this.parts;
+    inBackground(host, store.presence.run());
     await executors.start();
     coordinator.resume();
     inBackground(host, antiEntropy.run());
@@ -96,5 +100,6 @@ export class Engine {
   /** Resolves when no step runs, after the signal of the host was aborted. */
   async idle(): Promise<void> {
     await Promise.all(this.parts.executors.all.map((executor) => executor.idle()));
+    await this.parts.store.presence.stop();
   }
 }

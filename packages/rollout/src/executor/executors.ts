@@ -1,5 +1,5 @@
 import { reasonOf } from '@tserf/agent/plugin';
-import type { SpecStore } from '../desired-state/spec-store.js';
+import type { ExpiredSpec, SpecStore } from '../desired-state/spec-store.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import type { RolloutHost } from '../host/host.js';
 import { resourceKey } from '../leases/keys.js';
@@ -60,7 +60,8 @@ export class Executors {
       typeof host.resource(resource) !== 'string';
     const isNew = (resource: string) => !this.#byName.has(resource);
     const desired = this.#store.resources.filter((name) => isNew(name) && isExpected(name));
-    return [...host.resources().filter(isNew), ...desired].map((name) => this.open(name));
+    const others = [...host.resources(), ...this.#store.expiredResources].filter(isNew);
+    return [...new Set([...others, ...desired])].map((name) => this.open(name));
   }
 
   /** Never rejects. */
@@ -80,14 +81,16 @@ export class Executors {
     const holder = host.leases.holderOf([resourceKey(host, name)]);
     const resource = host.resource(name);
     if (executor === undefined || typeof resource === 'string') return undefined;
-    if (isForgotten && holder === undefined) return undefined;
-    const isCurrent = desired === undefined || executor.has(desired);
-    const problem = isCurrent ? await executor.condition.damage() : await this.#obstacle(executor);
+    const expired = await this.#store.expiredFor(name);
+    const missed = expired && !executor.has(expired.spec) ? expired : undefined;
+    if (isForgotten && holder === undefined && missed === undefined) return undefined;
+    const isCurrent = missed === undefined && (desired === undefined || executor.has(desired));
+    const problem = missed ? expiredText(missed) : await this.#problemOf(executor, isCurrent);
     const isRollout = holder !== undefined && !holder.isPreemptible;
     return {
       resource: name,
       version: executor.actual?.version,
-      desired: desired?.version,
+      desired: (missed?.spec ?? desired)?.version,
       isCurrent,
       phase: executor.phase,
       leasedTo: isRollout ? { rollout: holder.id, coordinator: holder.coordinator } : undefined,
@@ -97,8 +100,9 @@ export class Executors {
     };
   }
 
-  /** Why a node that lacks the desired version does not have it yet. */
-  async #obstacle(executor: Executor): Promise<string | undefined> {
+  /** How the desired version has drifted, or why the node does not have it yet. */
+  async #problemOf(executor: Executor, isCurrent: boolean): Promise<string | undefined> {
+    if (isCurrent) return executor.condition.damage();
     return executor.failure?.error.message ?? (await this.refusal(executor)) ?? executor.waitingFor;
   }
 
@@ -110,4 +114,10 @@ export class Executors {
     const rejection = await this.#parts.verifier.rejection(desired);
     return rejection?.message ?? resource.refuses(desired).catch(reasonOf);
   }
+}
+
+/** The spec may be a forgery, so the operator must not sign it blindly. */
+function expiredText({ spec, message }: ExpiredSpec): string {
+  const what = spec.content === undefined ? '"forget"' : spec.version;
+  return `${what} must be signed again: ${message} (repeat that command; if nobody issued it, revoke the key)`;
 }

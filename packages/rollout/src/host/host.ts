@@ -11,7 +11,7 @@ import type { SerfMember } from '@tserf/core';
 import type { Operators } from '@tserf/signing';
 import type { HistoryEntry } from '../protocol/history.js';
 import type { MessageInput, MessageName, MessageReply } from '../protocol/messages.js';
-import type { Version } from '../protocol/spec.js';
+import type { Spec, Version } from '../protocol/spec.js';
 import type { ResourceHealth } from '../resource/resource.js';
 import type { ManagedResource } from './managed-resource.js';
 
@@ -41,6 +41,8 @@ export interface RolloutHost {
   readonly operators: Operators | undefined;
   /** What the signed commands for a resource must name as their action. */
   action(resource: string): string;
+  /** Whether a spec could give somebody access, so that it must not outlive its signer. Its content has not been validated. */
+  isSensitive(spec: Spec): boolean;
   /** All members of any status, this node included. */
   members(): readonly Member[];
   /** A member of any status, in constant time. */

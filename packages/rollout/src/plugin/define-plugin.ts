@@ -129,6 +129,14 @@ async function start(
     },
     resources: () => functions.resourceNames?.(context) ?? [],
     action: (name) => functions.action?.(name) ?? kind.action,
+    isSensitive(spec) {
+      try {
+        return functions.isSensitive?.(spec) ?? false;
+      } catch {
+        // The content may have any form.
+        return true;
+      }
+    },
     async locate(version) {
       const file = fileOf(version);
       return file && transfer.locate(file);

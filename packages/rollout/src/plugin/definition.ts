@@ -67,6 +67,11 @@ export interface RolloutFunctions<Options = unknown, C extends Content = Content
   resourceNames?(context: RolloutContext<Options>): readonly string[];
   /** The action that the specs of a resource must be signed for, if it is not that of the kind. See the command's `otherActions`. */
   action?(name: string): string | undefined;
+  /**
+   * Whether a spec could give somebody access, as a change of the operators does. A node never accepts such a spec after its signer has
+   * expired. The content has not been validated, and is missing for `forget`; an error counts as true. Default: false.
+   */
+  isSensitive?(spec: Spec): boolean;
   /** Runs on the coordinator before anything is stored or started. Throw to reject the update with a message for the operator. */
   admit?(update: ProposedUpdate): MaybePromise<void>;
   /**

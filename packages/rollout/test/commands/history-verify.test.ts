@@ -53,7 +53,7 @@ test.each([
   ["the signer is 'eve'", { signer: 'eve', result: 'refused' }],
   ["the action is 'push'", { action: 'push' }],
   ["the resource is '\\x1b'", { resource: '\x1b' }],
-  ["for the trust domain 'staging'", signed(ada.order({ cluster: 'staging' }))],
+  ["for the trust domain 'staging'", signed(ada.order({ trustDomain: 'staging' }))],
   ['several lines', { command: `${good.command}\n${good.signature}\n{}` }],
   ['executed although it expired', { result: 'tolerated', reason: 'it expired' }],
   ['no audit record', { command: 5 }],

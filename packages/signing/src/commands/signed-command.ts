@@ -15,7 +15,7 @@ export interface Subject {
 /** What all commands say. Each kind adds fields of its own, such as a version and a hash. */
 export interface SignedCommand extends Subject {
   /** The setting `trust_domain` of the nodes. */
-  readonly cluster: string;
+  readonly trustDomain: string;
   readonly id: string;
   /** When it was signed, and when it can no longer begin, in milliseconds since the epoch. */
   readonly atMs: number;
@@ -61,8 +61,8 @@ const isTime = (value: number) => Number.isInteger(value) && value > 0 && value 
 export function parseCommand(json: string): SignedCommand | undefined {
   try {
     const fields: SignedCommand = JSON.parse(json);
-    const { cluster, id, action, resource, to, atMs, expiresMs } = fields;
-    const texts = [cluster, id, action, resource, ...Object.values(to)];
+    const { trustDomain, id, action, resource, to, atMs, expiresMs } = fields;
+    const texts = [trustDomain, id, action, resource, ...Object.values(to)];
     // With a dot in the action, two subjects could have the same role.
     const isValid = texts.every(isText) && typeof to === 'object' && /^[a-z-]+$/.test(action);
     return isValid && isTime(atMs) && isTime(expiresMs) ? fields : undefined;

@@ -27,6 +27,16 @@ export interface Verdict {
   readonly signer?: string | undefined;
   /** The fingerprint of the key in the signature. */
   readonly key?: string | undefined;
+  /** When the signer loses the role, by its certificate or by `valid-before`. Absent if it never does, and with a `refusal` of the key. */
+  readonly signerExpiry?: SignerExpiry | undefined;
+}
+
+/** The end of a signer's role. */
+export interface SignerExpiry {
+  /** Milliseconds since the epoch. */
+  readonly atMs: number;
+  /** What to tell people from then on: `the certificate of bob expired at …`. */
+  readonly message: string;
 }
 
 /**
@@ -79,9 +89,16 @@ export function checkKey(sshKey: SshKey, role: string, atMs: number, trust: Trus
     const hint = bare ? ` (line ${bare.line} of the operators file lists no roles)` : '';
     return refuse(`${signer} does not have the role ${role}${hint}`);
   }
-  const valid = withRole.find((line) => lapseOf(line, atMs) === undefined);
-  if (valid === undefined) return refuse(`the key of ${signer} ${lapseOf(withRole[0], atMs)}`);
-  return { key, signer: valid.name };
+  const valid = withRole.filter((line) => lapseOf(line, atMs) === undefined);
+  if (valid[0] === undefined) return refuse(`the key of ${signer} ${lapseOf(withRole[0], atMs)}`);
+  const { name } = valid[0];
+  const lineEndMs = Math.max(...valid.map(({ validBeforeMs }) => validBeforeMs));
+  const endMs = Math.min(lineEndMs, certificate?.validBeforeMs ?? lineEndMs);
+  // A certificate without a limit has the highest time that its format allows.
+  if (Number.isNaN(new Date(endMs).getTime())) return { key, signer: name };
+  const what = endMs === lineEndMs ? 'key' : 'certificate';
+  const message = `the ${what} of ${name} ${expiredAt(endMs)}`;
+  return { key, signer: name, signerExpiry: { atMs: endMs, message } };
 }
 
 function unknownKey(key: SshKey): string {
@@ -101,5 +118,9 @@ function lapseOf(
   atMs: number,
 ): string | undefined {
   if (atMs < validAfterMs) return 'is not valid yet';
-  return atMs < validBeforeMs ? undefined : `expired at ${new Date(validBeforeMs).toISOString()}`;
+  return atMs < validBeforeMs ? undefined : expiredAt(validBeforeMs);
+}
+
+function expiredAt(atMs: number): string {
+  return `expired at ${new Date(atMs).toISOString()}`;
 }

@@ -20,9 +20,9 @@ const isRole = (value: unknown) => isString(value) && value.length <= 100;
 
 /** Parses a member's answer. Undefined if it is not a report. */
 export function parseOperatorsReport(json: string): OperatorsReport | undefined {
-  const { cluster, signatures, files, pluginRoles, texts, problem } = parseObject(json) ?? {};
+  const { trustDomain, signatures, files, pluginRoles, texts, problem } = parseObject(json) ?? {};
   const isValid =
-    isString(cluster) &&
+    isString(trustDomain) &&
     (signatures === 'require' || signatures === 'log') &&
     isTrustFiles(files) &&
     Array.isArray(pluginRoles) &&
@@ -30,5 +30,5 @@ export function parseOperatorsReport(json: string): OperatorsReport | undefined 
     pluginRoles.every(isRole) &&
     (texts === undefined || isTrustFiles(texts)) &&
     isOptionalString(problem);
-  return isValid ? { cluster, signatures, files, pluginRoles, texts, problem } : undefined;
+  return isValid ? { trustDomain, signatures, files, pluginRoles, texts, problem } : undefined;
 }

@@ -13,12 +13,14 @@ import type { AuditEntry } from './audit.js';
 
 /** The settings of a node about signed commands. */
 export interface SigningPolicy {
-  /** The name of the cluster that commands must be for. */
-  readonly cluster: string;
+  /** The trust domain that commands must be signed for. */
+  readonly trustDomain: string;
   /** With `log`, commands without a valid signature are carried out, too. */
   readonly signatures: 'require' | 'log';
   /** Absolute paths. */
   readonly files: TrustFiles;
+  /** Absolute paths of the files and directories from which the agent reads its configuration. */
+  readonly configPaths?: readonly string[] | undefined;
 }
 
 /** What the caller knows about a command, and what the signed text must therefore say. */
@@ -56,7 +58,7 @@ export class Operators {
     return this.#host.policy();
   }
 
-  /** Checks signature, role and cluster of a command of any age, for any node. Records nothing. */
+  /** Checks signature, role and trust domain of a command of any age, for any node. Its signer may have expired since. Records nothing. */
   async verify(text: string, expected: Expected): Promise<Verdict> {
     const trust = await (this.#host.trust?.() ?? this.#readTrust()).catch(errorText);
     if (typeof trust === 'string') return { refusal: trust };
@@ -73,13 +75,19 @@ export class Operators {
 
   /**
    * Decides whether this node begins to carry out a command now, and writes that into the audit log. Beyond `verify`, the command must be for
-   * this node, must not have expired, and must not have been accepted before. Call `record` with the result afterwards.
+   * this node and must not have been accepted before, and neither it nor its signer may have expired. Call `record` with the result afterwards.
    */
   async accept(text: string, expected: Expected): Promise<Verdict> {
     let verdict = await this.verify(text, expected);
-    const { command, signer = '' } = verdict;
-    if (command !== undefined && verdict.refusal === undefined)
-      verdict = { ...verdict, refusal: await this.#use(command, text, signer).catch(errorText) };
+    const { command, signer = '', signerExpiry } = verdict;
+    if (command !== undefined && verdict.refusal === undefined) {
+      // The signer chooses the time in the command, so only this node's clock shows that the key is still valid.
+      const hasExpired = signerExpiry !== undefined && this.#clockMs() >= signerExpiry.atMs;
+      const refusal = hasExpired
+        ? signerExpiry.message
+        : await this.#use(command, text, signer).catch(errorText);
+      verdict = { ...verdict, refusal };
+    }
     const reason = verdict.refusal;
     const isTolerated = this.policy.signatures === 'log' && !expected.isStrict;
     const result = reason === undefined ? 'accepted' : isTolerated ? 'tolerated' : 'refused';
@@ -93,9 +101,9 @@ export class Operators {
   }
 
   async #mismatch(command: SignedCommand, expected: Expected): Promise<string | undefined> {
-    const { cluster } = this.policy;
-    if (command.cluster !== cluster)
-      return `the command is for the trust domain '${command.cluster}', and this is '${cluster}'`;
+    const { trustDomain } = this.policy;
+    if (command.trustDomain !== trustDomain)
+      return `the command is for the trust domain '${command.trustDomain}', and this is '${trustDomain}'`;
     if (command.action !== expected.action || command.resource !== expected.resource)
       return 'the command is for something else';
     return expected.check?.(command);

@@ -49,8 +49,10 @@ export async function openOperators(
   agent.addService({
     stop: () => syslog?.close(),
     stats() {
-      const { cluster, signatures } = policy();
-      return agent.config.operators ? { signing: { cluster, signatures, audit_log: path } } : {};
+      const { trustDomain, signatures } = policy();
+      return agent.config.operators
+        ? { signing: { trust_domain: trustDomain, signatures, audit_log: path } }
+        : {};
     },
   });
   const operators = new Operators({ policy, self: () => agent.local, used, audit });
@@ -73,10 +75,14 @@ async function openReplayLog(dir: string): Promise<ReplayLog> {
 function policyOf(config: OperatorsHost['config']): SigningPolicy {
   const { operators = '', revokedKeys, trustDomain, cluster, signatures } = config;
   const files = { operators: resolve(operators), revokedKeys: revokedKeys && resolve(revokedKeys) };
-  return { cluster: trustDomain || cluster || '', signatures, files };
+  const configPaths = config.configPaths?.map((path) => resolve(path));
+  return { trustDomain: trustDomain || cluster || '', signatures, files, configPaths };
 }
 
-function reportOf(policy: SigningPolicy, pluginRoles: readonly string[]): Promise<OperatorsReport> {
+function reportOf(
+  { configPaths: _, ...policy }: SigningPolicy,
+  pluginRoles: readonly string[],
+): Promise<OperatorsReport> {
   return readTrustFiles(policy.files).then(
     (texts) => ({ ...policy, pluginRoles, texts }),
     (error) => ({ ...policy, pluginRoles, problem: errorText(error) }),

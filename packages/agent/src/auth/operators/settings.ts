@@ -48,4 +48,6 @@ export type OperatorSettings = SettingsOf<typeof operatorSettings>;
 export interface OperatorConfig extends ConfigOf<typeof operatorSettings> {
   /** With `false`, audit records go only to the file. No setting turns this off: it keeps tests out of the machine's syslog. */
   readonly auditsToSyslog?: boolean;
+  /** The files and directories that this configuration was read from. */
+  readonly configPaths?: readonly string[] | undefined;
 }

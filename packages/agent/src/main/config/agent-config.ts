@@ -25,7 +25,7 @@ export interface AgentConfig
   extends ConfigOf<PlainRows>,
     AccessConfig,
     HandlersConfig,
-    Pick<OperatorConfig, 'auditsToSyslog'> {
+    Pick<OperatorConfig, 'auditsToSyslog' | 'configPaths'> {
   readonly node: string;
 }
 

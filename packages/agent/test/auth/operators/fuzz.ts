@@ -72,7 +72,7 @@ function makeOperators(dir: string) {
   ];
   writeFileSync(files.operators, lines.join('\n'));
   const operators = new Operators({
-    policy: () => ({ cluster: 'test', signatures: 'require', files }),
+    policy: () => ({ trustDomain: 'test', signatures: 'require', files }),
     self: () => ({ name: 'web-1', tags: {} }),
     // Otherwise a damaged signature that passes would be refused as a replay.
     used: { add: async () => undefined },

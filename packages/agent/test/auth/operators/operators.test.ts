@@ -23,7 +23,7 @@ async function startNode(
   const path = join(dir, 'audit');
   const syslog = { write: vi.fn() };
   const operators = new Operators({
-    policy: () => ({ cluster: 'test', signatures, files }),
+    policy: () => ({ trustDomain: 'test', signatures, files }),
     self: () => ({ name: 'web-1', tags: { role: 'web' } }),
     used: await ReplayLog.open(join(dir, 'used')),
     audit: new AuditLog({ path, node: 'web-1', log: () => {}, syslog }),
@@ -43,7 +43,7 @@ async function startNode(
 }
 
 test.for([
-  [{ cluster: 'staging' }, "for the trust domain 'staging', and this is 'test'"],
+  [{ trustDomain: 'staging' }, "for the trust domain 'staging', and this is 'test'"],
   [{ resource: 'blog' }, 'for something else'],
   [{ to: { role: 'db' } }, 'role=web does not match db'],
   [{ to: { role: '(' } }, 'invalid pattern'],
@@ -52,6 +52,17 @@ test.for([
   [{ atMs: Date.now() - hour, expiresMs: Date.now() + hour }, 'expired'],
 ] as const)('an order is refused: $1', async ([fields, reason]) => {
   expect(await (await startNode()).refusal(ada.order(fields))).toContain(reason);
+});
+
+test('a command that is dated back to when its certificate was valid is refused', async () => {
+  const { dir, files, refusal } = await startNode();
+  const authority = TestKey.make(dir, 'authority');
+  writeFileSync(files.operators, `* cert-authority,namespaces="*@tserf" ${authority.line}`);
+  const bob = authority.certify(TestKey.make(dir, 'bob'), '-n bob -V -1h:-1m');
+
+  expect(await refusal(bob.order({ atMs: Date.now() - 120_000 }))).toContain(
+    'the certificate of bob expired',
+  );
 });
 
 test('no order is accepted twice: not at the same time, and not after a restart', async () => {

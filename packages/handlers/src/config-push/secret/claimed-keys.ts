@@ -20,5 +20,5 @@ export async function askForKeys(
   for await (const reply of context.ask(protocol.queries.claim, { path }, { nodes, timeoutMs }))
     if (reply.status === 'ok' && reply.output !== null)
       claims.push({ node: reply.from, ...reply.output });
-  return { cluster: context.operators?.policy.cluster ?? '', claims };
+  return { cluster: context.operators?.policy.trustDomain ?? '', claims };
 }

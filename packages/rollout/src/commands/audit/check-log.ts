@@ -10,7 +10,7 @@ import {
 /** What records are compared with. */
 export interface Rules {
   readonly trust: Trust;
-  readonly cluster: string | undefined;
+  readonly trustDomain: string | undefined;
   /** Earlier records are skipped. */
   readonly sinceMs: number;
 }
@@ -68,7 +68,7 @@ async function* linesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<strin
   yield rest;
 }
 
-function problemOf(record: AuditRecord, { trust, cluster }: Rules): string | undefined {
+function problemOf(record: AuditRecord, { trust, trustDomain }: Rules): string | undefined {
   const isRefused = record.result === 'refused';
   if (isRefused && record.signer === undefined) return undefined;
   if (record.result === 'tolerated') return `executed although ${record.reason}`;
@@ -94,6 +94,6 @@ function problemOf(record: AuditRecord, { trust, cluster }: Rules): string | und
   const wrong = fields.find((field) => record[field] !== signed[field]);
   if (wrong !== undefined)
     return `the ${wrong} is '${record[wrong] ?? ''}' in the record, and '${signed[wrong]}' in the signed command`;
-  if (isRefused || (cluster ?? command.cluster) === command.cluster) return undefined;
-  return `the command is for the trust domain '${command.cluster}'`;
+  if (isRefused || (trustDomain ?? command.trustDomain) === command.trustDomain) return undefined;
+  return `the command is for the trust domain '${command.trustDomain}'`;
 }

@@ -27,7 +27,7 @@ export async function verifyHistory(context: Context, sinceMs: number): Promise<
       const remedy = flags.operators ? '' : ' (name your own copy with -operators)';
       throw new CommandError(errorText(error) + remedy);
     });
-  const rules = { trust, sinceMs, cluster: flags['trust-domain'] };
+  const rules = { trust, sinceMs, trustDomain: flags['trust-domain'] };
   const logs: LogReport[] = [];
   for (const path of args)
     logs.push(await checkLog(path, path === '-' ? io.input : createReadStream(path), rules));

@@ -9,7 +9,7 @@ import { Content } from './content.js';
 import type { Machine, PluginName } from './machine.js';
 import type { Query } from './network.js';
 import { resourceOf } from './service.js';
-import { trust, trustDomain } from './trust.js';
+import { trustDomain } from './trust.js';
 
 /** As in the real host. */
 const parallelLimit = 100;
@@ -116,6 +116,7 @@ export class Agent {
       },
       operators: world.isSigned ? (world.operators ?? this.#operators()) : undefined,
       action: () => plugin,
+      isSensitive: () => world.isSensitive,
       members: () => machine.members(),
       member: (name) => machine.member(name),
       resources: () => [...resources.keys()],
@@ -177,10 +178,10 @@ export class Agent {
     const { machine } = this;
     const { usedCommands, audit } = machine.disk;
     return new Operators({
-      policy: () => ({ cluster: trustDomain, signatures: 'require', files: { operators: '' } }),
+      policy: () => ({ trustDomain, signatures: 'require', files: { operators: '' } }),
       self: () => machine.as('alive'),
       clockMs: () => machine.clockMs(),
-      trust: async () => trust,
+      trust: async () => machine.world.trust,
       used: {
         async add(_atMs, json) {
           if (usedCommands.has(json)) return 'the command was used before';

@@ -3,6 +3,7 @@ import { Clock, minute, second } from './clock.js';
 import { Machine, type MachineOptions } from './machine.js';
 import { Monitor } from './monitor.js';
 import { Network } from './network.js';
+import { trust } from './trust.js';
 
 export interface WorldOptions {
   readonly seed?: number;
@@ -31,6 +32,10 @@ export class World {
   readonly violations = new Map<string, string>();
   /** Saves the search for a holder in a very large cluster. */
   isContentEverywhere = false;
+  /** The operators file of all nodes. */
+  trust = trust;
+  /** Whether all specs count as ones that could give somebody access. */
+  isSensitive = false;
   readonly #options: WorldOptions;
   readonly #byName: ReadonlyMap<string, Machine>;
 

@@ -1,0 +1,63 @@
+import { readJson, reasonOf, z } from '@tserf/agent/plugin';
+import type { RolloutHost } from '../host/host.js';
+import type { Period } from './expiry.js';
+
+/** Interval between two writes. */
+const heartbeatMs = 60_000;
+
+/** Each write claims the time until after the next one, so a crash cannot make the node forget that it was present. */
+const claimedMs = heartbeatMs + 10_000;
+
+/** Beyond this many periods, the oldest absence counts as presence. */
+const periodsLimit = 100;
+
+const savedName = 'presence';
+
+const periodsSchema = z.array(z.object({ fromMs: z.number(), toMs: z.number() }));
+
+/** A durable record of when the plugin ran on this node, by the node's own clock. */
+export class Presence {
+  readonly #host: RolloutHost;
+  #periods: readonly Period[];
+
+  constructor(host: RolloutHost) {
+    this.#host = host;
+    this.#periods = readJson(periodsSchema, host.saved.get(savedName) ?? '[]') ?? [];
+  }
+
+  /** Oldest first. */
+  get periods(): readonly Period[] {
+    return this.#periods;
+  }
+
+  /** Never resolves. */
+  async run(): Promise<void> {
+    for (;;) await Promise.all([this.#record(claimedMs), this.#host.pause(heartbeatMs)]);
+  }
+
+  /** Records the exact end of the current period. */
+  stop(): Promise<void> {
+    return this.#record(0);
+  }
+
+  async #record(aheadMs: number): Promise<void> {
+    const host = this.#host;
+    this.#periods = extended(this.#periods, host.clockMs(), aheadMs);
+    await host
+      .write(savedName, JSON.stringify(this.#periods))
+      .catch((error) => host.log.debug(`cannot record that this node runs: ${reasonOf(error)}`));
+  }
+}
+
+/** After a restart, a suspend or a jump of the clock, a new period begins. */
+function extended(periods: readonly Period[], nowMs: number, aheadMs: number): readonly Period[] {
+  const toMs = nowMs + aheadMs;
+  const last = periods.at(-1);
+  if (last !== undefined && last.fromMs <= nowMs && nowMs <= last.toMs)
+    return [...periods.slice(0, -1), { fromMs: last.fromMs, toMs }];
+  const all = [...periods, { fromMs: nowMs, toMs }];
+  const [first, second, ...rest] = all;
+  if (all.length <= periodsLimit || first === undefined || second === undefined) return all;
+  const fromMs = Math.min(first.fromMs, second.fromMs);
+  return [{ fromMs, toMs: Math.max(first.toMs, second.toMs) }, ...rest];
+}
