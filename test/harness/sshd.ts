@@ -3,8 +3,11 @@ import { join } from 'node:path';
 import { freePort } from './ports.ts';
 import { Running, run } from './processes.ts';
 
-/** A real SSH server on a port of this machine, for the user of this process. */
-export async function startSshd(folder: string): Promise<{ port: number; key: string }> {
+/** A real SSH server on a port of this machine, for the user of this process. `more` adds to its configuration. */
+export async function startSshd(
+  folder: string,
+  more: Readonly<Record<string, string>> = {},
+): Promise<{ port: number; key: string }> {
   const port = await freePort();
   const host = join(folder, 'host');
   const key = join(folder, 'key');
@@ -19,6 +22,7 @@ export async function startSshd(folder: string): Promise<{ port: number; key: st
     PidFile: 'none',
     StrictModes: 'no',
     UsePAM: 'no',
+    ...more,
   };
   const text = Object.entries(settings).map((line) => `${line.join(' ')}\n`);
   writeFileSync(join(folder, 'config'), text.join(''));

@@ -45,8 +45,6 @@ const readings: readonly Reading[] = [
     left: {
       'sudo usermod': 'needs the service; tested in test/debian/debian.test.ts',
       'SERF_RPC_AUTH=': 'needs Serf; tested in test/interop/access.test.ts',
-      'ada@balancer': 'needs sshd; tested in test/real/ssh-tunnel.test.ts',
-      'ci@balancer': 'needs sshd; tested in test/real/ssh-tunnel.test.ts',
     },
   },
   { page: 'docs/performance.md' },
@@ -148,6 +146,7 @@ const readElsewhere = {
   'docs/service.md': 'needs systemd',
   'docs/platforms.md': 'needs other systems',
   'docs/first-deploy.md': 'test/debian/debian.test.ts',
+  'docs/laptop-and-ci.md': 'test/real/ssh.test.ts',
   'docs/aws.md': 'test/aws/page.test.ts',
   'packages/aws-tools/README.md': 'test/aws/page.test.ts',
   'docs/docker.md': 'test/docker/commands.test.ts',

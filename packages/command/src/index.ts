@@ -3,6 +3,7 @@ export {
   type Connect,
   connectToAgent,
   defaultPort,
+  openAgentStream,
   type RecordSource,
   type RpcClient,
   type RpcTarget,

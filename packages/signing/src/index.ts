@@ -13,7 +13,8 @@ export {
 export { payloadHash, unwrapPayload, wrapPayload } from './commands/signed-payload.js';
 export { newTickets, ticketRefusal } from './commands/tickets.js';
 export { fingerprintOf, isSignedBy, readKey, readKeyLine, type SshKey } from './ssh/key.js';
-export { readSignature } from './ssh/signature.js';
+export { describePrivateKey } from './ssh/private-key.js';
+export { readSignature, signatureWithKey } from './ssh/signature.js';
 export { roleMistakes } from './trust/role-mistakes.js';
 export {
   preconditionOf,

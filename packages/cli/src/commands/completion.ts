@@ -210,7 +210,7 @@ async function memberNames(
   const flags = { 'rpc-addr': given('rpc-addr'), 'rpc-auth': given('rpc-auth') };
   try {
     const target = rpcTarget({ ...flags, 'rpc-timeout': undefined }, io.env);
-    const client = await connect({ ...target, timeoutMs: namesTimeoutMs });
+    const client = await connect({ ...target, timeoutMs: namesTimeoutMs, isUnattended: true });
     try {
       const names = (await client.members()).map(({ name }) => name);
       // Others would need quotes.

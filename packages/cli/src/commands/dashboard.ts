@@ -3,16 +3,18 @@ import { randomBytes } from 'node:crypto';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Io } from '@tserf/command';
+import type { FormatContext, Io } from '@tserf/command';
 import {
   bool,
   CommandError,
   defineAgentCommand,
   duration,
+  onStopSignal,
   printLine,
   printResult,
   rpcTarget,
 } from '@tserf/command';
+import { forwardHttp, isSshAddress, type SshAddress } from '@tserf/command/ssh';
 import { isLoopback, joinHostPort, parsePort, pause, splitHostPort } from '@tserf/core/internal';
 
 /** How long a browser may take to start. */
@@ -24,7 +26,7 @@ const pageRights = ['read', 'monitor', 'event', 'query', 'plugin:deploy', 'plugi
 export const command = defineAgentCommand({
   usage: 'dashboard [options]',
   description:
-    'Prints the address of the web page of an agent, and opens it in a browser. The address contains a temporary token, so do not pass it on. The agent needs the setting http_addr.',
+    'Prints the address of the web page of an agent, and opens it in a browser. The address contains a temporary token, so do not pass it on. The agent needs the setting http_addr. With -rpc-addr=ssh://…, the command forwards the page until Ctrl-C.',
   flags: {
     open: bool('Open a browser, if this is a terminal on a desktop.', true),
     ttl: duration('DURATION', 'How long the address works: 24h at most.', 12 * 3_600_000),
@@ -40,26 +42,59 @@ export const command = defineAgentCommand({
       );
     const { host, port } = splitHostPort(address);
     const isEverywhere = host === '0.0.0.0' || host === '::';
-    const shown = isEverywhere ? hostOf(rpcTarget(flags, io.env).address) : host;
+    const { address: rpcAddress, replyTimeoutMs } = rpcTarget(flags, io.env);
     const { token } = await client
       .temporaryToken({ permissions: pageRights, ttlMs: flags.ttl })
       // A client with fewer rights passes on its own.
       .catch(() => client.temporaryToken({ ttlMs: flags.ttl }));
+    const fragment = `#token=${encodeURIComponent(token)}`;
+    if (isSshAddress(rpcAddress)) {
+      await client.close();
+      return serveThroughSsh(context, { address: rpcAddress, timeoutMs: replyTimeoutMs, fragment });
+    }
+    const shown = isEverywhere ? hostOf(rpcAddress) : host;
     const name = newName(host);
     const { origin } = new URL(`http://${joinHostPort(name ?? shown, parsePort(port))}`);
-    const target = joinHostPort(shown, parsePort(port));
-    const url = `${origin}/#token=${encodeURIComponent(token)}`;
+    const url = `${origin}/${fragment}`;
     printResult(context, url, { url });
     if (io.stdout.isTTY !== true) return 0;
     if (io.env['SSH_CONNECTION'] === undefined) {
       if (flags.open) await openBrowser(url, io);
     } else if (isLoopback(shown)) {
-      printLine(io.stderr, `To reach it, log in with: ssh -L ${port}:${target} …`);
-      if (name) printLine(io.stderr, `In Safari, use a private window and 127.0.0.1 for ${name}.`);
+      printLine(
+        io.stderr,
+        'To reach it, run on your own machine: tserf dashboard -rpc-addr=ssh://…',
+      );
     }
     return 0;
   },
 });
+
+/** Forwards the page to a port of this machine until a signal arrives or the token expires. */
+async function serveThroughSsh(
+  context: FormatContext & { readonly flags: { readonly open: boolean; readonly ttl: number } },
+  { address, timeoutMs, fragment }: { address: SshAddress; timeoutMs: number; fragment: string },
+): Promise<number> {
+  const { flags, io } = context;
+  const forwarding = await forwardHttp(address, { timeoutMs });
+  const stopping = new AbortController();
+  const ignoreSignals = onStopSignal(io, () => stopping.abort());
+  try {
+    // The port is random, so nothing that an earlier listener has left in the browser applies to it.
+    const url = `http://127.0.0.1:${forwarding.port}/${fragment}`;
+    printResult(context, url, { url });
+    printLine(io.stderr, 'Forwarding the dashboard through SSH. Press Ctrl-C to stop.');
+    const expired = pause(flags.ttl, AbortSignal.any([stopping.signal, forwarding.lost]));
+    if (flags.open && io.stdout.isTTY === true) await openBrowser(url, io);
+    await expired;
+    if (forwarding.lost.aborted && !stopping.signal.aborted)
+      throw new CommandError(`the connection to ${address} was lost`);
+    return 0;
+  } finally {
+    ignoreSignals();
+    await forwarding.close();
+  }
+}
 
 /**
  * A user who has had the port while the agent was stopped may have left a service worker or cached files in the browser. They do not

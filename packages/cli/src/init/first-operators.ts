@@ -20,11 +20,13 @@ const noKey = `commands such as deploys are signed with an SSH key, and neither 
  * @throws {CommandError} when there is no key
  */
 export async function firstOperators(paths: readonly string[], io: Io): Promise<string> {
-  const found =
-    paths.length > 0
-      ? (await Promise.all(paths.map(operatorsIn))).flat()
-      : (await findIdentities(io)).flatMap(({ line }) => operatorOf(line));
-  if (found.length === 0) throw new CommandError(noKey);
+  const { identities, problems } =
+    paths.length > 0 ? { identities: [], problems: [] } : await findIdentities(io);
+  const found = [
+    ...(await Promise.all(paths.map(operatorsIn))).flat(),
+    ...identities.flatMap(({ line }) => operatorOf(line)),
+  ];
+  if (found.length === 0) throw new CommandError([noKey, ...problems].join('\n'));
   const names = new Map(found.map(({ key, name }) => [key, name]));
   return (
     heading + [...names].map(([key, name]) => `${name} namespaces="*@tserf" ${key}\n`).join('')

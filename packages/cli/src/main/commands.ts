@@ -51,6 +51,10 @@ export const ownCommands = (catalog: () => Catalog): readonly CommandEntry[] =>
       'Tests whether all live members respond',
       () => import('../commands/reachability.js'),
     ],
+    relay: [
+      'Connects standard input and output to the agent, for ssh:// addresses',
+      () => import('../commands/relay.js'),
+    ],
     reload: ['Makes the agent read its configuration again', () => import('../commands/reload.js')],
     rtt: ['Estimates the round trip time between two nodes', () => import('../commands/rtt.js')],
     simulate: [

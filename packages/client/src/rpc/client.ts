@@ -1,3 +1,4 @@
+import type { Duplex } from 'node:stream';
 import type { DeclaredRequest, InputOf, OutputOf } from '../calls/define-protocol.js';
 import { type Asker, askerOver, type RequestOptions, requestOutput } from '../calls/send.js';
 import { callBody } from '../calls/wire.js';
@@ -32,6 +33,11 @@ export interface ConnectOptions extends CallOptions {
    * may open it, else `127.0.0.1:7373`. The private socket of an agent that this user has started (on Windows, its token) is found by `host:port`.
    */
   readonly address?: string | undefined;
+  /**
+   * Replaces `address` and excludes `reconnect`: a stream that leads to one from {@link Client.openStream}, for example through SSH. Closing
+   * the client destroys it.
+   */
+  readonly stream?: Duplex | undefined;
   /** A token that the agent knows; empty for none. */
   readonly authKey?: string;
   /** Timeout of the connection, handshake and authentication included. Default: 10 s, as in Serf. */
@@ -70,6 +76,8 @@ export interface QueryOptions extends CallOptions {
   readonly early?: boolean;
 }
 
+const defaultConnectTimeoutMs = 10_000;
+
 /** Enough for an ack and a response of each node in a cluster of 30,000. */
 const queryUpdateLimit = 65_536;
 
@@ -102,13 +110,26 @@ export class Client implements Asker, AsyncDisposable {
 
   /** Connects and authenticates. */
   static async connect(options: ConnectOptions = {}): Promise<Client> {
-    const { address, authKey = '', connectTimeoutMs = 10_000 } = options;
-    const { replyTimeoutMs, signal, reconnect } = options;
+    const { address, authKey = '', connectTimeoutMs = defaultConnectTimeoutMs } = options;
+    const { replyTimeoutMs, signal, reconnect, stream } = options;
+    if (reconnect && stream) throw new TypeError('a client cannot reconnect over a given stream');
     const open = ({ signal }: CallOptions) =>
-      Connection.open({ address, authKey, connectTimeoutMs, replyTimeoutMs, signal });
+      Connection.open({ address, stream, authKey, connectTimeoutMs, replyTimeoutMs, signal });
     const connection = await open({ signal });
     const link = reconnect ? new ReconnectingLink(connection, open, connectTimeoutMs) : connection;
     return new Client(link, replyTimeoutMs);
+  }
+
+  /**
+   * Finds and verifies the agent as `connect` does, and resolves to the raw stream after the handshake. A relay forwards it to a client
+   * elsewhere, which passes its end to `connect` as `stream`.
+   */
+  static async openStream(
+    options: Pick<ConnectOptions, 'address' | 'connectTimeoutMs' | 'signal'> = {},
+  ): Promise<Duplex> {
+    const { address, connectTimeoutMs = defaultConnectTimeoutMs, signal } = options;
+    const settings = { address, authKey: '', connectTimeoutMs, replyTimeoutMs: undefined, signal };
+    return (await Connection.open(settings)).release();
   }
 
   /** All members that the agent knows, in any order. */

@@ -1,5 +1,6 @@
 import { once } from 'node:events';
-import { connect, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { DecodeError } from '@msgpack/msgpack';
 import {
   commandsWithReply,
@@ -13,17 +14,19 @@ import {
 import { ObjectReader } from '../wire/object-reader.js';
 import { readOwnerToken } from '../wire/owner-token.js';
 import { clientClosed, RpcError } from '../wire/rpc-error.js';
-import { defaultAddress, isSocketPath, serviceSocketDir, socketsFor } from '../wire/sockets.js';
+import { defaultAddress, serviceSocketDir } from '../wire/sockets.js';
 import { checkRequest } from './check-request.js';
+import { dial, dialLocal } from './dial.js';
 import { checkPortOwner } from './port-owner.js';
 
 /** A member list is one object, with 7 MB for 10,000 members with the longest tags. */
 const objectLimitBytes = 64 * 1024 * 1024;
 
-/** Serf's timeout for writing a request. */
+/** Serf's timeout for writing a request. Here it restarts whenever the agent has read something. */
 const writeTimeoutMs = 10_000;
 
-const defaultPort = 7373;
+/** A large request is written in slices, so that a slow link is not mistaken for a stalled agent. */
+const sliceBytes = 64 * 1024;
 
 /** Node runs a timer with a longer delay at once. */
 const longestTimerMs = 2 ** 31 - 1;
@@ -35,6 +38,8 @@ export interface CallOptions {
 
 export interface OpenOptions extends CallOptions {
   readonly address: string | undefined;
+  /** Replaces `address`: a stream on which the handshake has been done. */
+  readonly stream?: Duplex | undefined;
   readonly authKey: string;
   readonly connectTimeoutMs: number;
   readonly replyTimeoutMs: number | undefined;
@@ -106,7 +111,7 @@ const bodilessRefusals: ReadonlySet<string> = new Set([
 
 /** One connection. Passes each incoming object to the request or subscription that it belongs to (protocol/rpc §16). */
 export class Connection implements Link {
-  readonly #socket: Socket;
+  readonly #socket: Duplex;
   readonly #replyTimeoutMs: number | undefined;
   #tellEnded = () => {};
   /** Resolves when the connection has ended for any reason. */
@@ -118,7 +123,10 @@ export class Connection implements Link {
   #lastSeq = 0;
   readonly #reader = new ObjectReader(objectLimitBytes);
 
-  private constructor(socket: Socket, replyTimeoutMs: number | undefined) {
+  /** Runs while slices are waiting to be written. */
+  #writeTimer: NodeJS.Timeout | undefined;
+
+  private constructor(socket: Duplex, replyTimeoutMs: number | undefined) {
     this.#socket = socket;
     this.#replyTimeoutMs = replyTimeoutMs;
     socket.on('data', (chunk) => this.#receive(chunk));
@@ -130,7 +138,7 @@ export class Connection implements Link {
 
   /** Connects and authenticates. */
   static async open(options: OpenOptions): Promise<Connection> {
-    const { address, authKey, signal, connectTimeoutMs, replyTimeoutMs } = options;
+    const { address, authKey, signal, connectTimeoutMs, replyTimeoutMs, stream } = options;
     signal?.throwIfAborted();
     // The system of a suspended agent still accepts connections, so the timeout includes the handshake.
     const attempt = new AbortController();
@@ -139,23 +147,29 @@ export class Connection implements Link {
       attempt.abort(reason),
     );
     let connection: Connection | undefined;
+    const greet = async (socket: Socket) => {
+      const before = connection;
+      connection = new Connection(socket, replyTimeoutMs);
+      await before?.close();
+      refuse(await connection.call('handshake', { Version: protocolVersion }, attempt));
+      return connection;
+    };
     try {
-      const greet = async (socket: Socket) => {
-        const before = connection;
-        connection = new Connection(socket, replyTimeoutMs);
-        await before?.close();
-        refuse(await connection.call('handshake', { Version: protocolVersion }, attempt));
-        return connection;
-      };
-      const local = await dialLocal(address, attempt.signal);
-      connection = await greet(local ?? (await dial(address ?? defaultAddress, attempt.signal)));
-      // An agent that starts opens its port first, and its socket before it answers there.
-      const opened = local ? undefined : await dialLocal(address, attempt.signal);
-      if (opened !== undefined) connection = await greet(opened);
-      else if (!local && address === undefined)
-        await checkPortOwner(connection.#socket, serviceSocketDir);
+      let ownerToken: string | undefined;
+      if (stream !== undefined) connection = new Connection(stream, replyTimeoutMs);
+      else {
+        const local = await dialLocal(address, attempt.signal);
+        const socket = local ?? (await dial(address ?? defaultAddress, attempt.signal));
+        connection = await greet(socket);
+        // An agent that starts opens its port first, and its socket before it answers there.
+        const opened = local ? undefined : await dialLocal(address, attempt.signal);
+        if (opened !== undefined) connection = await greet(opened);
+        else if (!local && address === undefined) await checkPortOwner(socket, serviceSocketDir);
+        ownerToken = readOwnerToken(socket.remoteAddress ?? '', socket.remotePort ?? 0);
+      }
       if (authKey !== '') refuse(await connection.call('auth', { AuthKey: authKey }, attempt));
-      else await connection.#showOwnerToken(attempt);
+      // A token that a crashed agent has left is refused, and the client then continues without one.
+      else if (ownerToken) await connection.call('auth', { AuthKey: ownerToken }, attempt);
       return connection;
     } catch (error) {
       await connection?.close();
@@ -165,11 +179,9 @@ export class Connection implements Link {
     }
   }
 
-  /** A token that a crashed agent has left is refused, and the client then continues without one. */
-  async #showOwnerToken(options: CallOptions): Promise<void> {
-    const { remoteAddress = '', remotePort = 0 } = this.#socket;
-    const token = readOwnerToken(remoteAddress, remotePort);
-    if (token !== undefined) await this.call('auth', { AuthKey: token }, options);
+  /** Gives up the stream, paused, for another client to continue on. No request may be pending. */
+  release(): Duplex {
+    return this.#socket.pause().removeAllListeners('data').removeAllListeners('end');
   }
 
   async call(command: string, body?: unknown, options?: CallOptions): Promise<Answer> {
@@ -232,12 +244,26 @@ export class Connection implements Link {
       this.#fail(clientClosed());
       return seq;
     }
-    const written = limit({ timeoutMs: writeTimeoutMs }, () => {
+    this.#write(encodeMessage({ Command: command, Seq: seq }, body));
+    return seq;
+  }
+
+  #write(message: Uint8Array): void {
+    this.#writeTimer ??= setTimeout(() => {
       const silence = `the agent has read nothing for ${writeTimeoutMs / 1000} s`;
       this.#fail(timeout(`cannot send the request: ${silence}`));
-    });
-    this.#socket.write(encodeMessage({ Command: command, Seq: seq }, body), written);
-    return seq;
+    }, writeTimeoutMs);
+    const onWritten = () => {
+      if (this.#socket.writableLength > 0) this.#writeTimer?.refresh();
+      else this.#stopWriteTimer();
+    };
+    for (let offset = 0; offset < message.length; offset += sliceBytes)
+      this.#socket.write(message.subarray(offset, offset + sliceBytes), onWritten);
+  }
+
+  #stopWriteTimer(): void {
+    clearTimeout(this.#writeTimer);
+    this.#writeTimer = undefined;
   }
 
   async #unsubscribe(command: string, seq: number): Promise<void> {
@@ -311,6 +337,7 @@ export class Connection implements Link {
   /** Ends the connection and everything that waits for it. Without an error, the client was closed. */
   #fail(error: RpcError | undefined): void {
     this.#socket.destroy();
+    this.#stopWriteTimer();
     this.#tellEnded();
     const cutShort = this.#expected?.waiting;
     const waiting = [...this.#waiting.values()];
@@ -337,55 +364,6 @@ function refuse({ error }: Answer): void {
 }
 
 const timeout = (message: string) => new RpcError('TIMEOUT', message);
-
-/** Connects to the Unix socket of the agent at this address, if it has one that this user may open. */
-async function dialLocal(address: string | undefined, signal: AbortSignal) {
-  for (const path of socketsFor(address)) {
-    const socket = await dial(path, signal).catch(() => undefined);
-    if (socket !== undefined) return socket;
-  }
-  return undefined;
-}
-
-/** Opens a connection to `host:port`, or to the path of a socket. */
-async function dial(address: string, signal: AbortSignal): Promise<Socket> {
-  const socket = isSocketPath(address) ? connect(address) : connectTcp(parse(address));
-  try {
-    await once(socket, 'connect', { signal });
-    return socket;
-  } catch (error) {
-    // A second error of this socket must not end the process.
-    socket.on('error', () => {}).destroy();
-    const cause = signal.aborted ? signal.reason : error;
-    if (signal.aborted && !(cause instanceof RpcError)) throw cause;
-    throw new RpcError(
-      'CONNECT_FAILED',
-      `cannot connect to ${address}: ${cause.message || cause.code}`,
-      { cause },
-    );
-  }
-}
-
-function connectTcp({ hostname, port }: URL): Socket {
-  return connect({
-    // The name also stands for ::1, where any user can listen while the agent runs.
-    host: hostname === 'localhost' ? '127.0.0.1' : hostname.replace(/^\[(.*)\]$/, '$1'),
-    port: Number(port || defaultPort),
-    noDelay: true,
-    // A stream may be silent for days, so TCP must detect that the agent is gone.
-    keepAlive: true,
-    keepAliveInitialDelay: 15_000,
-  });
-}
-
-function parse(address: string): URL {
-  try {
-    return new URL(`tcp://${address}`);
-  } catch (cause) {
-    const message = `invalid address "${address}" (example: 127.0.0.1:${defaultPort})`;
-    throw new RpcError('CONNECT_FAILED', message, { cause });
-  }
-}
 
 /**
  * Calls `giveUp` when the signal is aborted, with its reason, or when the time is over. Returns a function that ends the

@@ -1,3 +1,4 @@
+import type { Duplex } from 'node:stream';
 import type { Client, EventRecord, QueryUpdate } from '@tserf/client';
 import {
   AddressError,
@@ -8,6 +9,7 @@ import {
   systemErrorText,
   withRemedy,
 } from '@tserf/core/internal';
+import { isSshAddress } from '../ssh/address.js';
 
 /** Records that an agent pushes. Read them with `for await`; `stop` ends them. */
 export interface RecordSource<T> extends AsyncIterable<T> {
@@ -23,7 +25,7 @@ export interface RpcClient
 }
 
 export interface RpcTarget {
-  /** `HOST:PORT` of the agent's RPC, or the path of its socket. Undefined: the agent of this machine. */
+  /** `HOST:PORT` of the agent's RPC, the path of its socket, or `ssh://USER@HOST`. Undefined: the agent of this machine. */
   readonly address: string | undefined;
   /** Empty for an agent without a token. */
   readonly authKey: string;
@@ -31,16 +33,49 @@ export interface RpcTarget {
   readonly timeoutMs: number;
   /** Timeout of each reply; 0 is none. */
   readonly replyTimeoutMs: number;
+  /** Nobody can answer a prompt of ssh or wants to see its messages, as in shell completion. */
+  readonly isUnattended?: boolean;
 }
 
 export type Connect = (target: RpcTarget) => Promise<RpcClient>;
 
 export const defaultPort = 7373;
 
-/** Connects over the network. Errors have Serf's words, and a remedy for people. Only commands that talk to an agent load the client. */
+/** Connects directly or through SSH. Only commands that talk to an agent load the client. */
 export const connectToAgent: Connect = async (target) => {
-  const { address = `127.0.0.1:${defaultPort}`, authKey, timeoutMs, replyTimeoutMs } = target;
-  const { Client, isSocketPath, RpcError } = await import('@tserf/client');
+  const { address, authKey, timeoutMs, replyTimeoutMs } = target;
+  const { Client } = await import('@tserf/client');
+  const options = {
+    authKey,
+    connectTimeoutMs: timeoutMs === 0 ? Number.POSITIVE_INFINITY : timeoutMs,
+    ...(replyTimeoutMs === 0 ? {} : { replyTimeoutMs }),
+  };
+  if (!isSshAddress(address))
+    return explainFailure(target, (checked) => Client.connect({ ...options, address: checked }));
+  const { openRelay } = await import('../ssh/open-relay.js');
+  const stream = await openRelay(address, 'rpc', {
+    // A login may wait for a person, so the default timeout does not apply to it.
+    timeoutMs: target.isUnattended ? timeoutMs : replyTimeoutMs,
+    isUnattended: target.isUnattended,
+  });
+  return explainFailure({ address: undefined, timeoutMs }, () =>
+    Client.connect({ ...options, stream }),
+  );
+};
+
+/** Opens a raw stream to an agent, for `tserf relay`. Fails like `connectToAgent`. */
+export async function openAgentStream(target: RpcTarget): Promise<Duplex> {
+  const { Client } = await import('@tserf/client');
+  return explainFailure(target, (address) => Client.openStream({ address }));
+}
+
+/** Validates the address and calls `connect` with it. Errors get Serf's words, and a remedy for people. */
+async function explainFailure<T>(
+  target: Pick<RpcTarget, 'address' | 'timeoutMs'>,
+  connect: (address: string | undefined) => Promise<T>,
+): Promise<T> {
+  const { address = `127.0.0.1:${defaultPort}`, timeoutMs } = target;
+  const { isSocketPath, RpcError } = await import('@tserf/client');
   let host = '';
   let port = 0;
   try {
@@ -53,12 +88,7 @@ export const connectToAgent: Connect = async (target) => {
       // In Go, an empty host is this machine.
       checked = joinHostPort(host || '127.0.0.1', port);
     }
-    return await Client.connect({
-      address: target.address === undefined ? undefined : checked,
-      authKey,
-      connectTimeoutMs: timeoutMs === 0 ? Number.POSITIVE_INFINITY : timeoutMs,
-      ...(replyTimeoutMs === 0 ? {} : { replyTimeoutMs }),
-    });
+    return await connect(target.address === undefined ? undefined : checked);
   } catch (error) {
     if (error instanceof AddressError) {
       const example = suggestHostPort(address, defaultPort) ?? `127.0.0.1:${defaultPort}`;
@@ -96,7 +126,7 @@ export const connectToAgent: Connect = async (target) => {
         );
     }
   }
-};
+}
 
 export const tokenRemedy =
   process.platform === 'win32'

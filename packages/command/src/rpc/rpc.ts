@@ -13,12 +13,13 @@ import { duration, type FlagTable, type FlagValues, text } from '../definition/f
 import { formatFlag } from '../definition/format.js';
 import type { Io } from '../output/io.js';
 import { CommandError, printFailure, printLine } from '../output/output.js';
+import { isSshAddress } from '../ssh/address.js';
 
 /** The flags of every command that talks to an agent (protocol/command-line §1.3). */
 const rpcFlags = {
   'rpc-addr': text(
     'HOST:PORT',
-    "Address of the agent's RPC, or the path of its socket. Default: $TSERF_RPC_ADDR, else $SERF_RPC_ADDR, else /run/tserf/rpc.sock, else 127.0.0.1:7373.",
+    "Address of the agent's RPC, the path of its socket, or ssh://USER@HOST. Default: $TSERF_RPC_ADDR, else $SERF_RPC_ADDR, else /run/tserf/rpc.sock, else 127.0.0.1:7373.",
   ),
   'rpc-auth': text(
     'TOKEN',
@@ -40,11 +41,16 @@ const defaultTimeouts = { timeoutMs: 10_000, replyTimeoutMs: 0 } as const;
 export function rpcTarget(flags: FlagValues<typeof rpcFlags>, env: Io['env']): RpcTarget {
   const timeoutMs = givenTimeoutMs(flags['rpc-timeout'], env['TSERF_RPC_TIMEOUT']);
   return {
-    address: flags['rpc-addr'] ?? (env['TSERF_RPC_ADDR'] || env['SERF_RPC_ADDR'] || undefined),
+    address: rpcAddress(flags['rpc-addr'], env),
     authKey: flags['rpc-auth'] ?? tokenIn(env),
     timeoutMs: timeoutMs ?? defaultTimeouts.timeoutMs,
     replyTimeoutMs: timeoutMs ?? defaultTimeouts.replyTimeoutMs,
   };
+}
+
+/** The address of `rpcTarget`, given the value of `-rpc-addr`. */
+export function rpcAddress(flag: string | undefined, env: Io['env']): string | undefined {
+  return flag ?? (env['TSERF_RPC_ADDR'] || env['SERF_RPC_ADDR'] || undefined);
 }
 
 /** Containers get secrets as files: everybody who can inspect them sees their variables. */
@@ -71,6 +77,9 @@ function givenTimeoutMs(flag: number | undefined, variable = ''): number | undef
     throw new CommandError('the RPC timeout cannot be negative');
   return timeoutMs;
 }
+
+const sshPermissionRemedy =
+  'On the server, add your user to the group tserf (sudo usermod --append --groups tserf USER), or give a token with this permission in $TSERF_RPC_AUTH.';
 
 const RPC_ERRORS: ReadonlySet<string> = new Set([
   'CallError',
@@ -101,11 +110,11 @@ export async function withAgent<T extends Outcome>(
   const fail = (prefix: string, error: unknown) => {
     const reason = failureText(error);
     const code = printFailure(io, prefix, reason);
+    const isDenied = /^(Authentication required|Permission denied: )/.test(reason);
+    const remedy = isDenied ? tokenRemedy : remedyOf(error);
+    if (isDenied && isSshAddress(target.address)) printLine(io.stderr, sshPermissionRemedy);
     // Only for people: a script reads Serf's text.
-    const remedy = /^(Authentication required|Permission denied: )/.test(reason)
-      ? tokenRemedy
-      : remedyOf(error);
-    if (io.stderr.isTTY === true && remedy !== undefined) printLine(io.stderr, remedy);
+    else if (io.stderr.isTTY === true && remedy !== undefined) printLine(io.stderr, remedy);
     return code;
   };
 

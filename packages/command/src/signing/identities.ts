@@ -1,71 +1,202 @@
-import { execFile } from 'node:child_process';
-import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
-import { homedir, tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { errorCode } from '@tserf/core/internal';
+import { readdir } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
+import { errorText } from '@tserf/core/internal';
+import { readKeyLine } from '@tserf/signing';
 import type { Io } from '../output/io.js';
 import { CommandError } from '../output/output.js';
+import {
+  derivePublicHalf,
+  type PrivateKeyFile,
+  publicHalf,
+  readPrivateKey,
+  readPublicKey,
+  withoutComment,
+} from './key-file.js';
+import { runOpenSsh } from './openssh.js';
+import { readSshSettings, type SshSettings } from './ssh-settings.js';
 
-/** An SSH key or a certificate of the user. */
+/** An SSH key or a certificate of the user, and the means to sign with it. */
 export interface Identity {
+  /** For messages: a path, or a key in ssh-agent. */
+  readonly name: string;
   /** As in a `.pub` file. */
   readonly line: string;
-  /** The file for ssh-keygen; undefined for a key in ssh-agent. */
-  readonly path?: string;
+  /** The key that signs. It differs from `line` for a certificate that ssh-agent does not hold. */
+  readonly signingLine: string;
+  /** Undefined for a key in ssh-agent. */
+  readonly file: PrivateKeyFile | undefined;
+  /** For ssh-keygen. */
+  readonly env: Io['env'];
 }
 
-/** The keys in ssh-agent, which need no passphrase, and then those in `~/.ssh`. */
-export async function findIdentities({ env }: Pick<Io, 'env'>): Promise<Identity[]> {
-  const listed = await runOpenSsh('ssh-add', ['-L'], '', env).catch(() => '');
-  const identities: Identity[] = listed.split('\n').flatMap((line) => (line ? { line } : []));
-  const dir = join(env['HOME'] || homedir(), '.ssh');
-  const names: readonly string[] = await readdir(dir).catch(() => []);
-  for (const name of names.filter((each) => each.endsWith('.pub'))) {
-    // Without its private half, it is the key of somebody else.
-    if (!names.includes(name.replace(/(-cert)?\.pub$/, ''))) continue;
-    const path = join(dir, name);
-    identities.push({ path, line: (await readFile(path, 'utf8').catch(() => '')).trim() });
-  }
-  // Jobs in CI often have only the private half, which is enough for ssh.
-  for (const name of names.filter((each) => /^id_\w+$/.test(each))) {
-    if (names.includes(`${name}.pub`)) continue;
-    const path = join(dir, name);
-    const args = ['-y', '-P', '', '-f', path];
-    const line = (await runOpenSsh('ssh-keygen', args, '', env).catch(() => '')).trim();
-    if (line) identities.push({ path, line });
-  }
-  return identities;
+/** What a search for keys has found. */
+export interface Keys {
+  /** In the order in which ssh tries them. */
+  readonly identities: readonly Identity[];
+  /** Keys whose public half is encrypted, too. `unlock` asks for the passphrase. */
+  readonly locked: readonly { readonly name: string; unlock(): Promise<Identity[]> }[];
+  /** Which keys and agents cannot be used, and why. */
+  readonly problems: readonly string[];
 }
 
-/** Signs with `ssh-keygen -Y sign`, which asks for a passphrase or a touch itself. Resolves to the binary signature. */
-export async function signWith(
-  { path, line = '' }: Partial<Identity>,
-  { message, role }: { readonly message: string; readonly role: string },
-  io: Pick<Io, 'env' | 'stderr'>,
-): Promise<Buffer> {
-  const dir = await mkdtemp(join(tmpdir(), 'tserf-sign-'));
-  try {
-    const file = path ?? join(dir, 'key.pub');
-    if (path === undefined) await writeFile(file, line);
-    const publicKey = line || (await readFile(`${file}.pub`, 'utf8').catch(() => ''));
-    if (publicKey.startsWith('sk-')) io.stderr.write('Touch your security key\n');
-    const args = ['-q', '-Y', 'sign', '-f', file, '-n', role];
-    const armored = await runOpenSsh('ssh-keygen', args, message, io.env);
-    return Buffer.from(armored.replace(/^-----.*$/gm, ''), 'base64');
-  } finally {
-    await rm(dir, { recursive: true, force: true });
-  }
+/**
+ * Finds the keys that ssh would use for an RPC address, and unless `IdentitiesOnly` is set, the other keys in `~/.ssh`. Those in ssh-agent
+ * come first, because they need no passphrase.
+ */
+export async function findIdentities({ env }: Pick<Io, 'env'>, address?: string): Promise<Keys> {
+  const settings = await readSshSettings(env, address);
+  const search = await KeySearch.start(settings);
+  const others = settings.isIdentitiesOnly ? [] : await keyFilesIn(settings.dir);
+  const configured = settings.identityFiles.map((path) => resolve(path));
+  const identities: Identity[] = [];
+  for (const path of new Set([...configured, ...others]))
+    identities.push(...(await search.keyAt(path)));
+  if (!settings.isIdentitiesOnly) identities.push(...search.inAgent);
+  for (const path of settings.certificateFiles)
+    identities.push(...(await search.certificateAt(path, identities)));
+  // A certificate in ssh-agent counts as configured if its key is.
+  identities.push(...search.inAgent.filter(({ line }) => holderOf(line, identities)));
+  if (settings.isIdentitiesOnly)
+    search.problems.push('other keys were not tried, because IdentitiesOnly is set for this host');
+
+  const ordered = identities.toSorted((a, b) => Number(!!a.file) - Number(!!b.file));
+  const keys = ordered.map(({ line }) => withoutComment(line));
+  const unique = ordered.filter(({ line }, index) => keys.indexOf(withoutComment(line)) === index);
+  return { identities: unique, locked: search.locked, problems: search.problems };
 }
 
-function runOpenSsh(program: string, args: string[], input: string, env: Io['env']) {
-  return new Promise<string>((resolve, reject) => {
-    const child = execFile(program, args, { env }, (error, output, errors) => {
-      if (error === null) return resolve(output);
-      const isMissing = errorCode(error) === 'ENOENT';
-      const reason = isMissing ? `${program} is missing (install openssh-client)` : errors.trim();
-      reject(new CommandError(`cannot sign the command: ${reason}`));
-    });
-    // The exit status tells why the program did not read.
-    child.stdin?.on('error', () => {}).end(input);
+/**
+ * The identity in a file that the user has named, followed by the certificate `PATH-cert.pub` if there is one. The file may also be a
+ * public key or a certificate, whose private key is beside it or in ssh-agent.
+ *
+ * @throws {CommandError}
+ */
+export async function identitiesIn(
+  path: string,
+  { env }: Pick<Io, 'env'>,
+  address: string | undefined,
+): Promise<[Identity, ...Identity[]]> {
+  if (path.includes('PRIVATE KEY'))
+    throw new CommandError('-identity and $TSERF_IDENTITY take the path of a key, not its content');
+  const search = await KeySearch.start(await readSshSettings(env, address));
+  const found = await search.keyAt(path);
+  const unlocked = await search.locked[0]?.unlock().catch((error) => {
+    throw new CommandError(`cannot sign with ${path}: ${errorText(error)}`);
   });
+  const [first, ...more] = unlocked ?? found;
+  if (first !== undefined) return [first, ...more];
+  const reason = search.problems.findLast((problem) => problem.startsWith(`${path}: `));
+  throw new CommandError(`cannot sign with ${reason ?? `${path}: no such file`}`);
+}
+
+/** Reads key files, and collects what stands in the way of using them. */
+class KeySearch {
+  readonly inAgent: Identity[] = [];
+  readonly locked: Keys['locked'][number][] = [];
+  readonly problems: string[];
+  readonly #env: Io['env'];
+
+  private constructor({ env, problems }: SshSettings) {
+    this.#env = env;
+    this.problems = [...problems];
+  }
+
+  static async start(settings: SshSettings): Promise<KeySearch> {
+    const search = new KeySearch(settings);
+    const { env } = settings;
+    const listed = await runOpenSsh('ssh-add', ['-L'], { env }).catch((error) => {
+      // An agent without keys prints no error. On Windows, there can be one without the variable.
+      if (env['SSH_AUTH_SOCK'] && errorText(error) !== '')
+        search.problems.push(`ssh-agent at ${env['SSH_AUTH_SOCK']}: ${errorText(error)}`);
+      return '';
+    });
+    for (const line of listed.split(/\r?\n/).filter(Boolean)) {
+      const [type, , ...comment] = line.split(' ');
+      const name = `${comment.join(' ') || type} in ssh-agent`;
+      search.inAgent.push({ name, line, signingLine: line, file: undefined, env });
+    }
+    return search;
+  }
+
+  /** What `IdentityFile PATH` stands for: a key, and its certificate. Nothing if there is no such file. */
+  async keyAt(path: string): Promise<Identity[]> {
+    try {
+      // A pipe, as in `-identity=<(…)`, can be read only once.
+      const isPublic = path.endsWith('.pub');
+      const file = isPublic ? undefined : await readPrivateKey(path);
+      if (file === undefined) return await this.#publicKeyAt(path, isPublic ? path : `${path}.pub`);
+      const line = await publicHalf(file, this.#env);
+      if (line !== undefined) return await this.#identitiesOf(file, line);
+      const unlock = async () => this.#identitiesOf(file, await derivePublicHalf(file, this.#env));
+      this.locked.push({ name: path, unlock });
+      return [];
+    } catch (error) {
+      // The key may be in ssh-agent all the same, or the file may be a public key without the usual extension.
+      const held = (await readPublicKey(`${path}.pub`)) ?? (await readPublicKey(path));
+      const holder = held === undefined ? undefined : holderOf(held, this.inAgent);
+      if (held !== undefined && holder !== undefined)
+        return [{ ...holder, name: path, line: held }];
+      this.problems.push(`${path}: ${errorText(error)}`);
+      return [];
+    }
+  }
+
+  /** A certificate, if its key is in ssh-agent or among `keys`. */
+  async certificateAt(path: string, keys: readonly Identity[]): Promise<Identity[]> {
+    const line = await readPublicKey(path);
+    if (line === undefined) return [];
+    const holder = holderOf(line, [...this.inAgent, ...keys]);
+    if (holder !== undefined) return [{ ...holder, name: path, line }];
+    this.problems.push(`${path}: ${whyNoHolder(line)}`);
+    return [];
+  }
+
+  async #publicKeyAt(path: string, publicPath: string): Promise<Identity[]> {
+    const line = await readPublicKey(publicPath);
+    if (line === undefined) return [];
+    const privatePath = path.replace(/(-cert)?\.pub$/, '');
+    const isInAgent = holderOf(line, this.inAgent) !== undefined;
+    const beside = isInAgent || privatePath === path ? [] : await this.keyAt(privatePath);
+    const key = await this.certificateAt(publicPath, beside);
+    return [...key, ...(await this.certificateAt(`${path}-cert.pub`, key))];
+  }
+
+  async #identitiesOf(file: PrivateKeyFile, line: string): Promise<Identity[]> {
+    const holder = holderOf(line, this.inAgent) ?? { signingLine: line, file, env: this.#env };
+    const key = { ...holder, name: file.path, line };
+    return [key, ...(await this.certificateAt(`${file.path}-cert.pub`, [key]))];
+  }
+}
+
+/** The identity that can sign for this key or certificate. */
+function holderOf(line: string, identities: readonly Identity[]): Identity | undefined {
+  const plain = plainKeyOf(line);
+  return plain === undefined
+    ? undefined
+    : identities.find((each) => plainKeyOf(each.line) === plain);
+}
+
+function plainKeyOf(line: string): string | undefined {
+  try {
+    return readKeyLine(line).bytes.toString('base64');
+  } catch {
+    return undefined;
+  }
+}
+
+function whyNoHolder(line: string): string {
+  try {
+    readKeyLine(line);
+    return 'its private key is neither in a file nor in ssh-agent';
+  } catch (error) {
+    return errorText(error);
+  }
+}
+
+/** Files with a default name or with a public half. A public half alone is the key of somebody else. */
+async function keyFilesIn(dir: string): Promise<string[]> {
+  const names: readonly string[] = await readdir(dir).catch(() => []);
+  return names
+    .filter((name) => /^id_\w+$/.test(name) || names.includes(`${name}.pub`))
+    .map((name) => join(dir, name));
 }

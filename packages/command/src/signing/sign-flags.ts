@@ -5,7 +5,7 @@ import type { Io } from '../output/io.js';
 export const signerFlags = {
   identity: text(
     'FILE',
-    'The SSH key that signs the command, with its certificate FILE-cert.pub if it needs one. Default: $TSERF_IDENTITY, else the first key in ssh-agent or ~/.ssh that has the role.',
+    'The SSH key that signs the command, with its certificate FILE-cert.pub if it needs one. Default: $TSERF_IDENTITY, else the first key with the role among those that ssh would use.',
   ),
   'trust-domain': text(
     'NAME',
@@ -15,6 +15,7 @@ export const signerFlags = {
 
 /** The part of a command's context that signing needs. */
 export interface SignerContext {
-  readonly flags: FlagValues<typeof signerFlags>;
+  /** `-rpc-addr` selects the host whose SSH configuration names the keys. */
+  readonly flags: FlagValues<typeof signerFlags> & { readonly 'rpc-addr'?: string | undefined };
   readonly io: Io;
 }

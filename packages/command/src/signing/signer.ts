@@ -1,5 +1,4 @@
 import { randomBytes } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
 import { errorText } from '@tserf/core/internal';
 import {
   checkKey,
@@ -18,9 +17,11 @@ import {
 } from '@tserf/signing';
 import type { RpcClient } from '../connection/rpc-client.js';
 import { CommandError, printLine, showValue } from '../output/output.js';
-import { findIdentities, type Identity, signWith } from './identities.js';
+import { rpcAddress } from '../rpc/rpc.js';
+import { findIdentities, type Identity, identitiesIn, type Keys } from './identities.js';
 import { unreadableReport } from './operator-reports.js';
 import type { SignerContext } from './sign-flags.js';
+import { signWith } from './sign-with.js';
 
 /** A command without the fields that all have. `atMs` is the present time by default. */
 export type Unsigned = Subject &
@@ -48,9 +49,10 @@ export async function findSigner(
     );
   const role = roleFor(subject);
   const path = flags.identity || io.env['TSERF_IDENTITY'];
-  const identity = path
-    ? await keyOrCertificate(path, role, report)
-    : choose(await findIdentities(io), role, trustOf(report));
+  const address = rpcAddress(flags['rpc-addr'], io.env);
+  const candidates = path
+    ? [keyOrCertificate(await identitiesIn(path, io, address), role, report)]
+    : await withRole(await findIdentities(io, address), role, trustOf(report));
   return async (fields) => {
     printLine(io.stderr, `Signing ${showValue(role)} for the cluster '${showValue(trustDomain)}'`);
     const { atMs = Date.now() } = fields;
@@ -62,7 +64,7 @@ export async function findSigner(
       expiresMs: atMs + commandLifetimeMs,
       ...fields,
     });
-    return joinSignedText(message, await signWith(identity, { message, role }, io));
+    return joinSignedText(message, await signWithAny(candidates, { message, role }, io));
   };
 }
 
@@ -102,39 +104,74 @@ function trustOf(report: OperatorsReport | undefined): Trust | undefined {
   }
 }
 
-/** As for ssh, a key stands for the certificate beside it, too. The certificate signs, unless the key itself is known to have the role. */
-async function keyOrCertificate(path: string, role: string, report: OperatorsReport | undefined) {
-  const certificate = `${path}-cert.pub`;
+/** As for ssh, a key stands for its certificate, too. The certificate signs, unless the key itself is known to have the role. */
+function keyOrCertificate(
+  [named, certified]: readonly [Identity, ...Identity[]],
+  role: string,
+  report: OperatorsReport | undefined,
+): Identity {
+  if (certified === undefined) return named;
   try {
-    const line = (await readFile(certificate, 'utf8')).trim();
-    const { certificate: _, ...key } = readKeyLine(line);
     const trust = trustOf(report);
-    if (trust === undefined || checkKey(key, role, Date.now(), trust).refusal !== undefined)
-      return { path: certificate, line };
+    readKeyLine(certified.line);
+    return trust && verdictOn(named, role, trust).refusal === undefined ? named : certified;
   } catch {
-    // There is no certificate that nodes can check.
+    // Nodes could not check this certificate.
+    return named;
   }
-  return { path };
 }
 
-function choose(identities: readonly Identity[], role: string, trust: Trust | undefined): Identity {
-  const verdicts = identities.map(({ line }): Verdict => {
-    try {
-      return trust === undefined ? {} : checkKey(readKeyLine(line), role, Date.now(), trust);
-    } catch (error) {
-      return { refusal: `one of your keys cannot sign commands: ${errorText(error)}` };
-    }
-  });
-  const chosen = identities[verdicts.findIndex(({ refusal }) => refusal === undefined)];
-  if (chosen !== undefined) return chosen;
-  const { refusal } =
-    verdicts.find(({ signer }) => signer !== undefined) ??
-    verdicts[identities.findIndex(({ line }) => line.includes('-cert-v01@'))] ??
-    verdicts[0] ??
-    {};
-  throw new NoKeyError(
-    refusal === undefined
-      ? 'the command needs a signature, and neither ssh-agent nor ~/.ssh has a key (name one with -identity)'
-      : `${refusal} (see "tserf operators", or name another key with -identity)`,
+/**
+ * The keys that may sign for the role, in the order in which to try them.
+ *
+ * @throws {NoKeyError} If there is none. It names every key, and why it does not do.
+ */
+async function withRole(keys: Keys, role: string, trust: Trust | undefined): Promise<Identity[]> {
+  const identities = [...keys.identities];
+  const problems = [...keys.problems];
+  const hasRole = (identity: Identity) => verdictOn(identity, role, trust).refusal === undefined;
+  for (const { name, unlock } of keys.locked) {
+    if (identities.some(hasRole)) break;
+    await unlock().then(
+      (unlocked) => identities.push(...unlocked),
+      (error) => problems.push(`${name}: ${errorText(error)}`),
+    );
+  }
+  if (identities.some(hasRole)) return identities.filter(hasRole);
+  const refusals = identities.map(
+    (each) => `${each.name}: ${verdictOn(each, role, trust).refusal}`,
   );
+  const summary =
+    identities.length === 0
+      ? 'the command needs a signature, and ssh has no usable key (name one with -identity)'
+      : `none of your keys can sign for ${role} (see "tserf operators", or name another key with -identity)`;
+  throw new NoKeyError([summary, ...refusals, ...problems].join('\n  '));
+}
+
+function verdictOn({ line }: Identity, role: string, trust: Trust | undefined): Verdict {
+  try {
+    const key = readKeyLine(line);
+    return trust === undefined ? {} : checkKey(key, role, Date.now(), trust);
+  } catch (error) {
+    return { refusal: errorText(error) };
+  }
+}
+
+/** Like ssh, it moves on to the next key when a device is unplugged or a passphrase is not given. */
+async function signWithAny(
+  candidates: readonly Identity[],
+  content: { readonly message: string; readonly role: string },
+  io: SignerContext['io'],
+): Promise<Buffer> {
+  const failures: string[] = [];
+  for (const identity of candidates) {
+    try {
+      const signature = await signWith(identity, content, io);
+      for (const failure of failures) printLine(io.stderr, `Warning: ${showValue(failure)}`);
+      return signature;
+    } catch (error) {
+      failures.push(`cannot sign with ${identity.name}: ${errorText(error)}`);
+    }
+  }
+  throw new CommandError(failures.join('\n'));
 }

@@ -37,3 +37,16 @@ export function readSignature(bytes: Buffer): SshSignature {
     },
   };
 }
+
+/**
+ * Makes a signature name another form of its key, such as a certificate. The key is not part of what is signed.
+ *
+ * @param key In the binary form of OpenSSH.
+ * @throws {SshFormatError}
+ */
+export function signatureWithKey(signature: Buffer, key: Buffer): Buffer {
+  const reader = new SshReader(signature);
+  const header = reader.bytes(magic.length + 4);
+  reader.string();
+  return Buffer.concat([header, sshStrings(key), signature.subarray(reader.offset)]);
+}

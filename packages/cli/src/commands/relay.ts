@@ -1,0 +1,75 @@
+import { Duplex } from 'node:stream';
+import {
+  agentFlags,
+  bool,
+  type CommandContext,
+  CommandError,
+  defineCommand,
+  failureText,
+  type Io,
+  openAgentStream,
+  type RpcTarget,
+  rpcTarget,
+} from '@tserf/command';
+import { greetingLine, isSshAddress, serveHttpRelay } from '@tserf/command/ssh';
+import { parsePort, splitHostPort } from '@tserf/core/internal';
+
+const flags = {
+  http: bool("Relay the agent's HTTP listener instead of its RPC, for tserf dashboard.", false),
+  'rpc-addr': agentFlags['rpc-addr'],
+};
+
+export const command = defineCommand({
+  usage: 'relay [options]',
+  description: [
+    "Connects standard input and output to the agent of this machine, with this user's permissions.",
+    'Commands with -rpc-addr=ssh://USER@HOST run it on that host. You need it only to restrict a key in authorized_keys.',
+  ],
+  flags,
+  examples: [
+    ['tserf relay', 'After restrict,command= in authorized_keys: a key that gets no shell.'],
+  ],
+  async run(context) {
+    const { io } = context;
+    const rpcFlags = { ...context.flags, 'rpc-auth': undefined, 'rpc-timeout': undefined };
+    try {
+      const target = rpcTarget(rpcFlags, io.env);
+      if (isSshAddress(target.address))
+        throw new CommandError('the RPC address on the server is an SSH address, too');
+      await (context.flags.http ? relayHttp(target, context) : relayRpc(target, io));
+      return 0;
+    } catch (error) {
+      const reason = `cannot reach the agent there: ${failureText(error)} (see "systemctl status tserf" on the server)`;
+      io.stdout.write(greetingLine({ status: 'failed', reason }));
+      return 1;
+    }
+  },
+});
+
+// Both relays write to `process.stdout`, because `io.stdout` has no backpressure.
+
+async function relayRpc(target: RpcTarget, io: Io): Promise<void> {
+  const agent = await openAgentStream(target);
+  io.stdout.write(greetingLine({ status: 'rpc' }));
+  io.input.once('end', () => agent.destroy());
+  io.input.pipe(agent, { end: false }).pipe(process.stdout, { end: false });
+  await new Promise((resolve) => agent.once('close', resolve));
+  io.input.destroy();
+}
+
+async function relayHttp(
+  target: RpcTarget,
+  { io, connect }: CommandContext<typeof flags>,
+): Promise<void> {
+  const client = await connect(target);
+  const stats = await client.stats().finally(() => client.close());
+  const address = stats['http']?.['address'];
+  if (address === undefined) throw new CommandError("it has no setting 'http_addr'");
+  const { host, port } = splitHostPort(address);
+  const isEverywhere = host === '0.0.0.0' || host === '::';
+  io.stdout.write(greetingLine({ status: 'http' }));
+  await serveHttpRelay(Duplex.from({ readable: io.input, writable: process.stdout }), {
+    host: isEverywhere ? '127.0.0.1' : host,
+    port: parsePort(port),
+  });
+}

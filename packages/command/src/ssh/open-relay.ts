@@ -1,0 +1,195 @@
+import { type ChildProcessByStdio, spawn } from 'node:child_process';
+import { Duplex, type Readable, type Writable } from 'node:stream';
+import { errorCode, shellWord } from '@tserf/core/internal';
+import { CommandError, showValue } from '../output/output.js';
+import { parseSshAddress, type SshAddress } from './address.js';
+import { findGreeting, type Greeting, type RelayService } from './greeting.js';
+
+export interface RelayOptions {
+  /** Timeout of the login, prompts included; 0 is none. */
+  readonly timeoutMs: number;
+  /** ssh must neither prompt nor print. */
+  readonly isUnattended?: boolean | undefined;
+}
+
+interface Ssh {
+  readonly child: ChildProcessByStdio<Writable, Readable, null>;
+  /** Resolves to the exit status, or to the name of a signal. */
+  readonly exited: Promise<number | string>;
+}
+
+/**
+ * Overrides what a configuration may set for interactive logins. An existing master connection is used, but none is created: it would
+ * outlive the command, and later logins would inherit these settings.
+ */
+const overrides = [
+  'RequestTTY=no',
+  'RemoteCommand=none',
+  'ClearAllForwardings=yes',
+  'ForwardAgent=no',
+  'ForwardX11=no',
+  'PermitLocalCommand=no',
+  'ControlMaster=no',
+].map((option) => `-o${option}`);
+
+/** `sshMissing` is our own; the others come from ssh and from the server's shell. */
+const statuses = { sshMissing: 254, sshFailed: 255, commandNotFound: 127 } as const;
+
+/** Ctrl-C reaches every process of the terminal, but commands still need their connection to clean up. */
+const ignoringInterrupts = `trap '' INT; command -v ssh >/dev/null || exit ${statuses.sshMissing}; exec ssh "$@"`;
+
+/** How much the login scripts of the server may print. */
+const preambleLimitBytes = 64 * 1024;
+
+/** How long ssh may take to exit by itself after its input was closed. */
+const exitGraceMs = 1_000;
+
+/**
+ * Runs `tserf relay` on a server through the user's ssh, which prompts on the terminal and prints its own messages. Destroying the stream
+ * stops ssh. If this process dies instead, ssh exits because its input is closed.
+ *
+ * @throws {CommandError} If ssh is missing, the login fails, or the server has no tserf or no running agent.
+ */
+export async function openRelay(
+  address: SshAddress,
+  service: RelayService,
+  { timeoutMs, isUnattended = false }: RelayOptions,
+): Promise<Duplex> {
+  const { destination, socket } = parseSshAddress(address);
+  const command = ['tserf', 'relay'];
+  if (service === 'http') command.push('-http');
+  if (socket !== undefined) command.push(shellWord(`-rpc-addr=${socket}`));
+  const ssh = await startSsh(destination, command.join(' '), isUnattended);
+  const stopWatching = killOnSignal(ssh);
+  try {
+    const { greeting, rest } = await readGreeting(ssh, timeoutMs);
+    if (greeting.status === 'failed') throw new CommandError(showValue(greeting.reason));
+    if (greeting.status !== service)
+      throw new CommandError(`the server forces another command than "${command.join(' ')}"`);
+    return streamOf(ssh, rest);
+  } catch (error) {
+    ssh.child.kill();
+    await stop(ssh);
+    if (!(error instanceof CommandError)) throw error;
+    throw new CommandError(`${address}: ${error.message}`, { cause: error });
+  } finally {
+    stopWatching();
+  }
+}
+
+async function startSsh(
+  destination: readonly string[],
+  command: string,
+  isUnattended: boolean,
+): Promise<Ssh> {
+  const args = [
+    ...overrides,
+    ...(isUnattended ? ['-oBatchMode=yes'] : []),
+    ...destination,
+    command,
+  ];
+  const stdio: ['pipe', 'pipe', 'ignore' | 'inherit'] = [
+    'pipe',
+    'pipe',
+    isUnattended ? 'ignore' : 'inherit',
+  ];
+  const child =
+    process.platform === 'win32'
+      ? spawn('ssh', args, { stdio })
+      : spawn('/bin/sh', ['-c', ignoringInterrupts, 'sh', ...args], {
+          stdio,
+          // The client of a master connection handles SIGINT regardless. It never prompts, so it can do without the terminal.
+          detached: await hasMaster(destination),
+        });
+  // The exit status tells why ssh has stopped reading.
+  child.stdin.on('error', () => {});
+  const exited = new Promise<number | string>((resolve) => {
+    child.once('exit', (status, signal) => resolve(status ?? String(signal)));
+    child.once('error', (error) =>
+      resolve(errorCode(error) === 'ENOENT' ? statuses.sshMissing : error.message),
+    );
+  });
+  return { child, exited };
+}
+
+function hasMaster(destination: readonly string[]): Promise<boolean> {
+  return new Promise((resolve) => {
+    spawn('ssh', ['-O', 'check', ...destination], { stdio: 'ignore', timeout: 5_000 })
+      .once('exit', (status) => resolve(status === 0))
+      .once('error', () => resolve(false));
+  });
+}
+
+/** During the login, ssh does not notice that this process has died, and would keep prompting. */
+function killOnSignal({ child }: Ssh): () => void {
+  const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+  const stopWatching = () => {
+    for (const signal of signals) process.off(signal, onSignal);
+  };
+  const onSignal = (signal: NodeJS.Signals) => {
+    child.kill();
+    stopWatching();
+    if (process.listenerCount(signal) === 0) process.kill(process.pid, signal);
+  };
+  for (const signal of signals) process.prependListener(signal, onSignal);
+  return stopWatching;
+}
+
+/** Leaves the output of ssh paused. */
+function readGreeting({ child, exited }: Ssh, timeoutMs: number) {
+  let timer: NodeJS.Timeout | undefined;
+  return new Promise<{ greeting: Greeting; rest: Buffer }>((resolve, reject) => {
+    const fail = (reason: string) => reject(new CommandError(reason));
+    if (timeoutMs > 0)
+      timer = setTimeout(fail, timeoutMs, `no login within ${timeoutMs / 1_000} s`);
+    let output = Buffer.alloc(0);
+    const onData = (chunk: Buffer) => {
+      output = Buffer.concat([output, chunk]);
+      const found = findGreeting(output);
+      if (found === undefined && output.length <= preambleLimitBytes) return;
+      child.stdout.pause().off('data', onData);
+      if (found === undefined) fail('the server prints something else than "tserf relay" does');
+      else resolve(found);
+    };
+    child.stdout.on('data', onData);
+    child.stdout.once('close', async () => fail(exitReason(await exited, output)));
+  }).finally(() => clearTimeout(timer));
+}
+
+function exitReason(status: number | string, output: Buffer): string {
+  switch (status) {
+    case statuses.sshMissing:
+      return 'ssh is not installed on this machine (install the OpenSSH client)';
+    case statuses.sshFailed:
+      return 'ssh could not connect or log in (see its message above)';
+    case statuses.commandNotFound:
+      return 'tserf is not installed on the server, or not in the PATH of non-interactive logins';
+    default: {
+      const lastLine = output.toString().trim().split('\n').at(-1)?.slice(-200);
+      const detail = lastLine ? `: ${showValue(lastLine)}` : '';
+      return `the server did not run "tserf relay" (ssh exited with ${status})${detail}`;
+    }
+  }
+}
+
+function streamOf(ssh: Ssh, start: Buffer): Duplex {
+  const { stdin, stdout } = ssh.child;
+  const stream = new Duplex({
+    read: () => void stdout.resume(),
+    write: (chunk, _encoding, done) => void stdin.write(chunk, done),
+    destroy: (error, done) => void stop(ssh).then(() => done(error)),
+  });
+  if (start.length > 0) stream.push(start);
+  stdout.on('data', (chunk) => stream.push(chunk) || stdout.pause());
+  stdout.once('close', () => stream.push(null));
+  return stream;
+}
+
+async function stop({ child, exited }: Ssh): Promise<void> {
+  child.stdin.destroy();
+  child.stdout.removeAllListeners('data').resume();
+  const timer = setTimeout(() => child.kill('SIGKILL'), exitGraceMs);
+  await exited;
+  clearTimeout(timer);
+  child.stdout.destroy();
+}

@@ -1,0 +1,26 @@
+import { SshFormatError, SshReader } from './reader.js';
+
+const armor = /-----BEGIN OPENSSH PRIVATE KEY-----([^-]*)-----END/;
+const magic = Buffer.from('openssh-key-v1\0');
+
+/**
+ * Reads what a private key in OpenSSH's own format reveals without its passphrase (PROTOCOL.key of OpenSSH). Undefined for other formats.
+ *
+ * @returns The public key, as in a `.pub` file but without a comment.
+ * @throws {SshFormatError}
+ */
+export function describePrivateKey(
+  text: string,
+): { readonly line: string; readonly isEncrypted: boolean } | undefined {
+  const [, encoded] = armor.exec(text) ?? [];
+  if (encoded === undefined) return undefined;
+  const reader = new SshReader(Buffer.from(encoded, 'base64'));
+  if (!reader.bytes(magic.length).equals(magic)) throw new SshFormatError('it is damaged');
+  const cipher = reader.text();
+  reader.string(); // key derivation function
+  reader.string(); // its options
+  reader.uint32(); // number of keys
+  const key = reader.string();
+  const line = `${new SshReader(key).text()} ${key.toString('base64')}`;
+  return { line, isEncrypted: cipher !== 'none' };
+}
