@@ -11,6 +11,10 @@ groups:
         expr: tserf_service_up == 0
         annotations:
           { summary: "{{ $labels.service }} is down on {{ $labels.instance }}: tserf uptime" }
+      - alert: NodeWarning
+        expr: tserf_warning == 1
+        annotations:
+          { summary: "{{ $labels.name }} needs attention on {{ $labels.instance }}: tserf uptime" }
       - alert: RolloutFailed
         # The counter appears with the first failure, which increase() alone would miss.
         expr: >-

@@ -140,6 +140,7 @@ const readElsewhere = {
   'docs/glossary.md': 'has no blocks',
   'docs/security.md': 'has no blocks',
   'docs/errors.md': 'has no blocks',
+  'docs/http-client.md': 'has no blocks',
   'docs/metrics.md': 'has no blocks',
   'docs/orchestrators.md': 'has no blocks',
   'docs/operators.md': 'has no commands in blocks',

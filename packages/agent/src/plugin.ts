@@ -39,19 +39,24 @@ export { Owners, RequestError } from '@tserf/core/internal';
 
 // The health of services.
 
+export { type CheckResult, checkResultOf, type RunningCheck, runCheck } from './health/check.js';
 export {
   type Check,
-  type CheckResult,
-  checkResultOf,
+  type CheckDetails,
   checkSchema,
   checkTargetShape,
-  runCheck,
-} from './health/check.js';
-export type { AddressRefusal } from './health/contact.js';
-export { type ServiceStatus, serviceStatusSchema, servicesQuery } from './health/protocol.js';
+} from './health/check-schema.js';
+export {
+  type ServiceStatus,
+  serviceStatusSchema,
+  servicesQuery,
+  type Warning,
+  warningsQuery,
+} from './health/protocol.js';
 export type { ServiceCheck, Services, WatchOptions } from './health/services.js';
 export { downServices, downTag, serviceNamePattern } from './node/tags/down-tag.js';
 export { drainedServices, drainTag, isDrained } from './node/tags/drain-tag.js';
+export { warningNames, warnTag } from './node/tags/warn-tag.js';
 
 // Leases on services.
 
@@ -82,8 +87,9 @@ export { timelineEntrySchema, timelineQuery } from './node/timeline-protocol.js'
 
 // HTTP requests.
 
-export { httpRequest } from './http-client/client.js';
+export { connectTcp, httpRequest, tlsOptions } from './http-client/client.js';
 export { HttpError, type HttpErrorCode } from './http-client/http-error.js';
+export type { AddressRefusal } from './http-client/tcp.js';
 export type { HttpRequestOptions, HttpResponse } from './http-client/types.js';
 export { redactUrl } from './http-client/urls.js';
 

@@ -1,6 +1,6 @@
 import { cpus, loadavg } from 'node:os';
 import { defineProtocol, type HandlerRecord } from '@tserf/client';
-import { serviceLimit, servicesQuery } from '../health/protocol.js';
+import { serviceLimit, servicesQuery, warningsQuery } from '../health/protocol.js';
 import type { LeaseTable } from '../leases/lease-table.js';
 import { leaseProtocol } from '../leases/protocol.js';
 import type { Agent } from '../node/agent.js';
@@ -20,6 +20,7 @@ const agentProtocol = defineProtocol({
   plugin: agentPlugin,
   queries: {
     services: servicesQuery,
+    warnings: warningsQuery,
     timeline: timelineQuery,
     report: nodeReportQuery,
     handlers: handlerSummariesQuery,
@@ -43,6 +44,7 @@ export function agentTarget(
     queries: {
       ...leases.queries,
       services: () => handlers.plugins.services().slice(0, serviceLimit),
+      warnings: () => handlers.plugins.warnings().slice(0, serviceLimit),
       timeline: ({ sinceMs }: { sinceMs: number }) =>
         agent.timeline.recent().filter(({ atMs }) => atMs >= sinceMs),
       report(): NodeReport {

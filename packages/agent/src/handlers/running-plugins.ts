@@ -1,7 +1,7 @@
 import type { GaugeRecord, Permission } from '@tserf/client';
 import type { IncomingRequest, Payload, QueryEvent } from '@tserf/core';
 import { printable, RequestRefusal } from '@tserf/core/internal';
-import type { ServiceStatus } from '../health/protocol.js';
+import type { ServiceStatus, Warning } from '../health/protocol.js';
 import type { PluginRequest } from '../node/service.js';
 import type { QueryTarget } from '../plugins/answer-query.js';
 import { failure, findCall, type Outcome } from '../plugins/calls.js';
@@ -82,6 +82,10 @@ export class RunningPlugins {
 
   services(): ServiceStatus[] {
     return this.#runners().flatMap(({ services }) => services.list());
+  }
+
+  warnings(): Warning[] {
+    return this.#runners().flatMap(({ services }) => services.warnings());
   }
 
   /** The roles that the plugins check in signed commands. */

@@ -14,6 +14,8 @@ const recordSchema = z.object({
   isDown: z.boolean(),
   /** Reason for the most recent failure. */
   reason: z.string().optional(),
+  /** The warning of the most recent check that passed. */
+  warning: z.string().optional(),
   /** When it went down or up. */
   sinceMs: time,
   minutes: sharesSchema.default(() => ({})),
@@ -83,7 +85,7 @@ export class Availability {
   /** Adds the result of a check, which stands for the time until the next one. */
   add(
     name: string,
-    { isDown, reason }: Pick<ServiceRecord, 'isDown' | 'reason'>,
+    { isDown, reason, warning }: Pick<ServiceRecord, 'isDown' | 'reason' | 'warning'>,
     isHealthy: boolean,
     everyMs: number,
   ): void {
@@ -97,7 +99,7 @@ export class Availability {
     };
     const sinceMs = old.isDown === isDown ? old.sinceMs : nowMs;
     const { minutes, hours, days } = old;
-    this.services.set(name, { isDown, reason, sinceMs, minutes, hours, days });
+    this.services.set(name, { isDown, reason, warning, sinceMs, minutes, hours, days });
     addShare(minutes, Math.floor(nowMs / minuteMs), kept.minutes, isHealthy, everyMs);
     addShare(hours, Math.floor(nowMs / hourMs), kept.hours, isHealthy, everyMs);
     addShare(days, Math.floor(nowMs / dayMs), kept.days, isHealthy, everyMs);

@@ -19,6 +19,8 @@ export const serviceStatusSchema = z.object({
   isFlapping: z.boolean(),
   /** Reason for the most recent failure, even if the service has recovered since. */
   reason: z.string().max(reasonLimit).optional(),
+  /** The response time of the most recent check, if it passed and measures one. */
+  responseMs: z.number().nonnegative().optional(),
   /** How long it has been in this state. */
   forMs: z.number().nonnegative().optional(),
   /** The share of the last day, week and month in which it was healthy, from 0 to 1. Time without results doesn't count. */
@@ -48,3 +50,26 @@ export const servicesQuery = defineProtocol({
     },
   },
 }).queries.services;
+
+/** Something on a node that needs attention, but takes no service down. */
+const warningSchema = z.object({
+  /** What it is about: a service, or something like `disk`. */
+  name: z.string().regex(serviceNamePattern),
+  message: z.string().max(reasonLimit),
+  /** How long ago the running agent raised it. */
+  forMs: z.number().nonnegative(),
+});
+
+export type Warning = z.output<typeof warningSchema>;
+
+/** Asks agents for the warnings of all their plugins. Only members with the tag `warn` have any. */
+export const warningsQuery = defineProtocol({
+  plugin: 'tserf',
+  queries: {
+    warnings: {
+      permission: 'read',
+      input: z.object({}),
+      output: z.array(warningSchema).max(serviceLimit),
+    },
+  },
+}).queries.warnings;

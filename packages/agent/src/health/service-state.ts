@@ -1,4 +1,5 @@
-import type { Check, CheckResult } from './check.js';
+import type { CheckResult } from './check.js';
+import type { Check } from './check-schema.js';
 
 /** What the checks of a service have shown so far. */
 export interface ServiceState {
@@ -7,6 +8,10 @@ export interface ServiceState {
   readonly isFlapping: boolean;
   /** Reason for the most recent failure. */
   readonly reason?: string | undefined;
+  /** The warning of the most recent check that passed. */
+  readonly warning?: string | undefined;
+  /** The response time of the most recent check, if it passed. */
+  readonly responseMs?: number | undefined;
   /** The last result. Undefined before the first check since the start of the agent. */
   readonly wasBad?: boolean;
   /** How many results in a row contradict `isDown`. */
@@ -31,7 +36,7 @@ const flapping = { begin: 5, end: 3, most: 6 };
  */
 export function afterCheck(
   state: ServiceState,
-  { problem }: CheckResult,
+  { problem, warning, responseMs }: CheckResult,
   { failures, recoveries }: Pick<Check, 'failures' | 'recoveries'>,
 ): ServiceState {
   const isBad = problem !== undefined;
@@ -47,6 +52,8 @@ export function afterCheck(
     isDown: hasTurned ? isBad : state.isDown,
     isFlapping,
     reason: problem ?? state.reason,
+    warning: isBad ? state.warning : warning,
+    responseMs,
     wasBad: isBad,
     consecutiveResults: hasTurned ? 0 : consecutiveResults,
     flapScore,

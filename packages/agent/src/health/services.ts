@@ -4,14 +4,16 @@ import { reasonOf } from '../system/reason-of.js';
 import { Availability, type AvailabilityHost } from './availability.js';
 import type { CheckResult } from './check.js';
 import type { NodeServices } from './node-services.js';
-import { reasonLimit, type ServiceStatus, serviceLimit } from './protocol.js';
+import { reasonLimit, type ServiceStatus, serviceLimit, type Warning } from './protocol.js';
 import type { ServiceDeclaration } from './service-report.js';
 import { newService } from './service-state.js';
+import { Warnings } from './warnings.js';
 import { type Service, Watcher, type WatcherHost } from './watcher.js';
 
 /**
  * Checks a service once. The check fails if the function throws, or returns `false` or `{ problem }`. `'unknown'` means that the state
- * cannot be determined right now, and changes nothing. Any other result is a success.
+ * cannot be determined right now, and changes nothing. Any other result is a success, and may have a `responseMs` and a
+ * `warning`.
  */
 export type ServiceCheck = (
   signal: AbortSignal,
@@ -57,6 +59,15 @@ export interface Services {
    * @throws {TypeError} For an invalid name.
    */
   report(name: string, result?: CheckResult): void;
+  /**
+   * Raises a warning, or resolves it if there is no message. A warning is sent by `notify` and shown in `tserf uptime` and the dashboard,
+   * but takes nothing down. `name` need not be a service.
+   *
+   * @throws {TypeError} For an invalid name.
+   * @example
+   * context.services.warn('queue', length > 1_000 ? `${length} jobs are waiting` : undefined);
+   */
+  warn(name: string, message?: string): void;
   /** Stops tracking a service and discards its availability. */
   remove(name: string): void;
   /** The state and availability of this plugin's services. In a thread, they may be up to a second old. */
@@ -76,7 +87,7 @@ export interface Services {
   /**
    * Runs the checks that all plugins have for a service, even while it is `changing`. The result doesn't affect the `down` tag.
    *
-   * @returns `{ problem }` if a check fails, `{}` if they pass, and undefined if the service has no check, or none that can tell.
+   * @returns A result with a `problem` if a check fails, one without if they pass, and undefined if the service has no check, or none that can tell.
    */
   check(name: string): Promise<CheckResult | undefined>;
 }
@@ -92,6 +103,7 @@ export class ServiceTracker implements Services {
   readonly #node: NodeServices;
   readonly #availability: Availability;
   readonly #watcher: Watcher;
+  readonly #warnings: Warnings;
   readonly #services = new Map<string, Service>();
   readonly #measuredMs = new Map<string, number>();
   #isRestored = false;
@@ -101,9 +113,12 @@ export class ServiceTracker implements Services {
     this.#host = host;
     this.#node = node;
     this.#availability = new Availability(host);
+    this.#warnings = new Warnings(host);
     this.#watcher = new Watcher(host, (name, { problem }, forMs) => {
       const isHealthy = problem === undefined;
-      this.#availability.add(name, this.#watcher.states.get(name) ?? newService, isHealthy, forMs);
+      const state = this.#watcher.states.get(name) ?? newService;
+      this.#availability.add(name, state, isHealthy, forMs);
+      this.#warnings.set('check', name, state.warning);
       const lastMs = this.#measuredMs.get(name) ?? Number.NEGATIVE_INFINITY;
       if (!isHealthy || performance.now() - lastMs > measureMs) this.#measure(name);
     });
@@ -132,21 +147,28 @@ export class ServiceTracker implements Services {
     this.#watcher.record(name, result, 1);
   };
 
+  readonly warn: Services['warn'] = (name, message) => {
+    checkName(name);
+    if (!this.#isStopped) this.#warnings.set('plugin', name, shortText(message));
+  };
+
   readonly remove: Services['remove'] = (name) => {
     if (!this.#services.delete(name)) return;
     this.#watcher.watch(this.#services);
     this.#availability.services.delete(name);
+    this.#warnings.set('check', name, undefined);
     this.#measure(name);
     this.#measuredMs.delete(name);
   };
 
   readonly list: Services['list'] = () =>
     [...this.#services.keys()].map((name) => {
-      const { isDown, isFlapping, reason } = this.#watcher.states.get(name) ?? newService;
+      const { isDown, isFlapping, reason, responseMs } =
+        this.#watcher.states.get(name) ?? newService;
       const summary = this.#availability.summary(name);
       const state = summary === undefined ? 'unknown' : isDown ? 'down' : 'up';
       const lastHour = this.#availability.lastHour(name);
-      return { name, state, isFlapping, reason, ...summary, lastHour };
+      return { name, state, isFlapping, reason, responseMs, ...summary, lastHour };
     });
 
   readonly declare: Services['declare'] = async (services) => {
@@ -155,6 +177,10 @@ export class ServiceTracker implements Services {
   };
 
   readonly check: Services['check'] = (name) => this.#node.check(name);
+
+  warnings(): Warning[] {
+    return this.#warnings.list();
+  }
 
   /** After a crash of the plugin: stops all checks, and keeps the availability for a restart. Services can be added again. */
   async clear(): Promise<void> {
@@ -170,6 +196,7 @@ export class ServiceTracker implements Services {
   #stopChecks(): Promise<void> {
     this.#services.clear();
     this.#watcher.stop();
+    this.#warnings.clear();
     return this.#availability.save();
   }
 
@@ -183,8 +210,12 @@ export class ServiceTracker implements Services {
       const saved = this.#availability.services.get(name);
       const { states } = this.#watcher;
       if (assumeUp) states.set(name, { ...newService, wasBad: false });
-      else if (saved)
-        states.set(name, { ...newService, isDown: saved.isDown, reason: saved.reason });
+      else if (saved) {
+        const { isDown, reason, warning } = saved;
+        states.set(name, { ...newService, isDown, reason, warning });
+        // Otherwise each restart of the agent would resolve the warning until the first check.
+        this.#warnings.set('check', name, warning);
+      }
     }
     this.#services.set(name, service);
     this.#watcher.watch(this.#services);
@@ -240,7 +271,7 @@ export function checkedDeclarations(services: readonly ServiceDeclaration[]): Se
   });
 }
 
-function checkName(name: string): void {
+export function checkName(name: string): void {
   if (typeof name === 'string' && serviceNamePattern.test(name)) return;
   const expected = ['true', 'false'].includes(name)
     ? 'it has a special meaning in the drain tag'
@@ -273,6 +304,15 @@ function limitedCheck(check: ServiceCheck, signal: AbortSignal, timeoutMs: numbe
 function normalized(verdict: Verdict): CheckResult | undefined {
   if (verdict === 'unknown') return undefined;
   if (verdict === false) return { problem: 'the check failed' };
-  const problem = verdict === true ? undefined : verdict?.problem;
-  return problem === undefined ? {} : { problem: printable(String(problem)).slice(0, reasonLimit) };
+  const { problem, warning, responseMs } = (verdict === true ? undefined : verdict) ?? {};
+  if (problem !== undefined) return { problem: shortText(problem) };
+  const isTime = responseMs !== undefined && Number.isFinite(responseMs) && responseMs >= 0;
+  return {
+    ...(warning !== undefined && { warning: shortText(warning) }),
+    ...(isTime && { responseMs: Math.round(responseMs * 100) / 100 }),
+  };
+}
+
+function shortText(text: string | undefined): string | undefined {
+  return text === undefined ? undefined : printable(String(text)).slice(0, reasonLimit);
 }

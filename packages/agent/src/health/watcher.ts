@@ -1,7 +1,8 @@
 import { byCodePoint, pause } from '@tserf/core/internal';
 import { downTag } from '../node/tags/down-tag.js';
 import { reasonOf } from '../system/reason-of.js';
-import type { Check, CheckResult } from './check.js';
+import type { CheckResult } from './check.js';
+import type { Check } from './check-schema.js';
 import { afterChange, afterCheck, newService, type ServiceState } from './service-state.js';
 
 /** A service to be watched. */
@@ -62,6 +63,7 @@ export class Watcher {
       if (services.has(name)) continue;
       this.states.delete(name);
       this.#host.gauge('service_up', undefined, { service: name });
+      this.#host.gauge('service_response_seconds', undefined, { service: name });
     }
     for (const [name, service] of services) {
       const watched = this.#watched.get(name) ?? { service, ending: new AbortController() };
@@ -135,6 +137,9 @@ export class Watcher {
     this.states.set(name, state);
     const { gauge, log } = this.#host;
     gauge('service_up', Number(!state.isDown), { service: name });
+    gauge('service_response_seconds', state.responseMs && state.responseMs / 1_000, {
+      service: name,
+    });
     if (state.isDown && !before.isDown) log.warn(`${name} is down: ${state.reason}`);
     if (!state.isDown && before.isDown) log.info(`${name} is up again`);
     if (state.isFlapping && !before.isFlapping)

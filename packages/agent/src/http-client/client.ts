@@ -1,4 +1,9 @@
+import type { Socket } from 'node:net';
+import type { ConnectionOptions } from 'node:tls';
+import type { TcpOptions } from './tcp.js';
+import type { TrustOptions } from './tls.js';
 import type { HttpRequestOptions, HttpResponse } from './types.js';
+import type { Endpoint } from './urls.js';
 
 /**
  * Sends an HTTP request with the defaults that `curl` has on this machine: its trust store, its proxy variables and its way to connect.
@@ -16,4 +21,22 @@ export async function httpRequest(
 ): Promise<HttpResponse> {
   const { request } = await import('./request.js');
   return request(url, options);
+}
+
+/**
+ * Opens a TCP connection the way `httpRequest` does, for other protocols. It uses no proxy.
+ *
+ * @throws {HttpError} With the code `CONNECTION`.
+ */
+export async function connectTcp(endpoint: Endpoint, options?: TcpOptions): Promise<Socket> {
+  return (await import('./tcp.js')).connectTcp(endpoint, options);
+}
+
+/**
+ * The options of `tls.connect` that verify the certificate of `host` the way `httpRequest` does, for other protocols.
+ *
+ * @throws {HttpError} With the code `TLS` if a CA file is unusable.
+ */
+export async function tlsOptions(host: string, trust?: TrustOptions): Promise<ConnectionOptions> {
+  return (await import('./tls.js')).tlsOptions(host, trust);
 }

@@ -28,8 +28,6 @@ export function toHttpError(error: unknown, code: HttpErrorCode = 'CONNECTION'):
   if (error instanceof HttpError) return error;
   const original = errorCode(error) ?? '';
   // The parser's errors carry the bytes of the response, so they are no `cause`.
-  if (original === 'HPE_HEADER_OVERFLOW')
-    return new HttpError('INVALID_RESPONSE', 'the headers of the response are too large');
   if (original.startsWith('HPE_'))
     return new HttpError('INVALID_RESPONSE', 'the response is not valid HTTP');
   if (original === 'ERR_SSL_WRONG_VERSION_NUMBER' || original === 'ERR_SSL_PACKET_LENGTH_TOO_LONG')
@@ -41,4 +39,8 @@ export function toHttpError(error: unknown, code: HttpErrorCode = 'CONNECTION'):
   if (errorText(error) === 'socket hang up')
     return new HttpError(code, 'connection closed without a response');
   return new HttpError(code, printable(systemErrorText(error)));
+}
+
+export function incompleteResponse(): HttpError {
+  return new HttpError('CONNECTION', 'connection closed before the response was complete');
 }

@@ -1,6 +1,7 @@
 import { request } from 'node:http';
 import type { Socket } from 'node:net';
 import { headerLimitBytes, type WireRequest, type WireResponse } from './exchange.js';
+import { withRepairedHead } from './repair-head.js';
 
 /** Strict parsing protects against request smuggling, which needs a connection that is reused. These never are. */
 export const parserOptions = { insecureHTTPParser: true, maxHeaderSize: headerLimitBytes };
@@ -9,7 +10,7 @@ export function sendHttp1(socket: Socket, wire: WireRequest): Promise<WireRespon
   return new Promise((resolve, reject) => {
     const outgoing = request({
       ...parserOptions,
-      createConnection: () => socket,
+      createConnection: () => withRepairedHead(socket),
       method: wire.method,
       path: wire.target,
       headers: Object.fromEntries(

@@ -1,11 +1,11 @@
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
-import { isIPv4, type Socket } from 'node:net';
-import { errorText, joinHostPort } from '@tserf/core/internal';
+import type { Socket } from 'node:net';
+import { joinHostPort } from '@tserf/core/internal';
 import { HttpError, toHttpError } from './http-error.js';
 import { parserOptions } from './http1.js';
 import type { ProxyServer } from './proxy-settings.js';
-import { addressesOf, connectTcp } from './tcp.js';
+import { connectTcp } from './tcp.js';
 import { basicAuthorization, type Endpoint } from './urls.js';
 
 /** Whether the proxy takes HTTP requests. It forwards those for `http://` without a tunnel. */
@@ -19,10 +19,10 @@ export function proxyHeaders({ login }: ProxyServer): Record<string, string> {
 
 export async function connectToProxy(proxy: ProxyServer, signal?: AbortSignal): Promise<Socket> {
   try {
-    const socket = await connectTcp(proxy, { signal });
-    if (proxy.scheme !== 'https') return socket;
-    const { startTls } = await import('./tls.js');
-    return await startTls(socket, proxy.host, { protocols: ['http/1.1'], signal });
+    if (proxy.scheme !== 'https') return await connectTcp(proxy, { signal });
+    const { startTls, tlsOptions } = await import('./tls.js');
+    const options = await tlsOptions(proxy.host);
+    return await startTls(await connectTcp(proxy, { signal }), options, signal);
   } catch (error) {
     throw proxyError(proxy, error);
   }
@@ -41,7 +41,7 @@ export async function openTunnel(
   try {
     signal?.throwIfAborted();
     if (speaksHttp(proxy)) await requestConnect(socket, proxy, target, userAgent);
-    else await requestSocks(socket, proxy, target, signal);
+    else await (await import('./socks.js')).requestSocks(socket, proxy, target, signal);
     return socket;
   } catch (error) {
     socket.destroy();
@@ -73,31 +73,6 @@ async function requestConnect(
   const [{ statusCode = 0 }] = (await once(connect.end(), 'connect')) as [IncomingMessage];
   if (statusCode === 407) throw new Error('status 407 (the login is missing or wrong)');
   if (statusCode < 200 || statusCode > 299) throw new Error(`status ${statusCode}`);
-}
-
-async function requestSocks(
-  socket: Socket,
-  { scheme, host, port, login }: ProxyServer,
-  target: Endpoint,
-  signal?: AbortSignal,
-): Promise<void> {
-  const { SocksClient } = (await import('socks')).default;
-  const type = scheme.startsWith('socks4') ? 4 : 5;
-  const resolvesNames = scheme === 'socks4a' || scheme === 'socks5h';
-  const hosts = resolvesNames ? [target.host] : await addressesOf(target.host, signal);
-  // SOCKS 4 has no IPv6, and a proxy may lack it even if this machine has it.
-  const destination = { host: hosts.find(isIPv4) ?? hosts[0] ?? target.host, port: target.port };
-  try {
-    await SocksClient.createConnection({
-      command: 'connect',
-      existing_socket: socket,
-      proxy: { host, port, type, ...(login && { userId: login.user, password: login.password }) },
-      destination,
-    });
-  } catch (error) {
-    // The library's error holds its options, including the password.
-    throw new Error(errorText(error));
-  }
 }
 
 function proxyError({ host, port }: ProxyServer, error: unknown): HttpError {

@@ -1,10 +1,12 @@
 import type { HttpRequestOptions, HttpResponse } from './types.js';
-import { basicAuthorization, loginOf } from './urls.js';
+import { basicAuthorization, loginOf, queryOf } from './urls.js';
 
 /** One request of a chain of redirects. */
 export interface Hop {
   /** Where to connect. It has no login. */
   readonly url: URL;
+  /** With its `?`, or empty. It is sent instead of the query of `url`. */
+  readonly query: string;
   readonly method: string;
   /** By lowercase name. */
   readonly headers: Readonly<Record<string, string>>;
@@ -33,14 +35,16 @@ export function siteOf({ url, headers: { host } }: Hop): URL {
 export function nextHop(
   hop: Hop,
   { status, headers: { location } }: Pick<HttpResponse, 'status' | 'headers'>,
-  policy: HttpRequestOptions['redirects'],
+  { redirects, stopsAt }: Pick<HttpRequestOptions, 'redirects' | 'stopsAt'>,
 ): Hop | undefined {
-  if (policy === 'none' || !redirectStatuses.has(status) || !location) return undefined;
+  if (!redirectStatuses.has(status) || !location) return undefined;
+  if (redirects === 'none' || stopsAt?.(status)) return undefined;
   const site = siteOf(hop);
   const url = parseLocation(location, site);
   if (url === undefined) return undefined;
   const isSameSite = url.hostname === site.hostname;
-  if (policy === 'same-host' && !isSameSite && url.hostname !== hop.url.hostname) return undefined;
+  if (redirects === 'same-host' && !isSameSite && url.hostname !== hop.url.hostname)
+    return undefined;
 
   const headers = { ...hop.headers };
   const isSameOrigin = url.origin === site.origin;
@@ -56,10 +60,11 @@ export function nextHop(
     if (isSameOrigin) url.port = hop.url.port;
   }
 
+  const query = queryOf(location, url);
   const becomesGet = status === 303 ? hop.method !== 'HEAD' : status < 303 && hop.method === 'POST';
-  if (!becomesGet) return withLoginAsHeader({ ...hop, url, headers });
+  if (!becomesGet) return withLoginAsHeader({ ...hop, url, query, headers });
   delete headers['content-type'];
-  return withLoginAsHeader({ url, method: 'GET', headers, body: undefined });
+  return withLoginAsHeader({ url, query, method: 'GET', headers, body: undefined });
 }
 
 function parseLocation(location: string, base: URL): URL | undefined {

@@ -3,14 +3,14 @@ import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { errorCode } from '@tserf/core/internal';
 import type { WireRequest } from './exchange.js';
-import { HttpError, toHttpError } from './http-error.js';
+import { HttpError, incompleteResponse, toHttpError } from './http-error.js';
 import { sendHttp1 } from './http1.js';
 import { connectToProxy, openTunnel, proxyHeaders, speaksHttp } from './proxy.js';
 import { proxyFor } from './proxy-settings.js';
 import { type Hop, nextHop, siteOf, withLoginAsHeader } from './redirects.js';
 import { connectTcp } from './tcp.js';
 import type { HttpRequestOptions, HttpResponse } from './types.js';
-import { endpointOf, hostOf } from './urls.js';
+import { endpointOf, hostOf, queryOf } from './urls.js';
 
 const redirectLimit = 20;
 
@@ -23,16 +23,21 @@ export async function request(
   options: HttpRequestOptions,
 ): Promise<HttpResponse> {
   let hop = firstHop(String(url), options);
+  let responseMs = 0;
   let expiresAtMs: number | undefined;
   for (let redirects = 0; redirects <= redirectLimit; redirects += 1) {
     const response = await send(hop, options).catch((error) => {
       options.signal?.throwIfAborted();
-      throw toHttpError(error);
+      const failure = toHttpError(error);
+      if (redirects === 0) throw failure;
+      const { origin } = siteOf(hop);
+      throw new HttpError(failure.code, `${failure.message} (after a redirect to ${origin})`);
     });
+    responseMs += response.responseMs;
     if (response.certificateExpiresAtMs !== undefined)
       expiresAtMs = Math.min(response.certificateExpiresAtMs, expiresAtMs ?? Infinity);
-    const next = nextHop(hop, response, options.redirects);
-    if (next === undefined) return { ...response, certificateExpiresAtMs: expiresAtMs };
+    const next = nextHop(hop, response, options);
+    if (next === undefined) return { ...response, responseMs, certificateExpiresAtMs: expiresAtMs };
     response.close();
     hop = next;
   }
@@ -42,8 +47,10 @@ export async function request(
 function firstHop(text: string, { method = 'GET', headers = {}, body }: HttpRequestOptions): Hop {
   if (!/^https?:/i.test(text) || !URL.canParse(text))
     throw new HttpError('INVALID_REQUEST', 'not a valid http:// or https:// URL');
+  const url = new URL(text);
   return withLoginAsHeader({
-    url: new URL(text),
+    url,
+    query: queryOf(text, url),
     method: method.toUpperCase(),
     headers: Object.fromEntries(Object.entries(headers).map(checkedHeader)),
     body: typeof body === 'string' ? Buffer.from(body) : body,
@@ -69,7 +76,11 @@ function checkedHeader([name, text]: [string, string]): [string, string] {
 /** Each request has its own connection. An idle one can go stale, or keep working when the server accepts no new ones. */
 async function send(hop: Hop, options: HttpRequestOptions): Promise<HttpResponse> {
   const { signal } = options;
-  const { socket, wire } = await connect(hop, options);
+  const startTls = hop.url.protocol === 'https:' ? await prepareTls(hop, options) : undefined;
+  const startMs = performance.now();
+  const { socket: plain, wire } = await connect(hop, options);
+  const secure = await startTls?.(plain);
+  const socket = secure ?? plain;
   function close(): void {
     signal?.removeEventListener('abort', close);
     socket.destroy();
@@ -77,9 +88,11 @@ async function send(hop: Hop, options: HttpRequestOptions): Promise<HttpResponse
   signal?.addEventListener('abort', close);
   try {
     signal?.throwIfAborted();
-    const certificateExpiresAtMs =
-      hop.url.protocol === 'https:' ? expiryOf(socket as TLSSocket) : undefined;
-    const { status, statusText, headers, body } = await sendHttp1(socket, wire);
+    const certificateExpiresAtMs = secure && expiryOf(secure);
+    const exchange =
+      secure?.alpnProtocol === 'h2' ? (await import('./http2.js')).sendHttp2 : sendHttp1;
+    if (socket.destroyed) throw socket.errored ?? new Error('connection closed without a response');
+    const { status, statusText, headers, body } = await exchange(socket, wire);
     return {
       status,
       statusText: statusText || (STATUS_CODES[status] ?? ''),
@@ -88,6 +101,7 @@ async function send(hop: Hop, options: HttpRequestOptions): Promise<HttpResponse
       ),
       url: hop.url.href,
       body: readBody(body, close, signal),
+      responseMs: performance.now() - startMs,
       certificateExpiresAtMs,
       close,
     };
@@ -112,23 +126,24 @@ async function connect(
     return { socket: await connectToProxy(proxy, signal), wire: { ...wire, target, headers } };
   }
 
-  // Agents that only check plain HTTP never load TLS.
-  const tls = url.protocol === 'https:' ? await import('./tls.js') : undefined;
   const socket = await (proxy === undefined
     ? connectTcp(endpointOf(url), options)
     : openTunnel(proxy, endpointOf(url), userAgent, signal));
-  if (tls === undefined) return { socket, wire };
-  const protocols = ['http/1.1'];
-  return {
-    socket: await tls.startTls(socket, hostOf(siteOf(hop)), { ...options, protocols }),
-    wire,
-  };
+  return { socket, wire };
 }
 
-function wireRequest({ url, method, headers, body }: Hop): WireRequest {
+/** Returns the function that starts TLS on a connection. Agents that use only plain HTTP never load TLS. */
+async function prepareTls(hop: Hop, options: HttpRequestOptions) {
+  const { startTls, tlsOptions } = await import('./tls.js');
+  const settings = await tlsOptions(hostOf(siteOf(hop)), options);
+  return (socket: Socket) =>
+    startTls(socket, { ...settings, ALPNProtocols: ['h2', 'http/1.1'] }, options.signal);
+}
+
+function wireRequest({ url, query, method, headers, body }: Hop): WireRequest {
   return {
     method,
-    target: `${url.pathname}${url.search}`,
+    target: `${url.pathname}${query}`,
     headers: {
       host: url.host,
       'user-agent': userAgent,
@@ -155,8 +170,8 @@ async function* readBody(
     signal?.throwIfAborted();
   } catch (error) {
     signal?.throwIfAborted();
-    if (errorCode(error) !== 'ECONNRESET') throw toHttpError(error);
-    throw new HttpError('CONNECTION', 'connection closed before the response was complete');
+    const isCut = ['ECONNRESET', 'ERR_STREAM_PREMATURE_CLOSE'].includes(errorCode(error) ?? '');
+    throw isCut ? incompleteResponse() : toHttpError(error);
   } finally {
     close();
   }

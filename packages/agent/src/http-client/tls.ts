@@ -37,24 +37,17 @@ export async function tlsOptions(
 /** Starts TLS on a connected socket. The socket is closed if that fails. */
 export async function startTls(
   socket: Socket,
-  host: string,
-  options: TrustOptions & {
-    readonly protocols: string[];
-    readonly signal?: AbortSignal | undefined;
-  },
+  options: ConnectionOptions,
+  signal?: AbortSignal,
 ): Promise<TLSSocket> {
-  const { protocols, signal } = options;
-  let secure: TLSSocket | undefined;
+  const secure = connect({ ...options, socket });
+  // The next user of the socket reports its errors. Until then, they must not be uncaught.
+  secure.on('error', () => socket.destroy());
   try {
-    const settings = await tlsOptions(host, options);
-    if (socket.destroyed) throw socket.errored ?? new Error('connection closed before TLS started');
-    secure = connect({ ...settings, socket, ALPNProtocols: protocols });
-    // The next user of the socket reports its errors. Until then, they must not be uncaught.
-    secure.on('error', () => socket.destroy());
     await once(secure, 'secureConnect', signal && { signal });
     return secure;
   } catch (error) {
-    secure?.destroy();
+    secure.destroy();
     socket.destroy();
     throw toHttpError(error, 'TLS');
   }

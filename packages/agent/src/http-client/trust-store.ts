@@ -65,7 +65,8 @@ function machineStore(): Store {
   return {
     paths: [...(bundle ? [bundle] : systemBundles), ...dirs, ...extras],
     async read() {
-      const found = bundle ? await requiredCertificates(bundle) : await systemCertificates();
+      const readBundle = SSL_CERT_DIR ? optionalCertificates : requiredCertificates;
+      const found = bundle ? await readBundle(bundle) : await systemCertificates();
       for (const file of [...(await hashedFiles(dirs)), ...extras])
         found.push(...(await optionalCertificates(file)));
       return found;

@@ -14,6 +14,8 @@ export interface HttpRequestOptions extends TrustOptions {
    * the response. Another origin never gets the login, `Authorization` or `Cookie`.
    */
   readonly redirects?: 'follow' | 'same-host' | 'none' | undefined;
+  /** Statuses for which it returns true are never followed. */
+  readonly stopsAt?: ((status: number) => boolean) | undefined;
   /** Ignores the proxy variables. */
   readonly direct?: boolean | undefined;
   /** Vets each IP address before it is contacted. It implies `direct`, because a proxy would resolve the name again. */
@@ -30,6 +32,8 @@ export interface HttpResponse {
   readonly url: string;
   /** The bytes as they were sent, never decompressed. Iterating throws an `HttpError` if they are incomplete. */
   readonly body: AsyncIterable<Uint8Array>;
+  /** The time until the headers had arrived, including lookups and redirects, but not the loading of the client. */
+  readonly responseMs: number;
   /** When the first of the servers' certificates expires, in milliseconds since 1970. Undefined without TLS. */
   readonly certificateExpiresAtMs: number | undefined;
   /** Closes the connection. Call it if you do not iterate over `body`. */

@@ -1,5 +1,3 @@
-import { unescape as percentDecode } from 'node:querystring';
-
 /**
  * A URL that is safe to show: without its login, the values of its query, and its fragment. The path stays.
  *
@@ -19,19 +17,30 @@ export function redactUrl(url: string | URL): string {
   return `${protocol}//${host}${pathname}${search === '' ? '' : parameters.join('&')}`;
 }
 
+/** Percent-decoded. They are bytes, because a password need not be UTF-8. */
 export interface Login {
-  readonly user: string;
-  readonly password: string;
+  readonly user: Buffer;
+  readonly password: Buffer;
 }
 
-/** The login in a URL, percent-decoded. A `%` that starts no escape stands for itself. */
 export function loginOf({ username, password }: URL): Login | undefined {
   if (username === '' && password === '') return undefined;
   return { user: percentDecode(username), password: percentDecode(password) };
 }
 
+/** A `%` that starts no escape stands for itself. */
+function percentDecode(ascii: string): Buffer {
+  const byteOf = (_: string, hex: string) => String.fromCharCode(Number.parseInt(hex, 16));
+  return Buffer.from(ascii.replace(/%([\da-f]{2})/gi, byteOf), 'latin1');
+}
+
 export function basicAuthorization({ user, password }: Login): string {
-  return `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}`;
+  return `Basic ${Buffer.concat([user, Buffer.from(':'), password]).toString('base64')}`;
+}
+
+/** The query as it was written, if it can be sent that way. `URL` encodes quotes, which invalidates the signature of a signed URL. */
+export function queryOf(text: string, { search }: URL): string {
+  return /^[^?#]*(\?[!"$-~]*)(?:#|$)/.exec(text)?.[1] ?? search;
 }
 
 /** A host name or an IP address without brackets, and a port. */

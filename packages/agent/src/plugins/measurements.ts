@@ -28,6 +28,11 @@ export class Counters {
 export class Gauges {
   /** By name and labels. */
   readonly #values = new Map<string, GaugeRecord>();
+  readonly #limit: number;
+
+  constructor(limit = limits.gauges) {
+    this.#limit = limit;
+  }
 
   readonly set = (
     name: string,
@@ -37,7 +42,7 @@ export class Gauges {
     checkGauge(name, value, labels);
     const key = JSON.stringify([name, labels]);
     if (value === undefined) this.#values.delete(key);
-    else if (this.#values.has(key) || this.#values.size < limits.gauges)
+    else if (this.#values.has(key) || this.#values.size < this.#limit)
       this.#values.set(key, { name, value, labels: { ...labels } });
   };
 

@@ -91,7 +91,8 @@ export class PluginRunner {
   #dispatch: Dispatch = dispatcher(undefined, {});
   #plugin: LoadedPlugin;
   readonly #counters = new Counters();
-  readonly #serviceGauges = new Gauges();
+  /** They are bounded by the number of services and warnings. */
+  readonly #serviceGauges = new Gauges(Infinity);
   readonly #label: string;
   readonly #host: PluginHost;
   readonly #ending = new AbortController();
@@ -148,7 +149,7 @@ export class PluginRunner {
       },
       host.services,
     );
-    const { watch, report, remove, list, declare, check } = this.services;
+    const { watch, report, warn, remove, list, declare, check } = this.services;
     this.#peers = new PluginPeers(
       host.peers,
       (request) => host.routeRequest?.(this, request) ?? this.respond(request),
@@ -177,7 +178,7 @@ export class PluginRunner {
         this.#tags.add(tag);
         return host.setTag(this, tag, value);
       },
-      services: { watch, report, remove, list, declare, check },
+      services: { watch, report, warn, remove, list, declare, check },
       leases: host.leases,
       timeline(note) {
         const entry = timelineEntry(note, name, host.self().name);

@@ -5,6 +5,7 @@ import { createBirpc } from 'birpc';
 import {
   checkedDeclarations,
   checkedWatch,
+  checkName,
   resultOfCheck,
   type ServiceCheck,
 } from '../health/services.js';
@@ -235,9 +236,13 @@ const context: HandlerContext = {
       checks.set(name, check);
       send(() => agent.watchService(name, options));
     },
-    report(name, { problem } = {}) {
+    report(name, { problem, warning, responseMs } = {}) {
       checkedWatch(name, {});
-      send(() => agent.reportService(name, { problem }));
+      send(() => agent.reportService(name, { problem, warning, responseMs }));
+    },
+    warn(name, message) {
+      checkName(name);
+      send(() => agent.warn(name, message));
     },
     remove(name) {
       checks.delete(name);

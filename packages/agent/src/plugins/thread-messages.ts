@@ -85,6 +85,7 @@ export interface AgentFunctions
   setTag(name: string, value: string | undefined): Promise<Snapshot>;
   watchService(name: string, options: WatchOptions): void;
   reportService(name: string, result: CheckResult): void;
+  warn(name: string, message: string | undefined): void;
   removeService(name: string): void;
   /** Resolves to a snapshot that has the new tags. */
   declareServices(services: readonly ServiceDeclaration[]): Promise<Snapshot>;

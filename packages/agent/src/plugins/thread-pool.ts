@@ -232,6 +232,7 @@ export class PluginThreads {
       reportService: services.report,
       removeService: services.remove,
       declareServices: (declared) => services.declare(declared).then(() => this.#snapshot()),
+      warn: services.warn,
       runChecks: services.check,
       authorize: async (id, resource) => this.#hooks.get(id)?.authorize(resource),
       timeline,

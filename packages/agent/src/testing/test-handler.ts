@@ -41,7 +41,7 @@ import type { AuditRecord } from '@tserf/signing';
 import { signatureProblems } from '../handlers/check-settings.js';
 import { handlerConfig } from '../handlers/handler-config.js';
 import { NodeServices } from '../health/node-services.js';
-import type { ServiceStatus } from '../health/protocol.js';
+import type { ServiceStatus, Warning } from '../health/protocol.js';
 import { nodeLeases } from '../leases/node-leases.js';
 import { leaseProtocol } from '../leases/protocol.js';
 import { Timeline, type TimelineEntry } from '../node/timeline.js';
@@ -232,6 +232,11 @@ export class TestHandler {
   /** The services that the plugin reports. */
   get services(): readonly ServiceStatus[] {
     return this.#runner.services.list();
+  }
+
+  /** The warnings that the plugin and its checks have raised. */
+  get warnings(): readonly Warning[] {
+    return this.#runner.services.warnings();
   }
 
   /** The timeline entries that the plugin has added, oldest first. */

@@ -1,35 +1,110 @@
 import { createServer } from 'node:http';
-import { type AddressInfo, createServer as createTcpServer, type Server } from 'node:net';
+import { createServer as createTlsServer } from 'node:https';
+import { createServer as createTcpServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterEach, expect, test } from 'vitest';
-import { checkResultOf, checkSchema, runCheck } from '../../src/health/check.js';
+import { describe, expect, test, vi } from 'vitest';
+import { checkResultOf, runCheck } from '../../src/health/check.js';
+import { checkSchema } from '../../src/health/check-schema.js';
+import { certificateIssuer, listen, withCleanEnvironment } from '../http-client/servers.js';
 import { isRunning } from '../running.js';
 
-const { signal } = new AbortController();
-const servers: Server[] = [];
-afterEach(() => {
-  for (const server of servers.splice(0)) server.close();
-});
+withCleanEnvironment();
 
-async function listen(server: Server): Promise<number> {
-  servers.push(server);
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  return (server.address() as AddressInfo).port;
+const { signal } = new AbortController();
+const run = (check: unknown) => checkResultOf(runCheck(checkSchema.parse(check), { signal }));
+const passed = { responseMs: expect.any(Number) };
+
+/** The origin of a server that responds to `/STATUS?LOCATION`. */
+async function statusServer(): Promise<string> {
+  const server = createServer(({ url = '' }, response) => {
+    const [status, location] = url.slice(1).split('?');
+    response.writeHead(Number(status), location === undefined ? {} : { location }).end('text');
+  });
+  return `http://127.0.0.1:${await listen(server)}`;
 }
 
-const run = (check: unknown) => checkResultOf(runCheck(checkSchema.parse(check), { signal }));
+test.each([
+  ['200', undefined, undefined],
+  ['204', undefined, undefined],
+  ['304', undefined, 'status 304'],
+  ['503', undefined, 'status 503'],
+  ['401', 401, undefined],
+  ['200', 401, 'status 200'],
+  ['404', [200, '4xx'], undefined],
+  ['404', '200-403', 'status 404'],
+  ['302?/200', undefined, undefined],
+  ['302?/503', undefined, 'status 503'],
+  ['302?/503', 302, undefined],
+  [
+    '301?https://127.0.0.1:1/',
+    undefined,
+    'connection refused (after a redirect to https://127.0.0.1:1)',
+  ],
+  ['301?https://a:b@other.invalid/c', undefined, 'status 301 (a redirect to other.invalid)'],
+  ['301?https://other.invalid/', '3xx', undefined],
+])(
+  'the response %s with the option status %j has the problem %s',
+  async (path, status, problem) => {
+    const result = await run({ http: `${await statusServer()}/${path}`, status });
 
-test('HTTP is fine with a status from 200 to 399', async () => {
-  const port = await listen(
-    createServer(({ url }, response) => response.writeHead(Number(url?.slice(1))).end('text')),
+    expect(result).toEqual(problem === undefined ? passed : { problem });
+  },
+);
+
+test('the text may span chunks, and the rest of the body is not awaited', async () => {
+  const server = createServer(async (_, response) => {
+    for (const part of ['database: ', 'o', 'k']) await sleep(5, response.write(part));
+  });
+
+  expect(await run({ http: `http://127.0.0.1:${await listen(server)}`, contains: ': ok' })).toEqual(
+    passed,
   );
+});
 
-  for (const status of [200, 204, 302])
-    expect(await run(`http://127.0.0.1:${port}/${status}`)).toEqual({});
-  for (const status of [404, 503])
-    expect(await run(`http://127.0.0.1:${port}/${status}`)).toEqual({
-      problem: `status ${status}`,
-    });
+test('a missing text fails the check, without revealing or reading all of the body', async () => {
+  const endless = createServer((_, response) => response.write(Buffer.alloc(2 ** 21)));
+
+  expect(await run({ http: `${await statusServer()}/200`, contains: 'ok' })).toEqual({
+    problem: 'the body does not contain "ok"',
+  });
+  expect(await run({ http: `http://127.0.0.1:${await listen(endless)}`, contains: 'ok' })).toEqual({
+    problem: 'the first MiB of the body does not contain "ok"',
+  });
+});
+
+test('the response time is measured, and may have a limit', async () => {
+  const server = createServer((_, response) => setTimeout(() => response.end(), 30));
+  const http = `http://127.0.0.1:${await listen(server)}`;
+
+  expect((await run({ http, max_response_time: '5s' })).responseMs).toBeGreaterThan(25);
+  expect((await run({ http, max_response_time: '10ms' })).problem).toMatch(
+    /^took \S+s, more than 10ms$/,
+  );
+});
+
+test('a check uses the proxy, except for this machine', async () => {
+  const proxy = createServer((_, response) => response.writeHead(418).end());
+  vi.stubEnv('http_proxy', `127.0.0.1:${await listen(proxy)}`);
+
+  expect(await run('http://site.invalid')).toEqual({ problem: 'status 418' });
+  expect(await run(`${await statusServer()}/200`)).toEqual(passed);
+});
+
+describe('a self-signed certificate that expires in ten days', () => {
+  const certificate = certificateIssuer()({ commonName: 'a', names: 'IP:127.0.0.1', days: 10 });
+  const ca = certificate.file;
+  const warning = expect.stringMatching(/^the certificate expires on [\d-]+ [\d:]+ UTC$/);
+
+  test.each([
+    ['fails by default', {}, { problem: 'self-signed certificate' }],
+    ['passes with a warning if it is the CA', { ca }, { ...passed, warning }],
+    ['passes with a warning if the check is insecure', { insecure: true }, { ...passed, warning }],
+    ['is not yet worth a warning of a week', { ca, certificate_warning_days: 7 }, passed],
+  ])('%s', async (_, options, result) => {
+    const port = await listen(createTlsServer(certificate, (_, response) => response.end()));
+
+    expect(await run({ http: `https://127.0.0.1:${port}`, ...options })).toEqual(result);
+  });
 });
 
 test('HTTP has the headers of the options, also the host', async () => {
@@ -41,13 +116,13 @@ test('HTTP has the headers of the options, also the host', async () => {
 
   const check = { http: `http://localhost:${port}/`, headers: { Host: 'shop.example' } };
 
-  expect(await run(check)).toEqual({});
+  expect(await run(check)).toEqual(passed);
 });
 
 test('TCP is fine when the port accepts connections', async () => {
   const port = await listen(createTcpServer((socket) => socket.end()));
 
-  expect(await run(`tcp://127.0.0.1:${port}`)).toEqual({});
+  expect(await run(`tcp://127.0.0.1:${port}`)).toEqual(passed);
   expect(await run('tcp://127.0.0.1:1')).toEqual({ problem: 'connection refused' });
   expect(await run('tcp://no-such-host.invalid:1')).toEqual({
     problem: expect.stringContaining('lookup no-such-host.invalid'),
@@ -62,20 +137,14 @@ test('a server that accepts connections and never answers has failed', async () 
   });
 });
 
-test.each([
-  ['in parts', ['HTTP/1.0 2', '00', '\r\n'], undefined],
-  ['after hints', ['HTTP/1.1 103 Hints\r\nLink: a\r\n', '\r\nHTTP/1.1 503 No\r\n'], 'status 503'],
-  ['with an upgrade', ['HTTP/1.1 101 Switching\r\n\r\n'], 'connection closed without an answer'],
-  ['of another protocol', ['SSH-2.0\r\nHTTP/1.1 200 OK\r\n'], 'the answer is not HTTP'],
-  ['without an end', ['HTTP/1.1 100 Continue\r\n\r\n'.repeat(1_000)], 'the answer is not HTTP'],
-])('understands an answer %s', async (_, parts, problem) => {
+test('understands a response that arrives in parts', async () => {
   const server = createTcpServer(async (socket) => {
-    socket.resume().on('error', () => {});
-    for (const part of parts) await sleep(5, socket.write(part));
-    socket.end();
+    socket.resume();
+    for (const part of ['HTTP/1.0 2', '00', '\r', '\nA: b\r\n\r', '\n'])
+      await sleep(5, socket.write(part));
   });
 
-  expect(await run(`http://127.0.0.1:${await listen(server)}`)).toEqual({ problem });
+  expect(await run(`http://127.0.0.1:${await listen(server)}`)).toEqual(passed);
 });
 
 test('HTTP sends the login and the query of the address', async () => {
@@ -120,6 +189,12 @@ test.each([
   ['http://', 'must be http'],
   [{ every: '5s' }, "needs one of 'http', 'tcp' and 'command'"],
   [{ http: 'http://a/', tcp: 'tcp://a:1' }, "needs one of 'http', 'tcp' and 'command'"],
+  [{ http: 'http://a/', status: '399-200' }, 'must be a status'],
+  [{ http: 'http://a/', status: [] }, 'must be a status'],
+  [{ tcp: 'tcp://a:1', contains: 'ok' }, "is only for 'http' checks"],
+  [{ http: 'https://a/', ca: 'ca.pem', insecure: true }, 'has no effect'],
+  [{ http: 'https://a/', ca: 'ca.pem', from: 1 }, "cannot be used with 'from'"],
+  [{ http: 'http://a/', max_response_time: '6s' }, "is longer than 'timeout'"],
   [{ command: 'true', from: 3 }, 'members run no commands for each other'],
 ])('%j is refused', (check, reason) => {
   expect(() => checkSchema.parse(check)).toThrow(reason);

@@ -18,8 +18,8 @@ function open(): Watcher {
   gauges = {};
   const write = (text: string) => void log.push(text);
   return new Watcher({
-    gauge(_, value, { service = '' } = {}) {
-      gauges[service] = value;
+    gauge(name, value, { service = '' } = {}) {
+      if (name === 'service_up') gauges[service] = value;
     },
     log: { debug: write, info: write, warn: write, error: write },
     async setTag(_, value = '') {

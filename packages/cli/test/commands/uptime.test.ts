@@ -49,6 +49,30 @@ test('services that are down come first, and make the exit code 1', async () => 
   ]);
 });
 
+test('warnings follow the services, and leave the exit code 0', async () => {
+  const nodes = [
+    { name: 'a', tags: { warn: 'disk' } },
+    { name: 'b', tags: { warn: 'shop' } },
+  ];
+  const agent = agentWith(nodes, answer('a', { ...web, name: 'disk', message: '93 % full' }));
+
+  const { code, stdout } = await run(['uptime'], agent);
+
+  expect(code).toBe(0);
+  expect(
+    stdout
+      .split('\n')
+      .slice(2)
+      .map((line) => line.split(/ {2,}/)),
+  ).toEqual([
+    [''],
+    ['NODE', 'WARNING', 'FOR', 'DETAILS'],
+    ['a', 'disk', '2.3 d', '93 % full'],
+    ['b', 'shop', '-', 'the node names it in its tag "warn"'],
+    [''],
+  ]);
+});
+
 test('a node that has failed is down', async () => {
   const agent = agentWith([{ name: 'a' }, { name: 'b', status: 'failed' }], answer('a', web));
 

@@ -26,7 +26,7 @@ const patterns = z
   .describe('Selects nodes as `-to` does: a pattern for each tag, or for `name`. Empty: all.');
 
 export const problemSchema = z.object({
-  kind: z.enum(['service', 'handler', 'resource']),
+  kind: z.enum(['service', 'warning', 'handler', 'resource']),
   name,
   reason: text.optional(),
   since: time.optional(),

@@ -135,7 +135,7 @@ export class ContainerResource implements Resource {
       ...service,
       check: async (signal) => {
         await this.#checkContainer(signal);
-        await service.check(signal);
+        return service.check(signal);
       },
     };
   }

@@ -5,10 +5,11 @@ import {
   reasonOf,
   withSignal,
 } from '@tserf/agent/plugin';
-import { mail, webhook } from './channels.js';
+import { mail } from './mail.js';
 import { eventNotice, MemberNotices, type Notice } from './notices.js';
 import { type Channel, Notifier } from './notifier.js';
 import { optionsSchema, webhookNames } from './options.js';
+import { webhook } from './post-channel.js';
 import { protocol } from './protocol.js';
 import { withReasons } from './reasons.js';
 

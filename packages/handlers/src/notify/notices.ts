@@ -1,4 +1,4 @@
-import { downServices, printable } from '@tserf/agent/plugin';
+import { downServices, printable, warningNames } from '@tserf/agent/plugin';
 import type { MemberEvent, MemberEventType, SerfMember, UserEvent } from '@tserf/core';
 
 /** One thing that happened: `web-1` `failed`, `event deploy` `v1.2`. */
@@ -6,7 +6,7 @@ export interface Notice {
   readonly subject: string;
   readonly what: string;
   /** What several of them are called. Events have nothing in common. */
-  readonly kind?: 'node' | 'service';
+  readonly kind?: 'node' | 'service' | 'warning';
   /** Whether a problem has begun or ended. */
   readonly isProblem?: boolean;
 }
@@ -33,12 +33,12 @@ type State = Pick<SerfMember, 'name' | 'status' | 'tags'>;
 
 /**
  * Turns changes of members into notices. A member that was away returns; other members join, which only `joins` mentions. Of the tags,
- * only services that go down and up matter.
+ * only services that go down and up, and warnings, matter.
  */
 export class MemberNotices {
   readonly #away = new Set<string>();
-  /** The services that are down, by member, and whether this node has reported it. */
-  readonly #down = new Map<string, ReadonlyMap<string, boolean>>();
+  readonly #down = new NamedProblems(downServices);
+  readonly #warnings = new NamedProblems(warningNames);
 
   /** `all`: the members as they are now. Another node may have reported what was away or down before. */
   of(
@@ -46,44 +46,78 @@ export class MemberNotices {
     { joins }: { readonly joins: boolean },
     all: readonly State[],
   ): Notice[] {
-    for (const { name, status, tags } of all) {
-      if (status === 'failed' || status === 'left') this.#leaves(name);
-      const known = this.#down.get(name) ?? [];
-      const down = downServices(tags).map((service) => [service, false] as const);
-      if (down.length > 0) this.#down.set(name, new Map([...down, ...known]));
+    for (const member of all) {
+      if (member.status === 'failed' || member.status === 'left') this.#leaves(member.name);
+      this.#down.remember(member);
+      this.#warnings.remember(member);
     }
     return members.flatMap((member) => {
       const { name } = member;
-      const services = this.#services(member);
+      const ofTags = [...this.#services(member), ...this.#warningsOf(member)];
       const hasReturned = type === 'member-join' && this.#away.has(name);
       this.#away.delete(name);
       if (type === 'member-failed' || type === 'member-leave') this.#leaves(name);
       const what = hasReturned ? 'returned' : verbs[type];
-      if (what === undefined || (what === 'joined' && !joins)) return services;
+      if (what === undefined || (what === 'joined' && !joins)) return ofTags;
       const isProblem = type === 'member-failed';
-      return [{ subject: plainName(name), what, kind: 'node', isProblem }, ...services];
+      return [{ subject: plainName(name), what, kind: 'node', isProblem }, ...ofTags];
     });
   }
 
-  #services({ name, tags }: State): Notice[] {
-    const before = this.#down.get(name) ?? new Map<string, boolean>();
-    const now = downServices(tags);
-    if (this.#down.size >= memberLimit) this.#down.clear();
-    if (now.length > 0) this.#down.set(name, new Map(now.map((service) => [service, true])));
-    else this.#down.delete(name);
-    const begun = now.filter((service) => before.get(service) !== true);
-    const over = [...before.keys()].filter((service) => !now.includes(service));
-    return [...begun, ...over].map((service) => {
-      const isProblem = now.includes(service);
-      const what = isProblem ? 'down' : 'up';
-      return { subject: serviceOn(service, name), what, kind: 'service', isProblem };
-    });
+  #services(member: State): Notice[] {
+    return this.#down.changesOf(member).map(({ name, isProblem }) => ({
+      subject: serviceOn(name, member.name),
+      what: isProblem ? 'down' : 'up',
+      kind: 'service',
+      isProblem,
+    }));
+  }
+
+  /** An agent drops its warnings when it stops, which does not resolve them. */
+  #warningsOf(member: State): Notice[] {
+    if (member.status !== 'alive') return [];
+    return this.#warnings.changesOf(member).map(({ name, isProblem }) => ({
+      subject: warningOn(name, member.name),
+      what: isProblem ? 'raised' : 'resolved',
+      kind: 'warning',
+      isProblem,
+    }));
   }
 
   #leaves(name: string): void {
     this.#away.add(name);
     const [oldest] = this.#away;
     if (this.#away.size > memberLimit && oldest !== undefined) this.#away.delete(oldest);
+  }
+}
+
+/** Follows a tag in which members name their problems. */
+class NamedProblems {
+  readonly #namesIn: (tags: State['tags']) => readonly string[];
+  /** The names by member, and whether this node has reported each. */
+  readonly #known = new Map<string, ReadonlyMap<string, boolean>>();
+
+  constructor(namesIn: (tags: State['tags']) => readonly string[]) {
+    this.#namesIn = namesIn;
+  }
+
+  /** Notes problems that began before this node was listening, so that it reports their end. */
+  remember({ name, tags }: State): void {
+    const unreported = this.#namesIn(tags).map((problem) => [problem, false] as const);
+    if (unreported.length > 0)
+      this.#known.set(name, new Map([...unreported, ...(this.#known.get(name) ?? [])]));
+  }
+
+  /** The problems of a member that have begun or ended since the last call. */
+  changesOf(member: State): { readonly name: string; readonly isProblem: boolean }[] {
+    const before = this.#known.get(member.name) ?? new Map<string, boolean>();
+    const now = this.#namesIn(member.tags);
+    if (this.#known.size >= memberLimit) this.#known.clear();
+    if (now.length > 0) this.#known.set(member.name, new Map(now.map((name) => [name, true])));
+    else this.#known.delete(member.name);
+    const begun = now.filter((name) => before.get(name) !== true);
+    const over = [...before.keys()].filter((name) => !now.includes(name));
+    return [...begun, ...over].map((name) => ({ name, isProblem: now.includes(name) }));
   }
 }
 
@@ -95,6 +129,10 @@ export function eventNotice({ name, text }: UserEvent): Notice {
 
 export function serviceOn(service: string, node: string): string {
   return `${service} on ${plainName(node)}`;
+}
+
+export function warningOn(name: string, node: string): string {
+  return `warning about ${name} on ${plainName(node)}`;
 }
 
 /** A name without characters that could be a link, a mention or another markup in any service. */

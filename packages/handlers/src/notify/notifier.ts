@@ -11,6 +11,9 @@ export interface Channel {
   send(notices: readonly Notice[], how: { isShort?: boolean; signal: AbortSignal }): Promise<void>;
 }
 
+/** The size of a short message, which fits everywhere. */
+export const shortBytes = 500;
+
 /** The channel will not accept this message, however often it is sent. */
 export class RefusedError extends Error {}
 

@@ -1,5 +1,5 @@
 import { duration, z } from '@tserf/agent/plugin';
-import { mailOptions } from './channels.js';
+import { mailOptions } from './mail.js';
 import { webhooks } from './webhooks.js';
 
 export const webhookNames = Object.keys(webhooks) as (keyof typeof webhooks)[];

@@ -78,11 +78,15 @@ export const webhooks = {
     .transform(
       ({ key, server }): Post => ({
         url: `${server}/v2/enqueue`,
-        body: ({ title, node }, { subject, isProblem } = { subject: '', what: '' }) => ({
+        body: ({ title, node }, { subject, isProblem, kind } = { subject: '', what: '' }) => ({
           routing_key: key,
           event_action: isProblem ? 'trigger' : 'resolve',
           dedup_key: `tserf ${subject}`.slice(0, 255),
-          payload: { summary: title, source: node, severity: 'critical' },
+          payload: {
+            summary: title,
+            source: node,
+            severity: kind === 'warning' ? 'warning' : 'critical',
+          },
         }),
         isIncident: true,
         secret: key,

@@ -40,3 +40,10 @@ export function refusalFor(gossipAddress: string, networks: readonly string[]): 
     return "not a public address of another machine (see the option 'help_others')";
   };
 }
+
+/** The same for checks that look at the content of a page. `help_others` does not extend them to other networks. */
+export function refusalForContent(gossipAddress: string): AddressRefusal {
+  const refusal = refusalFor(gossipAddress, []);
+  return (address) =>
+    refusal(address) && "'contains' with 'from' needs a public address of another machine";
+}

@@ -3,15 +3,18 @@ import {
   checkResultOf,
   defineHandler,
   type HandlerDefinition,
+  oneAtATime,
+  pause,
   runCheck,
 } from '@tserf/agent/plugin';
 import { machine, measures } from './machine.js';
 import { optionsSchema } from './options.js';
 import { OutsideChecks } from './outside.js';
 import { protocol } from './protocol.js';
+import { ThresholdMonitor, thresholdsOf } from './thresholds.js';
 
 /**
- * Watches services, and answers ordinary queries about this machine: `uptime`, `load`, `memory`, `disk` and `versions` as text, or as JSON
+ * Watches services, disks and memory, and answers ordinary queries about this machine: `uptime`, `load`, `memory`, `disk` and `versions` as text, or as JSON
  * when the payload is `json`. `machine` returns all of them as JSON, for `tserf top` on a Serf agent, which sends no declared queries.
  */
 const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
@@ -19,7 +22,7 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
   options: optionsSchema,
   protocol,
   on: [...Object.keys(measures), 'machine'].map((name) => `query:${name}` as const),
-  setup(context) {
+  async setup(context) {
     const { services } = context;
     const outside = new OutsideChecks(context);
 
@@ -39,8 +42,26 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
     }
     watchServices();
 
+    const monitor = new ThresholdMonitor(services);
+    const inTurn = oneAtATime();
+    const checkThresholds = () =>
+      inTurn(() => monitor.update(thresholdsOf(context.options.thresholds, context.options.disk)));
+    async function watchThresholds(): Promise<void> {
+      for (;;) {
+        await pause(context.options.thresholds.every, context.signal);
+        if (context.signal.aborted) return;
+        await checkThresholds();
+      }
+    }
+    // The node joins after `setup`, so its warnings don't look resolved after a restart.
+    await checkThresholds();
+    void watchThresholds();
+
     return {
-      reconfigure: watchServices,
+      async reconfigure() {
+        watchServices();
+        await checkThresholds();
+      },
       queries: {
         machine: () => machine(context.options.disk),
         check(request, { signal }) {

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
-import { cpus, loadavg, release, totalmem, type, uptime } from 'node:os';
+import { cpus, loadavg, release, type, uptime } from 'node:os';
 import { diskUsage, type z } from '@tserf/agent/plugin';
-import { usedMemoryBytes } from './memory.js';
-import type { machineSchema } from './protocol.js';
+import { memoryUsage } from './memory.js';
+import type { machineSchema, Usage } from './protocol.js';
 
 /** All packages of tserf share it. */
 const { version: tserf } = JSON.parse(
@@ -32,11 +32,8 @@ export const measures: Readonly<Record<string, Measure>> = {
     const text = `${load.map((value) => value.toFixed(2)).join(' ')} on ${cores} cores`;
     return { json: { load, cores }, text };
   },
-  memory: async () => usage(await usedMemoryBytes(), totalmem()),
-  async disk(path) {
-    const { used, total } = await diskUsage(path, diskLimitMs);
-    return usage(used, total);
-  },
+  memory: async () => usage(await memoryUsage()),
+  disk: async (path) => usage(await diskUsage(path, diskLimitMs)),
   versions() {
     const versions = { os: `${type()} ${release()}`, node: process.version, tserf };
     const text = `${versions.os}, Node.js ${versions.node}, tserf ${tserf}`;
@@ -57,7 +54,7 @@ export async function machine(diskPath: string): Promise<z.input<typeof machineS
   return Object.assign({}, ...(await Promise.all(figures)));
 }
 
-function usage(used: number, total: number): Figures {
+function usage({ used, total }: Usage): Figures {
   const percent = total === 0 ? 0 : Math.round((used / total) * 100);
   return {
     json: { used, total },

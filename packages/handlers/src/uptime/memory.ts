@@ -1,12 +1,21 @@
 import { execFile } from 'node:child_process';
 import { freemem, totalmem } from 'node:os';
 import { promisify } from 'node:util';
+import { cgroupMemory } from './cgroup.js';
+import type { Usage } from './protocol.js';
 
 /** Other queries wait for `vm_stat` meanwhile. */
 const vmStatLimitMs = 2_000;
 
+/** The memory of this machine, or of the container if that has a lower limit. */
+export async function memoryUsage(): Promise<Usage> {
+  const total = totalmem();
+  const limited = process.platform === 'linux' ? await cgroupMemory(total) : undefined;
+  return limited ?? { used: await usedMemoryBytes(), total };
+}
+
 /** The memory that programs and the kernel use, in bytes. The file cache doesn't count, because the system frees it on demand. */
-export async function usedMemoryBytes(): Promise<number> {
+async function usedMemoryBytes(): Promise<number> {
   if (process.platform !== 'darwin') return totalmem() - freemem();
   // On macOS, `freemem` counts only pages that hold nothing at all, so a healthy Mac would look full.
   const { stdout } = await promisify(execFile)('/usr/bin/vm_stat', { timeout: vmStatLimitMs });

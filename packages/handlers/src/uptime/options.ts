@@ -1,4 +1,5 @@
 import { checkSchema, parseNetwork, serviceNamePattern, z } from '@tserf/agent/plugin';
+import { thresholdsSchema } from './thresholds.js';
 
 const network = z.string().refine((text) => {
   try {
@@ -18,6 +19,8 @@ export const optionsSchema = z.strictObject({
       error: 'names of services have 1 to 64 letters, digits, dots, dashes and underscores',
     })
     .default({}),
+  /** How full disks and memory may get before this node warns. */
+  thresholds: thresholdsSchema.prefault({}),
   /** Whether this node runs checks for other members: of public addresses, and of the networks in a list. */
   help_others: z.union([z.boolean(), z.array(network)]).default(true),
 });

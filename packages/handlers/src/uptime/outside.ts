@@ -8,7 +8,7 @@ import {
   runCheck,
   type z,
 } from '@tserf/agent/plugin';
-import { refusalFor } from './allowed-addresses.js';
+import { refusalFor, refusalForContent } from './allowed-addresses.js';
 import { longestCheckMs, protocol } from './protocol.js';
 
 const checkQuery = protocol.queries.check;
@@ -41,19 +41,22 @@ export class OutsideChecks {
    * Has other members check a service. It fails only if all of them agree. Unknown if one of them does not answer: then the next check
    * asks another one.
    */
-  async check(
-    { http, tcp, headers, timeout, from = 1 }: Check,
-    signal: AbortSignal,
-  ): Promise<CheckResult | 'unknown'> {
-    const request = { http, tcp, headers, timeout: Math.min(timeout, longestCheckMs) };
+  async check(check: Check, signal: AbortSignal): Promise<CheckResult | 'unknown'> {
+    const { from = 1 } = check;
+    const request = requestFor(check);
     if (this.#helpers.length < from) await this.#search(signal);
     const asked = this.#helpers.slice(0, from);
     const results = await this.#ask(request, asked, signal);
     this.#helpers = this.#helpers.filter((name) => !asked.includes(name) || results.has(name));
-    const problems = [...results.values()].map(({ problem }) => problem);
-    if (problems.includes(undefined)) return {};
+    const all = [...results.values()];
+    const passed = all.filter(({ problem }) => problem === undefined);
+    if (passed.length > 0) {
+      const times = passed.flatMap(({ responseMs }) => responseMs ?? []);
+      const warning = passed.find((result) => result.warning !== undefined)?.warning;
+      return { warning, responseMs: times.length > 0 ? Math.min(...times) : undefined };
+    }
     if (asked.length === 0 || results.size < asked.length) return 'unknown';
-    return { problem: `${problems[0]} (seen from ${asked.join(', ')})` };
+    return { problem: `${all[0]?.problem} (seen from ${asked.join(', ')})` };
   }
 
   /**
@@ -73,7 +76,10 @@ export class OutsideChecks {
     this.#starts.push(nowMs);
     this.#running += 1;
     try {
-      const refusal = refusalFor(this.#context.self.address, networks);
+      const { address } = this.#context.self;
+      // With repeated guesses, `contains` would reveal the content of a private page.
+      const refusal =
+        request.contains === undefined ? refusalFor(address, networks) : refusalForContent(address);
       const result = await checkResultOf(runCheck(request, { signal, refusal }));
       // An aborted check says nothing about the service.
       if (signal.aborted) throw new CallError('BUSY', 'the check was aborted');
@@ -111,4 +117,18 @@ export class OutsideChecks {
     }
     return results;
   }
+}
+
+function requestFor(check: Check): z.input<typeof checkQuery.input> {
+  return {
+    http: check.http,
+    tcp: check.tcp,
+    headers: check.headers,
+    status: check.status,
+    contains: check.contains,
+    insecure: check.insecure,
+    certificate_warning_days: check.certificate_warning_days,
+    max_response_time: check.max_response_time,
+    timeout: Math.min(check.timeout, longestCheckMs),
+  };
 }

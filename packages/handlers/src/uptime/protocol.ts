@@ -6,6 +6,8 @@ export const longestCheckMs = 30_000;
 /** In bytes. */
 const usageSchema = z.object({ used: z.number(), total: z.number() });
 
+export type Usage = z.output<typeof usageSchema>;
+
 /** What a member reports about its machine. */
 export const machineSchema = z.object({
   /** In seconds. */
@@ -35,8 +37,13 @@ export const protocol = defineProtocol({
       input: z.strictObject({
         ...checkTargetShape,
         timeout: z.number().min(1).max(longestCheckMs),
+        max_response_time: z.number().positive().optional(),
       }),
-      output: z.object({ problem: z.string().max(1_000).optional() }),
+      output: z.object({
+        problem: z.string().max(1_000).optional(),
+        warning: z.string().max(1_000).optional(),
+        responseMs: z.number().nonnegative().optional(),
+      }),
     },
   },
 });

@@ -201,7 +201,7 @@ test('each service gets the body that it expects, without markup from outside', 
   });
 });
 
-test('an answer that cannot be read does not block the channel', async () => {
+test('a response with invalid gzip does not block the channel', async () => {
   const answer = 'HTTP/1.1 400 Bad Request\r\nContent-Encoding: gzip\r\n\r\nno gzip';
   const server = createTcpServer((socket) => socket.once('data', () => socket.end(answer)));
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
@@ -212,7 +212,7 @@ test('an answer that cannot be read does not block the channel', async () => {
   const [result] = await handler.call(protocol.requests.test, {});
   await handler.stop();
 
-  expect(result?.problem).toBe('HTTP 400');
+  expect(result?.problem).toBe('HTTP 400 no gzip');
 });
 
 test('a test message shows which channels work', async () => {
@@ -239,15 +239,53 @@ test('a test message shows which channels work', async () => {
 
 test.each([
   ['an invalid header', { url: 'http://x', headers: { authorization: 'Bearer\nS3CRET' } }],
-  ['a password in the address', { url: 'http://me:S3CRET@x/' }],
+  ['a password in the address', { url: 'http://me:S3CRET@127.0.0.1:1/' }],
 ])('%s is a problem, and stays secret', async (_, webhook) => {
   const handler = await TestHandler.start(notify, { options: { webhook } });
 
   const answer = JSON.stringify(await handler.call(protocol.requests.test, {}));
   await handler.stop();
 
-  expect(answer).toMatch(/invalid header value|includes credentials/);
+  expect(answer).toMatch(/invalid character|connection refused/);
   expect(answer).not.toContain('S3CRET');
+});
+
+test('the login in a webhook URL is sent, and stays secret if the server repeats it', async () => {
+  const logins: unknown[] = [];
+  const server = createServer(({ headers: { authorization } }, response) => {
+    logins.push(authorization);
+    response.writeHead(401).end(`${authorization} or p@w is wrong`);
+  });
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  closing.push(() => server.close());
+  const url = `http://ada:p%40w@127.0.0.1:${(server.address() as AddressInfo).port}/`;
+  await using handler = await TestHandler.start(notify, { options: { webhook: { url } } });
+
+  const [result] = await handler.call(protocol.requests.test, {});
+
+  expect(logins).toEqual([`Basic ${btoa('ada:p@w')}`]);
+  expect(result?.problem).toBe('HTTP 401 Basic … or … is wrong');
+});
+
+test('a warning is sent with its message, and is an incident of lower severity', async () => {
+  const { posts, origin } = await channel();
+  const handler = await TestHandler.start(notify, {
+    options: { pagerduty: { key: 'KEY', server: origin }, collect: '1ms' },
+    members,
+    reply: () => ({ 'web-1': [{ name: 'disk', message: '93 % full', forMs: 0 }] }),
+  });
+
+  await handler.update('web-1', { warn: 'disk' });
+  await vi.waitFor(() => expect(posts).toHaveLength(1), generous);
+  await handler.update('web-1', {});
+  await handler.stop();
+
+  const dedup_key = 'tserf warning about disk on web-1';
+  const summary = 'warning about disk on web-1: raised (93 % full)';
+  expect(posts.map(({ body }) => JSON.parse(body))).toMatchObject([
+    { event_action: 'trigger', dedup_key, payload: { summary, severity: 'warning' } },
+    { event_action: 'resolve', dedup_key },
+  ]);
 });
 
 test('it sends mail', async () => {
@@ -267,15 +305,17 @@ test('it sends mail', async () => {
   const mail = { from: 'tserf@example.com', to: ['ops@example.com'] };
   const start = (password: string) =>
     TestHandler.start(notify, {
-      options: { mail: { server: `smtp://me:${password}@127.0.0.1:${port}`, ...mail } },
+      options: { mail: { server: `smtp://me:${password}@127.0.0.1:${port}`, ...mail }, collect: '1ms' },
       members,
     });
 
   const handler = await start('s3cret');
   await handler.fail('web-1');
+  await vi.waitFor(() => expect(mails).toHaveLength(1), generous);
   await handler.stop();
   const refused = await start('wr0ng');
   await refused.fail('web-1');
+  await vi.waitFor(() => expect(refused.problem).toBeDefined(), generous);
   await refused.stop();
 
   expect(mails).toEqual([expect.stringMatching(/^Subject: web-1: failed\r$/m)]);

@@ -1,5 +1,5 @@
+import { checkSchema, runCheck } from '@tserf/agent/plugin';
 import { expect, test } from 'vitest';
-import { contact } from '../../../agent/src/health/contact.js';
 import { refusalFor } from '../../src/uptime/allowed-addresses.js';
 
 const refusal = refusalFor('10.0.0.1', ['10.1.0.0/16']);
@@ -27,7 +27,7 @@ test.for([
   'tcp://[::ffff:7f00:1]:1',
   'http://0x7f.1:1/',
 ])('loopback is refused as %s', async (address) => {
-  const options = { headers: {}, timeoutMs: 30_000, signal: new AbortController().signal };
+  const options = { signal: new AbortController().signal, refusal };
 
-  await expect(contact(address, { ...options, refusal })).rejects.toThrow('not a public address');
+  await expect(runCheck(checkSchema.parse(address), options)).rejects.toThrow('not a public address');
 });

@@ -74,7 +74,13 @@ test('names services that are down in the tag, and answers with the state of eac
   await vi.waitFor(() => expect(handler.member('self').tags).toEqual({ down: 'redis' }));
   await vi.waitFor(async () =>
     expect(handler.services).toEqual([
-      { name: 'web', state: 'up', isFlapping: false, ...everything(1) },
+      {
+        name: 'web',
+        state: 'up',
+        isFlapping: false,
+        responseMs: expect.any(Number),
+        ...everything(1),
+      },
       {
         name: 'redis',
         state: 'down',
@@ -181,6 +187,47 @@ test('a service that others check is down only when all of them agree', async ()
   await vi.waitFor(async () => expect(await state()).toBe('up'));
 });
 
+test('other members apply the options of a check, and report its time and warning', async () => {
+  const check = { http: address, from: 2, status: 401, contains: 'ok', ...quick };
+  await using handler = await TestHandler.start(uptime, {
+    options: { checks: { site: check } },
+    members: ['a', 'b'].map((name) => testMember({ name })),
+    reply: () => ({ a: { responseMs: 20, warning: 'expires' }, b: { responseMs: 10 } }),
+  });
+
+  await expect.poll(() => handler.member('self').tags).toEqual({ warn: 'site' });
+  expect(handler.services).toMatchObject([{ state: 'up', responseMs: 10 }]);
+  expect(handler.asked.at(-1)).toMatchObject({ input: { status: 401, contains: 'ok' } });
+});
+
+test('the warning of a check survives a restart, before the first check', async () => {
+  const start = (reply: object) =>
+    TestHandler.start(uptime, {
+      options: { checks: { site: { http: address, from: 1, ...quick } } },
+      members: [testMember({ name: 'a' })],
+      reply: () => ({ ...reply }),
+      dir: folder,
+    });
+  const first = await start({ a: { warning: 'expires' } });
+  await expect.poll(() => first.warnings).toHaveLength(1);
+  await first.stop();
+
+  await using second = await start({});
+
+  expect(second.warnings).toMatchObject([{ name: 'site', message: 'expires' }]);
+});
+
+test('does not search private pages for other members, even in an allowed network', async () => {
+  await using handler = await TestHandler.start(uptime, {
+    options: { help_others: ['0.0.0.0/8'] },
+  });
+  const request = { timeout: 1_000, http: address.replace('127.0.0.1', '0.0.0.0'), contains: 'a' };
+
+  expect(await handler.ask(protocol.queries.check, request)).toMatchObject({
+    output: { problem: expect.stringContaining('needs a public address') },
+  });
+});
+
 test('checks for other members, but runs no commands for them, and not too much at once', async () => {
   await using handler = await TestHandler.start(uptime);
   const ask = (request: object) =>
@@ -191,7 +238,10 @@ test('checks for other members, but runs no commands for them, and not too much 
   const replies = await Promise.all(Array.from({ length: 50 }, () => ask({ http: address })));
 
   const outcomes = replies.map((reply) => (reply.status === 'ok' ? reply.output : reply.code));
-  expect(outcomes).toEqual([...Array(20).fill({}), ...Array(30).fill('BUSY')]);
+  expect(outcomes).toEqual([
+    ...Array(20).fill({ responseMs: expect.any(Number) }),
+    ...Array(30).fill('BUSY'),
+  ]);
   expect(readdirSync(folder)).toEqual([]);
 });
 

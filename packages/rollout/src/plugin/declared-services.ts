@@ -22,7 +22,7 @@ export class DeclaredServices {
       const watch = checks[0]?.watch;
       if (watch === undefined) continue;
       watched.add(name);
-      this.#services.watch(name, (signal) => firstProblem(checks, signal), {
+      this.#services.watch(name, (signal) => combinedResult(checks, signal), {
         everyMs: watch.every,
         timeoutMs: checkLimitMs,
         failures: watch.failures,
@@ -39,10 +39,15 @@ export class DeclaredServices {
   }
 }
 
-async function firstProblem(
+async function combinedResult(
   checks: readonly ResourceHealth[],
   signal: AbortSignal,
 ): Promise<CheckResult> {
   const results = await Promise.all(checks.map((health) => checkResultOf(health.check(signal))));
-  return results.find(({ problem }) => problem !== undefined) ?? {};
+  return (
+    results.find(({ problem }) => problem !== undefined) ?? {
+      warning: results.find(({ warning }) => warning !== undefined)?.warning,
+      responseMs: results.find(({ responseMs }) => responseMs !== undefined)?.responseMs,
+    }
+  );
 }

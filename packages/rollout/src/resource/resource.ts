@@ -1,4 +1,4 @@
-import type { Check } from '@tserf/agent/plugin';
+import type { Check, RunningCheck } from '@tserf/agent/plugin';
 import type { Content } from '../protocol/kind.js';
 import type { Spec } from '../protocol/spec.js';
 
@@ -93,8 +93,8 @@ export interface ResourceHealth {
   readonly healthyForMs: number;
   /** How the service is watched between rollouts; `every` is in milliseconds. Resources that share this object are checked once. */
   readonly watch?: Pick<Check, 'every' | 'failures' | 'recoveries'> | undefined;
-  /** Checks once. Rejects with the reason if the service is unhealthy. */
-  check(signal: AbortSignal): Promise<void>;
+  /** Checks once. Rejects with the reason if the service is unhealthy, and may resolve to a response time and a warning. */
+  check(signal: AbortSignal): RunningCheck;
   /** The recent output of the service, shown if it does not become healthy. */
   output(signal: AbortSignal): Promise<string>;
 }

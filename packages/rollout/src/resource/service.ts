@@ -53,7 +53,7 @@ export function healthOf(
     async check(signal) {
       const options = health.command === undefined ? {} : await where?.();
       try {
-        await runCheck(health, { ...options, signal });
+        return await runCheck(health, { ...options, signal });
       } catch (error) {
         if (error instanceof ShellCommandError) throw stepError(error);
         // Reasons reach chats and phones. The login and the query may be secrets.

@@ -60,6 +60,7 @@ function memberOf(node: Node): Member {
 
 export function problemText({ kind, name }: Problem): string {
   if (kind === 'service') return `${name} is down`;
+  if (kind === 'warning') return `${name} needs attention`;
   return kind === 'handler' ? `handler ${name} fails` : `${name} is out of sync`;
 }
 

@@ -5,7 +5,7 @@ import { hostAndPort, type Member, membersByName } from '../model/members.js';
 import { keyOf } from '../model/rollouts.js';
 import { Ago, Command, Fact, Headline, Section, TagLink } from '../parts/text.js';
 import { Latest } from '../timeline/entries.js';
-import { Checks } from './checks.js';
+import { Checks, Warnings } from './checks.js';
 import { useDetail } from './detail.js';
 import { Handlers } from './handlers.js';
 import { Log } from './log.js';
@@ -33,6 +33,7 @@ export function NodeView({ name }: { name: string }) {
           <div class="columns">
             <div>
               {member.status === 'failed' && <Remedy name={name} />}
+              <Warnings problems={member.problems} />
               <Inside name={name} />
             </div>
             <div>

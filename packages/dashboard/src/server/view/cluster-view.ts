@@ -1,5 +1,11 @@
 import { downServices, type HttpHost } from '@tserf/agent/http';
-import { type NodeReport, nodeReportQuery, servicesQuery } from '@tserf/agent/plugin';
+import {
+  type NodeReport,
+  nodeReportQuery,
+  servicesQuery,
+  warningNames,
+  warningsQuery,
+} from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import { pause, within } from '@tserf/core/internal';
 import type { Entry, Kind, Node, Problem, Resource } from '../../api/schemas.js';
@@ -14,7 +20,7 @@ const tickMs = 500;
 /** Interval of the queries to all nodes: 2 seconds, and longer in a large cluster, where each query brings many replies. */
 const roundMs = (members: number) => Math.max(2_000, members * 15);
 
-/** Interval of the queries for the reasons why services are down. */
+/** Interval of the queries for the reasons why services are down, and for warnings. */
 const servicesMs = 15_000;
 
 /** How long each of the first three rounds of queries waits for slow nodes. */
@@ -38,12 +44,13 @@ export class ClusterView {
   readonly #recorder: Recorder;
   readonly #reports;
   readonly #services;
+  readonly #warnings;
   readonly #pluginEntries: PluginEntries;
   /** By the name of the plugin. */
   #kindViews = new Map<string, KindView>();
   #coordinates = new Map<string, Node['coordinate']>();
-  /** For each live member: the services that were down at the last tick. */
-  #down = new Map<string, string>();
+  /** For each live member: the services that were down and its warnings, at the last tick. */
+  #troubles = new Map<string, string>();
   readonly #dueMs = { nodes: 0, kinds: 0, services: 0 };
 
   /** Calls `onUpdate` twice a second, until `signal` is aborted. */
@@ -52,6 +59,7 @@ export class ClusterView {
     this.#recorder = recorder;
     this.#reports = new Survey(host, nodeReportQuery, {});
     this.#services = new Survey(host, servicesQuery, {});
+    this.#warnings = new Survey(host, warningsQuery, {});
     this.#pluginEntries = new PluginEntries(host);
     this.complete = this.#start();
     void this.complete.then(async () => {
@@ -97,7 +105,7 @@ export class ClusterView {
   async refresh({ kind, rollout }: Resource): Promise<void> {
     const nodes = new Set([this.#host.local.name, ...(rollout ? [rollout.coordinator] : [])]);
     const reports = this.#kindViews.get(kind.plugin)?.reports;
-    await reports?.ask([...nodes].filter((node) => this.#down.has(node) && reports.of(node)));
+    await reports?.ask([...nodes].filter((node) => this.#troubles.has(node) && reports.of(node)));
     await this.#update();
   }
 
@@ -118,17 +126,27 @@ export class ClusterView {
   async #pollNodes(): Promise<void> {
     const live = this.#host.members().filter(({ status }) => status === 'alive');
     const down = new Map(live.map(({ name, tags }) => [name, downServices(tags).join()]));
-    const changed = [...down.keys()].filter((name) => this.#down.get(name) !== down.get(name));
-    this.#down = down;
+    const warned = new Map(live.map(({ name, tags }) => [name, warningNames(tags).join()]));
+    const troubles = new Map(
+      live.map(({ name }) => [name, `${down.get(name)} ${warned.get(name)}`]),
+    );
+    const changed = [...down.keys()].filter(
+      (name) => this.#troubles.get(name) !== troubles.get(name),
+    );
+    this.#troubles = troubles;
     const intervalMs = roundMs(live.length);
     const isRoundDue = this.#isDue('nodes', intervalMs);
     const servicesIntervalMs = Math.max(servicesMs, intervalMs);
     const candidates = this.#isDue('services', servicesIntervalMs) ? [...down.keys()] : changed;
     this.#reports.forgetOlderThan(3 * servicesIntervalMs);
     this.#services.forgetOlderThan(3 * servicesIntervalMs);
+    this.#warnings.forgetOlderThan(3 * servicesIntervalMs);
     await Promise.all([
       this.#reports.ask(isRoundDue ? undefined : changed.slice(0, directLimit)),
       this.#services.ask(candidates.filter((name) => down.get(name) !== '').slice(0, directLimit)),
+      this.#warnings.ask(
+        candidates.filter((name) => warned.get(name) !== '').slice(0, directLimit),
+      ),
       isRoundDue && this.#readCoordinates(),
     ]);
   }
@@ -143,7 +161,7 @@ export class ClusterView {
         known.get(plugin) ?? new KindView(this.#host, self, plugin),
       ]),
     );
-    const intervalMs = roundMs(this.#down.size);
+    const intervalMs = roundMs(this.#troubles.size);
     const isRoundDue = this.#isDue('kinds', intervalMs);
     const polls = [...this.#kindViews].map(([plugin, view]) => {
       view.reports.forgetOlderThan(3 * intervalMs + servicesMs);
@@ -205,6 +223,7 @@ export class ClusterView {
             ({ resource, reason }): Problem => ({ kind: 'resource', name: resource.name, reason }),
           ),
         ...handlerProblems(report, ofResources),
+        ...warningNames(tags).map((warning) => this.#warningProblem(name, warning)),
       ],
     };
   }
@@ -216,6 +235,13 @@ export class ClusterView {
     const receivedAt = this.#services.receivedAt(node);
     const since = forMs === undefined || receivedAt === undefined ? undefined : receivedAt - forMs;
     return { kind: 'service', name, reason, since };
+  }
+
+  #warningProblem(node: string, name: string): Problem {
+    const warning = this.#warnings.of(node)?.find((each) => each.name === name);
+    const receivedAt = this.#warnings.receivedAt(node);
+    if (warning === undefined || receivedAt === undefined) return { kind: 'warning', name };
+    return { kind: 'warning', name, reason: warning.message, since: receivedAt - warning.forMs };
   }
 }
 

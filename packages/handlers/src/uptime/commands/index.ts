@@ -4,7 +4,10 @@ import {
   downServices,
   type ServiceStatus,
   servicesQuery,
+  warningNames,
+  warningsQuery,
 } from '@tserf/agent/plugin';
+import type { InputOf, MemberRecord, OutputOf } from '@tserf/client';
 import type { RpcClient } from '@tserf/command';
 import {
   bool,
@@ -19,10 +22,13 @@ import {
 import { choosePaint, joinCells, noColors, type Paint, watch } from '@tserf/command/terminal';
 import { isSerfAgentRefusal } from '../serf-agent.js';
 
-interface Row extends Partial<Omit<ServiceStatus, 'name'>> {
+interface Row extends Partial<Omit<ServiceStatus, 'name' | 'state'>> {
+  readonly state: ServiceStatus['state'] | 'warning';
   readonly node: string;
   /** Undefined: all that the node has. */
   readonly service?: string;
+  /** The name of a warning, whose message is in `reason`. Such a row has no `service`. */
+  readonly warning?: string;
 }
 
 export const command = defineAgentCommand({
@@ -30,7 +36,8 @@ export const command = defineAgentCommand({
   argument: 'node',
   description: [
     'Shows each service that plugins such as uptime and deploy watch, on each node or on some: whether it is up, since when, why it failed last, and the share of the last day, week and month in which it was fine.',
-    'Exits with 1 when a service or a node is down.',
+    'Warnings, such as a full disk or a certificate that expires soon, follow the services.',
+    'Exits with 1 when a service or a node is down. Warnings do not change the exit code.',
   ],
   flags: {
     watch: bool(
@@ -66,21 +73,26 @@ export const command = defineAgentCommand({
         text,
         json: toJson,
         keyOf: (all) =>
-          JSON.stringify(all.map(({ node, service, state }) => [node, service, state])),
+          JSON.stringify(
+            all.map(({ node, service, warning, state }) => [node, service, warning, state]),
+          ),
       });
     }
     return rows.some(({ state }) => state === 'down') ? 1 : 0;
   },
 });
 
-/** The services of these members, or of all: those that are down come first. */
+/** The services of these members, or of all: those that are down come first, and warnings last. */
 async function readRows(client: RpcClient, names: readonly string[]): Promise<readonly Row[]> {
   const members = await client.members();
   const missing = names.find((name) => !members.some((member) => member.name === name));
   if (missing !== undefined) throw new CommandError(`there is no member "${missing}"`);
-  const answers = await readServices(client, names);
-  const rows = members.flatMap(({ name: node, status, tags }): Row[] => {
-    if (names.length > 0 && !names.includes(node)) return [];
+  const shown = members.filter(({ name }) => names.length === 0 || names.includes(name));
+  const [answers, warnings] = await Promise.all([
+    askNodes(client, servicesQuery, names.length === 0 ? undefined : names),
+    readWarnings(client, shown),
+  ]);
+  const rows = shown.flatMap(({ name: node, status, tags }): Row[] => {
     if (status === 'failed') return [{ node, state: 'down', reason: 'the node has failed' }];
     if (status !== 'alive') return [];
     const known = (answers.get(node) ?? []).map(({ name, ...service }) => ({
@@ -97,25 +109,73 @@ async function readRows(client: RpcClient, names: readonly string[]): Promise<re
   });
   const rank = ({ state, node, service = '' }: Row) =>
     `${state === 'down' ? 0 : 1} ${node} ${service}`;
-  return rows.sort((one, other) => byCodePoint(rank(one), rank(other)));
+  return [...rows.sort((one, other) => byCodePoint(rank(one), rank(other))), ...warnings];
 }
 
-/** A member that sends no valid reply is left out. Its tags still say what is down. */
-async function readServices(client: RpcClient, names: readonly string[]) {
-  const services = new Map<string, readonly ServiceStatus[]>();
-  const nodes = names.length === 0 ? undefined : names;
+async function readWarnings(client: RpcClient, members: readonly MemberRecord[]): Promise<Row[]> {
+  const warned = members
+    .filter(({ status, tags }) => status === 'alive' && warningNames(tags).length > 0)
+    .sort((one, other) => byCodePoint(one.name, other.name));
+  if (warned.length === 0) return [];
+  const answers = await askNodes(
+    client,
+    warningsQuery,
+    warned.map(({ name }) => name),
+  );
+  return warned.flatMap(({ name: node, tags }): Row[] => {
+    const known = answers.get(node);
+    if (known !== undefined)
+      return known.map(({ name, message, forMs }) => ({
+        node,
+        warning: name,
+        state: 'warning',
+        reason: message,
+        forMs,
+      }));
+    const reason = 'the node names it in its tag "warn"';
+    return warningNames(tags).map((warning) => ({ node, warning, state: 'warning', reason }));
+  });
+}
+
+/** A member that sends no valid reply is left out. Its tags still say what is wrong. */
+async function askNodes<Query extends typeof servicesQuery | typeof warningsQuery>(
+  client: RpcClient,
+  query: Query,
+  nodes: readonly string[] | undefined,
+) {
+  const outputs = new Map<string, OutputOf<Query>>();
   try {
-    for await (const reply of client.ask(servicesQuery, {}, { nodes }))
-      if (reply.status === 'ok') services.set(reply.from, reply.output);
+    for await (const reply of client.ask(query, {} as InputOf<Query>, { nodes }))
+      if (reply.status === 'ok') outputs.set(reply.from, reply.output);
   } catch (error) {
     if (!isSerfAgentRefusal(error)) throw error;
   }
-  return services;
+  return outputs;
 }
 
 const titles = ['NODE', 'SERVICE', 'STATE', 'FOR', 'DAY', 'WEEK', 'MONTH', 'LAST FAILURE'];
 
 function tableOf(rows: readonly Row[], paint: Paint): readonly string[] {
+  const services = rows.filter(({ state }) => state !== 'warning');
+  const warnings = rows.filter(({ state }) => state === 'warning');
+  const lines = serviceTable(services, paint);
+  return warnings.length === 0 ? lines : [...lines, '', ...warningTable(warnings, paint)];
+}
+
+function warningTable(rows: readonly Row[], paint: Paint): readonly string[] {
+  const cells = rows.map(({ node, warning, forMs, reason }) => [
+    node,
+    warning,
+    forMs === undefined ? undefined : showDuration(forMs),
+    reason,
+  ]);
+  const [heading = '', ...lines] = formatTable(['NODE', 'WARNING', 'FOR', 'DETAILS'], cells).split(
+    '\n',
+  );
+  return [paint.dim(heading), ...lines.map((line) => paint.yellow(line))];
+}
+
+function serviceTable(rows: readonly Row[], paint: Paint): readonly string[] {
   if (rows.length === 0)
     return ['No services: add "checks" to the handler "@tserf/handlers/uptime" of the agents.'];
   const cells = rows.map(({ node, service, state, isFlapping, forMs, reason, ...shares }) => [

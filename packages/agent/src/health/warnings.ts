@@ -1,0 +1,102 @@
+import { after, byCodePoint, type Timer } from '@tserf/core/internal';
+import { warnTag } from '../node/tags/warn-tag.js';
+import { reasonOf } from '../system/reason-of.js';
+import { serviceLimit, type Warning } from './protocol.js';
+import type { WatcherHost } from './watcher.js';
+
+/** A check warns under the name of its service, which the plugin may also use for a warning of its own. */
+type Source = 'check' | 'plugin';
+
+interface Entry {
+  readonly name: string;
+  readonly message: string;
+  readonly sinceMs: number;
+}
+
+/** Minimum time between two changes of the tag, because each one reaches all members. */
+const tagPauseMs = 10_000;
+
+/** A node's tags have 512 bytes, which `down` and `drain` need more. Names beyond this length are only in `warningsQuery`. */
+const tagLimitCharacters = 100;
+
+/** The warnings of one plugin. They are in the log, the metrics and the tag `warn`. */
+export class Warnings {
+  readonly #host: WatcherHost;
+  /** By source and name. */
+  readonly #entries = new Map<string, Entry>();
+  #tag = '';
+  #pause: Timer | undefined;
+  #isUpdateQueued = false;
+
+  constructor(host: WatcherHost) {
+    this.#host = host;
+  }
+
+  /** Raises or updates a warning. Without a message, resolves it. */
+  set(source: Source, name: string, message: string | undefined): void {
+    const key = `${source} ${name}`;
+    const before = this.#entries.get(key);
+    if (message === before?.message) return;
+    if (message === undefined) {
+      this.#entries.delete(key);
+      this.#host.log.info(`the warning about ${name} is resolved`);
+    } else {
+      // Those of checks are bounded by the number of services.
+      if (source === 'plugin' && before === undefined && this.#entries.size >= serviceLimit)
+        throw new RangeError(`a plugin can have at most ${serviceLimit} warnings`);
+      this.#entries.set(key, { name, message, sinceMs: before?.sinceMs ?? performance.now() });
+      if (before === undefined) this.#host.log.warn(`warning about ${name}: ${message}`);
+    }
+    this.#host.gauge('warning', this.#names().includes(name) ? 1 : undefined, { name });
+    this.#queueUpdate();
+  }
+
+  list(): Warning[] {
+    return [...this.#entries.values()].map(({ name, message, sinceMs }) => ({
+      name,
+      message,
+      forMs: Math.round(performance.now() - sinceMs),
+    }));
+  }
+
+  /** Drops all warnings, without calling them resolved. */
+  clear(): void {
+    for (const name of this.#names()) this.#host.gauge('warning', undefined, { name });
+    this.#entries.clear();
+    this.#updateTag();
+    this.#pause?.cancel();
+    this.#pause = undefined;
+  }
+
+  #names(): string[] {
+    return [...new Set([...this.#entries.values()].map(({ name }) => name))];
+  }
+
+  /** Warnings that are set together share one change of the tag. */
+  #queueUpdate(): void {
+    if (this.#isUpdateQueued) return;
+    this.#isUpdateQueued = true;
+    queueMicrotask(() => {
+      this.#isUpdateQueued = false;
+      if (this.#pause === undefined) this.#updateTag();
+    });
+  }
+
+  #updateTag(): void {
+    // The oldest stay in the tag, or they would look resolved.
+    const names: string[] = [];
+    for (const name of this.#names())
+      if ([...names, name].join(',').length <= tagLimitCharacters) names.push(name);
+    const tag = names.sort(byCodePoint).join(',');
+    if (tag === this.#tag) return;
+    this.#tag = tag;
+    this.#pause?.cancel();
+    this.#pause = after(tagPauseMs, () => {
+      this.#pause = undefined;
+      this.#updateTag();
+    });
+    this.#host.setTag(warnTag, tag || undefined).catch((error) => {
+      this.#host.log.error(`cannot set the tag ${warnTag}=${tag}: ${reasonOf(error)}`);
+    });
+  }
+}

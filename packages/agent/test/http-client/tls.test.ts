@@ -1,0 +1,153 @@
+import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
+import { createServer as createPlainServer } from 'node:http';
+import { createSecureServer } from 'node:http2';
+import { createServer } from 'node:https';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { TLSSocket } from 'node:tls';
+import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { httpRequest } from '../../src/http-client/client.js';
+import { bodyOf, certificateIssuer, listen, withCleanEnvironment } from './servers.js';
+
+/** Stands for `/etc/ssl` and `/etc/pki`. */
+const system = vi.hoisted(() => ({ dir: '' }));
+
+vi.mock('node:fs/promises', async (original) => {
+  const fs = await original<typeof import('node:fs/promises')>();
+  const moved = (path: string) => path.replace(/^\/etc\/(ssl|pki)(\/certs)?/, system.dir);
+  return {
+    ...fs,
+    stat: (path: string) => fs.stat(moved(path)),
+    readdir: (path: string) => fs.readdir(moved(path)),
+    readFile: (path: string, encoding: 'latin1') => fs.readFile(moved(path), encoding),
+  };
+});
+
+withCleanEnvironment();
+
+const issue = certificateIssuer();
+const root = issue({ commonName: 'root', isCa: true });
+const otherRoot = issue({ commonName: 'other', isCa: true });
+const intermediate = issue({ commonName: 'intermediate', isCa: true, issuer: root });
+const leaf = issue({
+  commonName: 'leaf',
+  names: 'DNS:localhost,IP:127.0.0.1',
+  issuer: intermediate,
+});
+const trusted = { caFile: root.file };
+
+function temporaryDir(): string {
+  const dir = mkdtempSync(join(tmpdir(), 'tserf-trust-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  return dir;
+}
+
+const install = (file: string) => copyFileSync(file, join(system.dir, 'ca-certificates.crt'));
+
+beforeEach(() => {
+  system.dir = temporaryDir();
+  install(otherRoot.file);
+});
+
+/** A server that responds with the name that the client has indicated. */
+async function serve(certificate = leaf, host = 'localhost'): Promise<string> {
+  const server = createServer(certificate, ({ socket }, response) =>
+    response.end(`${(socket as TLSSocket).servername}`),
+  );
+  return `https://${host}:${await listen(server)}/`;
+}
+
+test('follows the trust store of the system while it changes', async () => {
+  const url = await serve();
+  await expect(bodyOf(url)).rejects.toMatchObject({ code: 'TLS' });
+
+  install(root.file);
+  expect(await bodyOf(url)).toBe('localhost');
+
+  install(otherRoot.file);
+  await expect(bodyOf(url)).rejects.toThrow('self-signed certificate in certificate chain');
+});
+
+test.each(['CURL_CA_BUNDLE', 'SSL_CERT_FILE', 'NODE_EXTRA_CA_CERTS'])(
+  'trusts the file in %s',
+  async (variable) => {
+    vi.stubEnv(variable, root.file);
+
+    expect(await bodyOf(await serve())).toBe('localhost');
+  },
+);
+
+test('trusts the hashed files in SSL_CERT_DIR, and no others', async () => {
+  const url = await serve();
+  const dir = temporaryDir();
+  vi.stubEnv('SSL_CERT_DIR', dir);
+
+  copyFileSync(root.file, join(dir, 'disabled.pem'));
+  await expect(bodyOf(url)).rejects.toMatchObject({ code: 'TLS' });
+  copyFileSync(root.file, join(dir, '0123abcd.0'));
+  expect(await bodyOf(url)).toBe('localhost');
+});
+
+test('an intermediate certificate can be the trust anchor', async () => {
+  install(intermediate.file);
+
+  expect(await bodyOf(await serve())).toBe('localhost');
+});
+
+test('a CA file replaces the trust store, and must be usable', async () => {
+  const url = await serve();
+  install(root.file);
+
+  await expect(bodyOf(url, { caFile: otherRoot.file })).rejects.toMatchObject({ code: 'TLS' });
+  await expect(bodyOf(url, { caFile: '/none' })).rejects.toThrow('cannot read the CA file /none');
+  await expect(bodyOf(url, { caFile: `${root.file}.key` })).rejects.toThrow(
+    'has no PEM certificate',
+  );
+});
+
+test('indicates no IP address, and no trailing dot', async () => {
+  expect(await bodyOf(await serve(leaf, '127.0.0.1'), trusted)).toBe('false');
+  expect(await bodyOf(await serve(leaf, 'localhost.'), trusted)).toBe('localhost');
+});
+
+test('the certificate must be for the host, or for the header Host', async () => {
+  const url = await serve(leaf, 'other.localhost');
+
+  await expect(bodyOf(url, trusted)).rejects.toThrow('not valid for other.localhost');
+  await expect(bodyOf(url, { ...trusted, headers: { Host: '127.0.0.2' } })).rejects.toThrow(
+    'not valid for 127.0.0.2',
+  );
+  expect(await bodyOf(url, { ...trusted, headers: { Host: 'localhost' } })).toBe('localhost');
+});
+
+test('accepts an IP address as the common name of a certificate without other names', async () => {
+  const old = issue({ commonName: '127.0.0.1', issuer: root });
+
+  expect(await bodyOf(await serve(old, '127.0.0.1'), trusted)).toBe('false');
+});
+
+test('says so when the port has no TLS', async () => {
+  const url = `https://127.0.0.1:${await listen(createPlainServer())}`;
+
+  await expect(httpRequest(url)).rejects.toThrow('the server does not speak TLS on this port');
+});
+
+test('reaches a server that speaks only HTTP/2', async () => {
+  const server = createSecureServer(leaf, (request, response) => request.pipe(response));
+  const url = `https://localhost:${await listen(server)}`;
+
+  expect(await bodyOf(url, { ...trusted, method: 'POST', body: 'text' })).toBe('text');
+});
+
+test('notices an incomplete body in HTTP/2', async () => {
+  const server = createSecureServer(leaf, (_, response) => response.write('part'));
+  const sockets: TLSSocket[] = [];
+  server.on('secureConnection', (socket) => sockets.push(socket));
+  const { body } = await httpRequest(`https://localhost:${await listen(server)}`, trusted);
+
+  const reading = async () => {
+    for await (const _ of body) sockets[0]?.destroy();
+  };
+
+  await expect(reading()).rejects.toThrow('before the response was complete');
+});

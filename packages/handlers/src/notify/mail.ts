@@ -1,0 +1,114 @@
+import type { Socket } from 'node:net';
+import { unescape as percentDecode } from 'node:querystring';
+import { connectTcp, reasonOf, tlsOptions, z } from '@tserf/agent/plugin';
+import { summaryOf } from './notices.js';
+import { type Channel, RefusedError, shortBytes } from './notifier.js';
+import { render, template } from './template.js';
+
+export const mailOptions = z
+  .strictObject({
+    /** `smtp://USER:PASSWORD@HOST:PORT`, or `smtps://` for TLS from the start. */
+    server: z.string().transform((text, context) => {
+      const server = parseServer(text);
+      if (server === undefined)
+        context.addIssue({
+          code: 'custom',
+          message: 'expected smtp://HOST or smtps://HOST, with an optional login and port',
+        });
+      return server ?? z.NEVER;
+    }),
+    /** Like `password`, it is taken literally, and replaces that of `server`. */
+    user: z.string().min(1).optional(),
+    password: z.string().min(1).optional(),
+    /** A PEM file with the certificates to trust, instead of the machine's. */
+    ca: z.string().min(1).optional(),
+    /** Accepts any certificate, and sends the login even if the server has no TLS. */
+    insecure: z.boolean().default(false),
+    from: z.string().min(1),
+    to: z.union([z.string().min(1), z.array(z.string().min(1)).min(1)]),
+    subject: template.pipe(z.string()).default('{{ title }}'),
+  })
+  .transform(({ server, user = server.user, password = server.password, ...rest }) => {
+    const submissionPort = user === undefined ? 25 : 587;
+    const port = server.port ?? (server.isSmtps ? 465 : submissionPort);
+    // Port 465 always starts with TLS (RFC 8314 §3.3).
+    const startsWithTls = server.isSmtps || port === 465;
+    return { ...rest, host: server.host, port, startsWithTls, user, password };
+  })
+  .refine(({ user, password }) => (user === undefined) === (password === undefined), {
+    error: 'a login needs both a user and a password',
+  })
+  .refine(({ ca, insecure }) => ca === undefined || !insecure, {
+    error: "'ca' has no effect with 'insecure'; remove one of them",
+  });
+
+type MailOptions = z.output<typeof mailOptions>;
+
+/** Sends each message as a mail. */
+export function mail(options: MailOptions, node: string): Channel {
+  const { host, port, from, to, subject, password } = options;
+  return {
+    name: `mail (${host.includes(':') ? `[${host}]` : host}:${port})`,
+    isIncident: false,
+    async send(notices, { isShort = false, signal }) {
+      const message = summaryOf(notices, { limit: isShort ? shortBytes : undefined });
+      const { createTransport } = await import('nodemailer');
+      const socket = await connectTcp({ host, port }, { signal });
+      try {
+        const transport = createTransport(await transportOptions(socket, options));
+        await transport.sendMail({
+          from,
+          to,
+          subject: String(render(subject, { ...message, node })),
+          text: `${message.text}\n\nSent by tserf on ${node}.\n`,
+          signal,
+        });
+      } catch (error) {
+        const { responseCode = 0 } = error as { responseCode?: number };
+        const reason = password ? reasonOf(error).replaceAll(password, '…') : reasonOf(error);
+        throw new (responseCode >= 500 ? RefusedError : Error)(reason);
+      } finally {
+        socket.destroy();
+      }
+    },
+  };
+}
+
+async function transportOptions(socket: Socket, options: MailOptions) {
+  const { host, port, startsWithTls, user, password, ca, insecure } = options;
+  const isLocal = isToThisMachine(socket);
+  // A stock Postfix or Exim offers STARTTLS with a self-signed certificate, and would also take this mail in plain text.
+  const isLocalRelay = isLocal && !startsWithTls && user === undefined && ca === undefined;
+  return {
+    connection: socket,
+    host,
+    port,
+    secure: startsWithTls,
+    // Otherwise an attacker could hide STARTTLS and read the password.
+    requireTLS: ca !== undefined || (user !== undefined && !isLocal && !insecure),
+    tls: await tlsOptions(host, { caFile: ca, insecure: insecure || isLocalRelay }),
+    ...(user !== undefined && { auth: { user, pass: password ?? '' } }),
+  };
+}
+
+function isToThisMachine({ localAddress, remoteAddress }: Socket): boolean {
+  return (
+    remoteAddress !== undefined &&
+    (remoteAddress === localAddress || remoteAddress.startsWith('127.'))
+  );
+}
+
+/** The login extends to the last `@`, because providers issue user names with `@` and passwords with `/`, and people paste them as they are. */
+function parseServer(text: string) {
+  const [, scheme, login, address] = /^(smtps?):\/\/(?:(.*)@)?([^@/?#]+)\/?$/is.exec(text) ?? [];
+  if (scheme === undefined || !URL.canParse(`http://${address}`)) return undefined;
+  const [, user, password] = /^([^:]+)(?::(.*))?$/s.exec(login ?? '') ?? [];
+  const port = /:(\d+)$/.exec(address ?? '')?.[1];
+  return {
+    isSmtps: scheme.toLowerCase() === 'smtps',
+    host: new URL(`http://${address}`).hostname.replace(/^\[|\]$/g, ''),
+    port: port === undefined ? undefined : Number(port),
+    user: user && percentDecode(user),
+    password: password && percentDecode(password),
+  };
+}

@@ -1,0 +1,105 @@
+import { diskUsage, duration, reasonOf, type Services, z } from '@tserf/agent/plugin';
+import { memoryUsage } from './memory.js';
+import type { Usage } from './protocol.js';
+
+const percentError = 'must be a percentage, such as 90%';
+
+const percentage = z
+  .string({ error: percentError })
+  .regex(/^(\d\d?(\.\d+)?|100) ?%$/, percentError)
+  .refine((text) => Number.parseFloat(text) !== 0, percentError);
+
+export const thresholdsSchema = z.strictObject({
+  /** For the file system of the option `disk`, or for several by their paths. */
+  disk: z
+    .union([percentage, z.record(z.string().min(1), percentage)], {
+      error: 'must be a percentage, such as 90%, or one for each path: { /: 90%, /srv: 80% }',
+    })
+    .optional(),
+  memory: percentage.optional(),
+  /** The time between two measurements. */
+  every: duration('30s'),
+});
+
+/** Something that can fill up. */
+export interface Threshold {
+  /** The name of its warning. */
+  readonly name: string;
+  /** What messages call it. */
+  readonly label: string;
+  readonly percent: number;
+  measure(): Promise<Usage>;
+}
+
+export function thresholdsOf(
+  { disk = {}, memory }: z.output<typeof thresholdsSchema>,
+  diskPath: string,
+): Threshold[] {
+  const disks = Object.entries(typeof disk === 'string' ? { [diskPath]: disk } : disk);
+  const thresholds: Threshold[] = [];
+  for (const [path, percent] of disks) {
+    const words = path === diskPath ? [] : (path.match(/[\w.]+/g) ?? ['root']);
+    const name = ['disk', ...words].join('-').slice(0, 58);
+    const isTaken = thresholds.some((other) => other.name === name);
+    thresholds.push({
+      name: isTaken ? `${name}-${thresholds.length + 1}` : name,
+      label: `the disk of ${path}`,
+      percent: Number.parseFloat(percent),
+      measure: () => diskUsage(path),
+    });
+  }
+  if (memory !== undefined)
+    thresholds.push({
+      name: 'memory',
+      label: 'memory',
+      percent: Number.parseFloat(memory),
+      measure: memoryUsage,
+    });
+  return thresholds;
+}
+
+/** A warning is resolved only this many percentage points below its threshold, so that usage near it causes one alert. */
+const hysteresis = 2;
+
+/** Consecutive measurements that raise a warning, so that a short peak does not. The first measurement of all decides at once. */
+const measurementsToWarn = 3;
+
+/** Raises a warning for each threshold that is reached. */
+export class ThresholdMonitor {
+  readonly #services: Pick<Services, 'warn'>;
+  /** By name: how many measurements in a row were bad. */
+  readonly #badCounts = new Map<string, number>();
+
+  constructor(services: Pick<Services, 'warn'>) {
+    this.#services = services;
+  }
+
+  /** Measures once, and resolves the warnings of thresholds that no longer exist. Calls must not overlap. */
+  async update(thresholds: readonly Threshold[]): Promise<void> {
+    const problems = await Promise.all(thresholds.map((threshold) => this.#problemOf(threshold)));
+    for (const name of this.#badCounts.keys()) {
+      if (thresholds.some((threshold) => threshold.name === name)) continue;
+      this.#badCounts.delete(name);
+      this.#services.warn(name, undefined);
+    }
+    for (const [index, { name }] of thresholds.entries()) {
+      const problem = problems[index];
+      const count =
+        problem === undefined ? 0 : (this.#badCounts.get(name) ?? measurementsToWarn) + 1;
+      this.#badCounts.set(name, count);
+      this.#services.warn(name, count >= measurementsToWarn ? problem : undefined);
+    }
+  }
+
+  async #problemOf({ name, label, percent, measure }: Threshold): Promise<string | undefined> {
+    const isWarning = (this.#badCounts.get(name) ?? 0) >= measurementsToWarn;
+    try {
+      const { used, total } = await measure();
+      const usedPercent = total === 0 ? 0 : (100 * used) / total;
+      if (usedPercent < (isWarning ? percent - hysteresis : percent)) return undefined;
+      return `${label} is ${Math.round(usedPercent)} % full; the threshold is ${percent} %`;
+    } catch (error) {
+      return `cannot measure ${label}: ${reasonOf(error)}`;
+    }
+  }
+}
