@@ -7,9 +7,9 @@ services:
       - agent
       # The name of a service resolves to all of its containers.
       - -retry-join=agent
-      - -config-file=/run/secrets/key.yaml
+      - -keyring-file=/run/secrets/keyring.json
       - -tag=version=${VERSION:-1}
-    secrets: [key.yaml]
+    secrets: [keyring.json]
     restart: unless-stopped
     read_only: true
     cap_drop: [ALL]
@@ -18,5 +18,5 @@ services:
       replicas: 3
 
 secrets:
-  key.yaml:
-    file: ./key.yaml
+  keyring.json:
+    file: ./keyring.json

@@ -8,12 +8,12 @@ services:
       # tasks.SERVICE resolves to all healthy tasks of a service.
       - -retry-join=tasks.agent
       - -config-file=/etc/tserf/agent.yaml
-      - -config-file=/run/secrets/key.yaml
+      - -keyring-file=/run/secrets/keyring.json
       - -tag=version=${VERSION:-1}
     configs:
       - source: agent.yaml
         target: /etc/tserf/agent.yaml
-    secrets: [key.yaml]
+    secrets: [keyring.json]
     networks: [gossip]
     read_only: true
     cap_drop: [ALL]
@@ -34,5 +34,5 @@ configs:
     file: ./agent.yaml
 
 secrets:
-  key.yaml:
-    file: ./key.yaml
+  keyring.json:
+    file: ./keyring.json

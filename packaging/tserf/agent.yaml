@@ -3,7 +3,7 @@
 # All .yaml and .json files in this directory are read, in the order of their names.
 # All options: https://github.com/tserf/tserf/blob/main/docs/agent-options.md
 
-# The address by which the other members reach this server. With 127.0.0.1, the agent stays alone, and is open to nobody.
+# The address by which the other members reach this server. With 127.0.0.1, no other machine can reach the agent.
 # Allow port 7946 between the members, TCP and UDP.
 bind: 127.0.0.1
 # bind: 10.0.0.5
@@ -12,9 +12,6 @@ bind: 127.0.0.1
 
 # Some other members. One that answers is enough.
 # retry_join: [10.0.0.6, 10.0.0.7]
-
-# Without a key, everybody who reaches port 7946 can join and send events. All members need the same: tserf keygen
-# encrypt_key: ""
 
 # The name of this node, by default the host name, and its tags.
 # node_name: web-1
@@ -30,3 +27,8 @@ rpc_anonymous: read
 # With these two, the node returns to its cluster after a restart.
 snapshot_path: /var/lib/tserf/snapshot
 rejoin_after_leave: true
+
+# Everybody who has the key and reaches port 7946 can join. The installation adds a random one below, which keeps other users of
+# this machine out. For a cluster, replace it with a keyring file that has the same key on all members:
+# https://github.com/tserf/tserf/blob/main/docs/encryption.md
+# keyring_file: /var/lib/tserf/keyring

@@ -7,7 +7,12 @@ getent passwd tserf >/dev/null ||
   useradd --system --user-group --home-dir /var/lib/tserf --no-create-home --shell /usr/sbin/nologin tserf
 install -d -m 750 -g tserf /etc/tserf
 # Not a conffile: apt would stop and ask when both sides have changed it.
-[ -n "$(ls -A /etc/tserf)" ] || install -m 640 -g tserf /usr/lib/tserf/agent.yaml /etc/tserf/
+if [ -z "$(ls -A /etc/tserf)" ]; then
+  install -m 640 -g tserf /usr/lib/tserf/agent.yaml /etc/tserf/
+  # Without a key, every user of this machine could join the agent on 127.0.0.1.
+  key=$(head -c 32 /dev/urandom | base64)
+  echo "encrypt_key: \"$key\"" >>/etc/tserf/agent.yaml
+fi
 
 command -v systemctl >/dev/null || exit 0
 # An administrator may have masked it.

@@ -65,6 +65,14 @@ test('a new server runs an agent that no other machine reaches', async () => {
   expect(inside(one, 'systemctl is-enabled tserf')).toBe('enabled');
 });
 
+test('before tserf init, another user of the machine cannot join the agent', () => {
+  const agent = 'tserf agent -node=intruder -bind=127.0.0.1:7947 -rpc-addr=127.0.0.1:7374';
+  const join = `runuser -u nobody -- timeout 20 ${agent} -join=127.0.0.1:7946 2>&1 || true`;
+
+  expect(inside(one, join)).toContain('Failed to join');
+  expect(membersOf(one)).toEqual([`${one} alive`]);
+});
+
 test('the group tserf controls the agent, and other users only read', () => {
   const asNobody = (group: string, command: string) =>
     inside(one, `runuser -u nobody -g ${group} -- tserf ${command} 2>&1 || true`);
@@ -86,7 +94,9 @@ test('the folder of the socket stays while the agent is stopped', async () => {
 
 test('members notice nothing of an upgrade, which keeps the configuration', async () => {
   inside(other, install);
+  const key = inside(one, 'grep ^encrypt_key /etc/tserf/agent.yaml');
   for (const each of [one, other]) {
+    inside(each, `sed -i 's|^encrypt_key.*|${key}|' /etc/tserf/agent.yaml`);
     inside(each, `sed -i "s/^bind:.*/bind: $(hostname -i)/" /etc/tserf/agent.yaml`);
     inside(each, 'systemctl restart tserf');
   }
@@ -188,6 +198,19 @@ test('after tserf init, an admin can push a new operators file', () => {
 
   for (const name of [balancer, ...webServers])
     expect(inside(name, 'cat /etc/tserf/operators')).toContain('# pushed');
+});
+
+test('a rotated key survives a restart of the service', async () => {
+  const web = machine('web-3');
+  const keyring = () => inside(web, 'cat /var/lib/tserf/keyring');
+  const before = keyring();
+
+  inside(balancer, 'tserf keys rotate');
+  inside(web, 'systemctl restart tserf');
+
+  expect(keyring()).not.toContain(JSON.parse(before)[0]);
+  const list = () => inside(web, 'tserf keys -list');
+  await eventually(() => expect(list()).toContain('[4/4]'), { withinMs: 60_000 });
 });
 
 test('tserf init signs the key for secrets with a host key that the service cannot read', async () => {

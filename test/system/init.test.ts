@@ -1,9 +1,11 @@
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { TestKey } from '../../packages/signing/test/keys.ts';
 import { Agent, call, tserf } from '../harness/agents.ts';
+import { eventually } from '../harness/eventually.ts';
 import { endAll } from '../harness/processes.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'tserf-init-'));
@@ -27,7 +29,7 @@ async function start(node: string): Promise<Agent> {
   );
   // Each has got a key of its own, and the nodes meet by a join.
   const path = join(folder, node, 'agent.yaml');
-  writeFileSync(path, readFileSync(path, 'utf8').replace(/^(encrypt_key|retry_join).*/gm, ''));
+  writeFileSync(path, readFileSync(path, 'utf8').replace(/^(keyring_file|retry_join).*/gm, ''));
   return Agent.start(tserf, { node, flags: [own, `-data-dir=${folder}/data`] });
 }
 
@@ -72,4 +74,36 @@ test('a push of operators warns of a role that never matches, and of a removed k
     expect.stringContaining('"deploy.shop" of bob never matches'),
   ]);
   expect(await push('')).toEqual([expect.stringMatching(/that bob signed .* new nodes/)]);
+});
+
+test('a rotated key survives a restart, and new invitations carry it', async () => {
+  const dirOf = (node: string) => `-config-dir=${join(folder, node)}`;
+  const keysOf = (node: string) => JSON.parse(readFileSync(join(folder, node, 'keyring'), 'utf8'));
+  const run = (node: string) =>
+    Agent.start(tserf, { node, flags: [dirOf(node), `-data-dir=${folder}/data`] });
+  // No other test listens on this address, which the invitations contain.
+  const init = (...args: string[]) => ['init', '-bind=127.45.39.1', '-format=json', ...args];
+  const invite = async (node: string) => {
+    const { stdout } = await call(tserf, ...init(dirOf('first'), `-operator=${ada.path}.pub`));
+    const input = JSON.parse(stdout).invitation;
+    execFileSync(tserf.command, [...tserf.before, ...init(dirOf(node), '-join')], { input });
+  };
+  await invite('second');
+  const before = keysOf('first');
+  const [first, second] = await Promise.all([run('first'), run('second')]);
+  await second.join(first);
+  await eventually(async () => expect(await first.statuses()).toMatchObject({ second: 'alive' }), {
+    withinMs: 30_000,
+  });
+
+  expect(await call(tserf, 'keys', 'rotate', `-rpc-addr=${first.rpc}`)).toMatchObject({ code: 0 });
+  await second.kill();
+  const restarted = await run('second');
+  await invite('third');
+
+  const after = keysOf('first');
+  expect(after).toHaveLength(1);
+  expect(after).not.toEqual(before);
+  expect(keysOf('third')).toEqual(after);
+  expect(await restarted.join(first)).toMatchObject({ code: 0 });
 });

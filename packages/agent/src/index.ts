@@ -14,7 +14,7 @@ export {
 } from './main/config/check-files.js';
 export type { AgentFlags } from './main/config/flags.js';
 export { configJsonSchema } from './main/config/json-schema.js';
-export { readSettings, resolveConfig } from './main/config/resolve-config.js';
+export { readConfig, readSettings, resolveConfig } from './main/config/resolve-config.js';
 export { type ShowOptions, showConfig } from './main/config/show-config.js';
 export type { TextSink } from './main/console/console.js';
 export { type RunOptions, runAgent } from './main/run-agent.js';
@@ -22,6 +22,7 @@ export type { Agent } from './main/services.js';
 export type { SignalSource } from './main/signals.js';
 export { type AgentOptions, type StartOptions, startAgent } from './main/start-agent.js';
 export type { AgentEnd } from './node/agent.js';
+export { keyringQuery } from './node/keyring-protocol.js';
 export {
   isProviderAddress,
   type JoinProvider,

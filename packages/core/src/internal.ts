@@ -53,7 +53,7 @@ export {
 export { printable } from './common/printable.js';
 export { readJson } from './common/read-json.js';
 export { remedyOf, textWithRemedy, withRemedy } from './common/remedy.js';
-export { isDirRefusal, replaceFile } from './common/replace-file.js';
+export { checkReplaceable, isDirRefusal, replaceFile } from './common/replace-file.js';
 export { type RetryOptions, retry } from './common/retry.js';
 export { wireEvent, wireMember } from './common/serf-records.js';
 export { shellPath, shellWord } from './common/shell-word.js';

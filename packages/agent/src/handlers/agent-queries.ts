@@ -1,10 +1,12 @@
 import { cpus, loadavg } from 'node:os';
 import { defineProtocol, type HandlerRecord } from '@tserf/client';
+import { checkReplaceable } from '@tserf/core/internal';
 import { serviceLimit, servicesQuery, warningsQuery } from '../health/protocol.js';
 import type { LeaseTable } from '../leases/lease-table.js';
 import { leaseProtocol } from '../leases/protocol.js';
 import type { Agent } from '../node/agent.js';
 import { agentPlugin } from '../node/declared-queries.js';
+import { keyringQuery } from '../node/keyring-protocol.js';
 import { timelineQuery } from '../node/timeline-protocol.js';
 import { builtInTarget, type QueryTarget } from '../plugins/answer-query.js';
 import type { Handlers } from './handlers.js';
@@ -25,6 +27,7 @@ const agentProtocol = defineProtocol({
     report: nodeReportQuery,
     handlers: handlerSummariesQuery,
     log: logQuery,
+    keyring: keyringQuery,
     ...leaseProtocol.queries,
   },
 });
@@ -64,6 +67,14 @@ export function agentTarget(
       },
       handlers: () => handlers.states(),
       log: () => (agent.config.disableLogSharing ? [logNotShared] : agent.logs.recentLines()),
+      async keyring() {
+        const { keyringFile } = agent.config;
+        if (!keyringFile) return { file: 'none' };
+        return checkReplaceable(keyringFile).then(
+          () => ({ file: 'writable' }),
+          () => ({ file: 'read-only' }),
+        );
+      },
     },
   });
 }

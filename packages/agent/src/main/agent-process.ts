@@ -200,7 +200,7 @@ export class AgentProcess {
 
   /** Prepares the process before the first plugin is loaded, because its module may already do harm. */
   async #readLayers(): Promise<SettingsLayer[]> {
-    const layers = await readLayers(this.#flags);
+    const layers = await readLayers(this.#flags, { runsThem: true });
     const hasPlugins = handlersOf(layers).some(({ runs }) => isPlugin(runs));
     if (!this.#ownsProcess || !hasPlugins || this.#endGuard !== undefined) return layers;
     this.#endGuard = guardProcess((text) => void this.#logPluginError(text));

@@ -5,11 +5,20 @@ import nodeModule, { type ResolveHookContext } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { isPlanted } from './create-dir.js';
+import { rootRefusal, untrustedUser } from './service-user.js';
+
+export { findServiceUser, type ServiceUser, writablePart } from './service-user.js';
 
 /** A package needs another version of a tserf package than the one that is running. */
 export class IncompatibleVersionError extends Error {
   override readonly name = 'IncompatibleVersionError';
   readonly code = 'INCOMPATIBLE_VERSION';
+}
+
+/** A process that runs as root was about to load a file that the service's user can write. */
+export class UntrustedCodeError extends Error {
+  override readonly name = 'UntrustedCodeError';
+  readonly code = 'UNTRUSTED_CODE';
 }
 
 /** A package of the running installation. */
@@ -22,6 +31,7 @@ interface Installed {
 
 let installed: readonly Installed[] | undefined;
 let hasHook = false;
+let guardsImports = false;
 
 /**
  * Prepares this thread for importing third-party code: from now on, its imports of `@tserf/…` packages lead to the running installation.
@@ -29,8 +39,11 @@ let hasHook = false;
  *
  * @param url The `file:` URL of an ES module.
  * @throws {IncompatibleVersionError} If the module's package.json excludes the version of an installed tserf package.
+ * @throws {UntrustedCodeError}
  */
 export async function shareInstallation(url: string): Promise<void> {
+  refuseUntrusted(url);
+  guardImports();
   installed ??= findInstalled();
   const path = fileURLToPath(url);
   // A loader may serve a module that has no file of this name, such as `job.js` from `job.ts`.
@@ -99,7 +112,25 @@ async function checkVersions(dir: string, packages: readonly Installed[]): Promi
   }
 }
 
-type Resolve = (specifier: string, context: ResolveHookContext) => unknown;
+function refuseUntrusted(url: string): void {
+  const refusal = url.startsWith('file:') ? rootRefusal(fileURLToPath(url)) : undefined;
+  if (refusal !== undefined) throw new UntrustedCodeError(refusal);
+}
+
+/** Applies `refuseUntrusted` to all later imports. Before Node.js 22.15, no hook sees them all. The packages for servers have a later one. */
+function guardImports(): void {
+  if (guardsImports || untrustedUser() === undefined) return;
+  guardsImports = true;
+  (nodeModule as WithRegisterHooks).registerHooks?.({
+    resolve(specifier, context, next) {
+      const resolved = next(specifier, context);
+      refuseUntrusted(resolved.url);
+      return resolved;
+    },
+  });
+}
+
+type Resolve = (specifier: string, context: ResolveHookContext) => { readonly url: string };
 
 /** Not in the types of the oldest supported Node.js. */
 type WithRegisterHooks = typeof nodeModule & {

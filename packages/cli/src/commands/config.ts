@@ -12,7 +12,7 @@ import { agentFlags, agentFlagTable } from './agent-flags.js';
 const configCheck = defineCommand({
   usage: 'config check [options] file ...',
   description: [
-    'Checks configuration files, or directories of them, without starting an agent. It prints one line for each mistake, with file, line and column. Several files are also checked together. It runs the code of the plugins and providers that the files name, also with -elsewhere.',
+    'Checks configuration files, or directories of them, without starting an agent. It prints one line for each mistake, with file, line and column. Several files are also checked together. It runs the code of the plugins and providers that the files name, also with -elsewhere. As root, it refuses code that the user tserf can change.',
     'Exit code 0 means that an agent can use the configuration, and 1 that it has a mistake. With -elsewhere, 2 means that no mistake was found, but a plugin or provider is not installed here, so its options were not checked.',
   ],
   argument: 'file',

@@ -10,7 +10,6 @@ import {
   printFailure,
   printResult,
   printText,
-  showText,
   showValue,
   toFlag,
   withAgent,
@@ -146,7 +145,7 @@ async function sendAndWait(
       const result = parseEventResults(report.text);
       if (result === undefined)
         throw new CommandError(
-          `the result from '${from}' cannot be read (is another version of tserf running there?)`,
+          `the result from '${showValue(from)}' cannot be read (is another version of tserf running there?)`,
         );
       results.set(from, result);
       printText(context, `${showValue(from)}: ${resultText(result)}`);
@@ -180,7 +179,7 @@ function resultText(results: readonly EventResult[]): string {
   const texts = results.map(
     ({ handler, outcome, error }) => `${handler} ${outcome}${error ? `: ${error}` : ''}`,
   );
-  return showText(texts.join('; ')) || 'no handler for this event';
+  return showValue(texts.join('; ')) || 'no handler for this event';
 }
 
 function resultJson({ handler, outcome, error }: EventResult) {

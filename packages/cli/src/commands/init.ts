@@ -1,9 +1,10 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { userInfo } from 'node:os';
-import { join, resolve, sep } from 'node:path';
+import { isAbsolute, join, resolve, sep } from 'node:path';
 import { text as readAll } from 'node:stream/consumers';
 import type { AgentConfig } from '@tserf/agent';
+import type { ServiceUser } from '@tserf/agent/installation';
 import type { CommandContext, Result } from '@tserf/command';
 import {
   bool,
@@ -12,18 +13,25 @@ import {
   type FlagTable,
   formatFlag,
   list,
+  printLine,
+  printText,
   showText,
+  showValue,
   text,
+  toJson,
 } from '@tserf/command';
 import { configDir } from '@tserf/command/signing';
 import { errorText, joinHostPort, shellPath } from '@tserf/core/internal';
-import { fingerprintOf, parseTrust, readStampedFiles } from '@tserf/signing';
+import { parseTrust, readStampedFiles, readTrustFiles, withStamp } from '@tserf/signing';
+import { editWarnings } from '../init/edit-warnings.js';
 import { firstOperators } from '../init/first-operators.js';
+import { grantsOf, grantText } from '../init/grants.js';
 import { decodeInvitation, encodeInvitation, type Invitation } from '../init/invitation.js';
+import { primaryKey, writeKeyring } from '../init/keyring.js';
 import { ownAddress } from '../init/own-address.js';
 import { asUser, serviceUser } from '../init/service-user.js';
 import { signNodeKey } from '../init/sign-node-key.js';
-import { textOf, writeSetup } from '../init/write-setup.js';
+import { isPackaged, textOf, writeSetup } from '../init/write-setup.js';
 
 const initFlags = {
   'trust-domain': text(
@@ -35,6 +43,11 @@ const initFlags = {
     'Public SSH keys that get all roles. Default: your keys in ssh-agent and ~/.ssh.',
   ),
   join: bool('Join a cluster: read its invitation from standard input.', false),
+  'dry-run': bool('With -join: only show what the invitation grants.', false),
+  'replace-key': bool(
+    'With -join, on a member that has missed a key rotation: take the key of the invitation.',
+    false,
+  ),
   bind: text(
     'ADDR',
     'The address at which the other members reach this machine. Default: a private one; with -join, the one that leads to the cluster.',
@@ -48,8 +61,8 @@ type Context = CommandContext<typeof initFlags>;
 export const command = defineCommand({
   usage: 'init [options]',
   description: [
-    'Sets up the first machine of a cluster: writes agent.yaml with a new encryption key, the file "operators" with your SSH keys, and config-push.yaml, which lets you push changes of that file. Then it prints the command that sets up each further machine.',
-    "It never replaces a file that somebody has changed. On a machine that is set up, it prints that command again. For the service, it also signs the node's key for secrets with the SSH host key, each time.",
+    'Sets up the first machine of a cluster: writes agent.yaml, a keyring with a new encryption key, the file "operators" with your SSH keys, and config-push.yaml, which lets you push changes of that file. Then it prints the command that sets up each further machine.',
+    "It never replaces a file that somebody has changed. On a machine that is set up, it prints that command again, with the current key and operators. For the service, it also signs the node's key for secrets with the SSH host key, each time.",
   ],
   flags: initFlags,
   // Without the argument, which may contain the key.
@@ -61,10 +74,15 @@ export const command = defineCommand({
       'Let the people who log in here sign commands.',
     ],
   ],
-  check: ({ flags }) =>
-    flags.join && (flags['trust-domain'] ?? flags.operator[0]) !== undefined
+  check({ flags }) {
+    if (!flags.join)
+      return flags['dry-run'] || flags['replace-key']
+        ? '-dry-run and -replace-key need -join'
+        : undefined;
+    return (flags['trust-domain'] ?? flags.operator[0]) !== undefined
       ? 'with -join, the name and the operators come from the invitation'
-      : undefined,
+      : undefined;
+  },
   run: (context) =>
     init(context).catch((error) => {
       throw new CommandError(errorText(error), { cause: error });
@@ -74,64 +92,113 @@ export const command = defineCommand({
 async function init(context: Context): Promise<Result> {
   const { flags, io } = context;
   const dir = resolve(flags['config-dir'] || configDir(io.env));
-  const { readSettings, resolveConfig } = await import('@tserf/agent');
-  const files = { configPaths: [dir] };
+  const user = serviceUser(dir);
   const invited = flags.join
     ? decodeInvitation(io.onKey ? '' : await readAll(io.input))
     : undefined;
-  const before = existsSync(dir) ? await readSettings(files) : undefined;
-  let written: readonly string[] = [];
-  if (!before?.encrypt_key && !before?.keyring_file) {
-    const wanted = invited ?? (await newCluster(context, dir));
-    const own = flags.bind ? { address: flags.bind } : await ownAddress(wanted.join[0]);
-    // Both throw at mistakes, before anything is written.
-    parseTrust(wanted.trust);
-    await resolveConfig({ bind: own.address }, () => {});
-    written = await writeSetup(dir, wanted, own, before);
-  }
-  const config = await resolveConfig(files, () => {});
+  if (invited && flags['dry-run']) return describe(invited);
+
+  // Only `readConfig`, which loads no plugin: this may run as root, on files that the service can write.
+  const { readConfig } = await import('@tserf/agent');
+  let written = await setUp(context, dir, invited);
+  const config = await readConfig({ configPaths: [dir] });
   const invitation = await invitationOf(config, dir);
-  const { name, key } = invitation;
-  if ((invited?.key ?? key) !== key || (flags['trust-domain'] || name) !== name)
+  const { name } = invitation;
+  if ((invited?.name ?? (flags['trust-domain'] || name)) !== name)
     throw new CommandError(
       `${dir} is set up for another cluster, '${name}' (to start over, move its files away)`,
     );
-  const user = serviceUser(dir);
-  return print(context, dir, written, invitation, user && (await signNodeKey(config, user)));
+  if (invited && invited.key !== invitation.key)
+    written = [await replaceKey(context, config, invited, user)];
+  if (!invited && written.length === 0)
+    for (const warning of await asUser(user, () => editWarnings(config)))
+      printLine(io.stderr, showValue(warning));
+  const current = { ...invitation, key: invited?.key ?? invitation.key };
+  return print(context, dir, written, current, user && (await signNodeKey(config, user)));
+}
+
+/** Writes the files of a new member, unless the directory has them. Returns their names. */
+async function setUp(
+  context: Context,
+  dir: string,
+  invited: Invitation | undefined,
+): Promise<readonly string[]> {
+  const { readSettings, resolveConfig } = await import('@tserf/agent');
+  const before = existsSync(dir) ? await readSettings({ configPaths: [dir] }) : undefined;
+  const hasKey = before?.keyring_file || before?.encrypt_key;
+  if (hasKey && !(await isPackaged(join(dir, 'agent.yaml')))) return [];
+
+  const { bind } = context.flags;
+  const wanted = invited ?? (await newCluster(context, dir));
+  const own = bind ? { address: bind } : await ownAddress(wanted.join[0]);
+  // Both throw at mistakes, before anything is written.
+  const { text } = describe(wanted);
+  await resolveConfig({ bind: own.address }, () => {});
+  if (invited) printText(context, `${text}\n`);
+  return writeSetup(dir, wanted, own, before);
+}
+
+/** What a machine trusts if it accepts an invitation. */
+function describe({ name, join, trust }: Invitation): Result & { readonly text: string } {
+  const operators = grantsOf(trust);
+  const text = [
+    `The invitation is for the cluster ${showValue(name)}, at ${showValue(join.join(', '))}.`,
+    'It lets these keys sign commands for this machine. Compare them with "ssh-keygen -lf KEY.pub":',
+    ...operators.map((grant) => `  ${grantText(grant)}`),
+  ].join('\n');
+  return { text, json: toJson({ trustDomain: name, join, operators }) };
+}
+
+/** Only on request, because a script that repeats an old invitation would undo a rotation. Returns the path of the keyring file. */
+async function replaceKey(
+  { flags }: Context,
+  { keyringFile }: AgentConfig,
+  { key }: Invitation,
+  user: ServiceUser | undefined,
+): Promise<string> {
+  if (!flags['replace-key'])
+    throw new CommandError(
+      'this machine has another key than the invitation, so nothing was changed (if the invitation is new and this machine has missed a key rotation, add -replace-key)',
+    );
+  if (!keyringFile)
+    throw new CommandError('-replace-key needs the setting keyring_file, not encrypt_key');
+  await writeKeyring(keyringFile, key, user);
+  return keyringFile;
 }
 
 async function newCluster({ flags, io }: Context, dir: string): Promise<Invitation> {
   const prepared = flags.operator.length > 0 ? undefined : await textOf(join(dir, 'operators'));
+  // With a stamp, later edits by hand can be told from the first contents.
+  const stamped = (content: string) => withStamp(content, 'edited', Date.now());
   return {
     name: flags['trust-domain'] || `cluster-${randomBytes(4).toString('hex')}`,
     key: randomBytes(32).toString('base64'),
     join: [],
     trust: {
-      operators: prepared ?? (await firstOperators(flags.operator, io)),
-      revokedKeys: await textOf(join(dir, 'revoked_keys')),
+      operators: prepared ?? stamped(await firstOperators(flags.operator, io)),
+      revokedKeys: (await textOf(join(dir, 'revoked_keys'))) ?? stamped(''),
     },
   };
 }
 
-/** The invitation follows the files, so it has the operators of today. */
+/** The invitation follows the files, so it has the current key and operators. */
 async function invitationOf(config: AgentConfig, dir: string): Promise<Invitation> {
-  const { operators, revokedKeys, trustDomain: name, keyringFile } = config;
-  const { readKeyringFile } = await import('@tserf/agent');
-  const [primary] = keyringFile ? (await readKeyringFile(keyringFile)).keys : [];
-  const key = primary ? Buffer.from(primary).toString('base64') : config.encryptionKey;
+  const { operators, revokedKeys, trustDomain: name } = config;
+  const key = await primaryKey(config, serviceUser(dir));
   if (!key || !operators || !name || config.cluster)
     throw new CommandError(
       `${dir} was set up by hand: copy its files to further machines (docs/signed-commands.md tells how to add operators)`,
     );
+  const files = { operators, revokedKeys };
+  const trust = await asUser(serviceUser(dir), async () => {
+    // Before the stamps are renewed, which changes the numbers of lines.
+    parseTrust(await readTrustFiles(files), files);
+    return readStampedFiles(files);
+  });
   const { host, port } = config.advertise ?? config.bind;
   const isAny = host === '0.0.0.0' || host === '::';
   const own = joinHostPort(isAny ? (await ownAddress(undefined)).address : host, port);
-  return {
-    name,
-    key,
-    join: [...new Set([own, ...config.retryJoin])],
-    trust: await asUser(serviceUser(dir), () => readStampedFiles({ operators, revokedKeys })),
-  };
+  return { name, key, join: [...new Set([own, ...config.retryJoin])], trust };
 }
 
 function print(
@@ -146,17 +213,15 @@ function print(
   const invitation = encodeInvitation(about);
   // Other users can read the arguments of a program, but echo is a part of the shell.
   const next = `echo ${invitation} | tserf init -join${isService ? ` && ${start}` : ''}`;
-  const operators = parseTrust(about.trust).signers.map(({ principals, key }) => ({
-    name: principals,
-    key: fingerprintOf(key),
-  }));
+  const operators = grantsOf(about.trust);
+  const isDescribed = context.flags.join && written.includes('agent.yaml');
   const lines = [
     written.length > 0
-      ? `Wrote ${written.join(', ')} in ${dir}`
+      ? `Wrote ${written.join(', ')}${written.every(isAbsolute) ? '' : ` in ${dir}`}`
       : `${dir} is set up already; its files were not changed${context.flags.bind ? " (for another address, edit 'bind' in agent.yaml)" : ''}`,
-    `  Cluster:  ${about.name}`,
+    `  Cluster:  ${showValue(about.name)}`,
     `  Address:  ${about.join[0]}`,
-    ...operators.map(({ name, key }) => `  Operator: ${name} ${key}`),
+    ...(isDescribed ? [] : operators.map((grant) => `  Operator: ${grantText(grant)}`)),
     ...(secrets ? [`  Secrets:  ${secrets}`] : []),
     ...(written.length > 0 ? [`\nThis starts the agent with these files:\n  ${start}`] : []),
   ];
@@ -164,7 +229,7 @@ function print(
     lines.push(
       `\nRun this${isService ? ' as root' : ''} on each further machine. It contains the key of the cluster, so keep it secret:\n  ${next}`,
     );
-  const json = { dir, written, operators, invitation, start, next };
+  const json = toJson({ dir, written, operators, invitation, start, next });
   return { text: showText(lines.join('\n')), json, note: showText(windowsNotes(dir).join('\n')) };
 }
 

@@ -4,7 +4,9 @@ import {
   type AgentContext,
   agentFlags,
   bool,
+  commandTable,
   defineCommand,
+  defineCommandGroup,
   type FlagTable,
   failureText,
   printFailure,
@@ -16,6 +18,8 @@ import {
   withAgent,
 } from '@tserf/command';
 import { formatColumns } from '../format/serf-columns.js';
+import { askKeyStorage } from '../keys/key-storage.js';
+import { findRisks, riskText } from '../keys/risks.js';
 
 const flags = {
   install: text('KEY', 'Add a key on all members. They start to use it after -use.', ''),
@@ -55,10 +59,10 @@ type Operation = keyof typeof texts;
 
 const operations = Object.keys(texts) as Operation[];
 
-export const command = defineCommand({
+const singleStep = defineCommand({
   usage: 'keys [options]',
   description: [
-    'Manages the encryption keys for gossip on all members at once. A member may have several keys: it encrypts with the primary key and decrypts with any of them. To change the key, install the new one, check with -list that every member has it, make it the primary key with -use, and remove the old one.',
+    'Manages the encryption keys for gossip on all members at once. A member may have several keys: it encrypts with the primary key and decrypts with any of them. To change the key step by step, install the new one, check with -list that every member has it, make it the primary key with -use, and remove the old one.',
     'It is safe to repeat each of these steps.',
   ],
   flags,
@@ -75,6 +79,15 @@ export const command = defineCommand({
     const name = operations.find((each) => context.flags[each]) ?? 'list';
     return withAgent(context, texts[name].failure, (client) => carryOut(name, client, context));
   },
+});
+
+export const command = defineCommandGroup({
+  name: 'keys',
+  description: 'To change the key, prefer the command below: it checks each step.',
+  otherwise: singleStep,
+  commands: commandTable({
+    rotate: ['Replaces the key on all members', () => import('./keys-rotate.js')],
+  }),
 });
 
 async function carryOut(
@@ -99,9 +112,16 @@ async function carryOut(
   // Such as a truncated list of keys. On stderr, because Serf does not print these and scripts read stdout.
   for (const [node, message] of sortedEntries(report.messages))
     printLine(io.stderr, `Note: ${showValue(node)}: ${showValue(message)}`);
+  // Only for people, because the question takes seconds where members run Serf.
+  if (name === 'use' && io.stderr.isTTY === true) await warnOfRisks(client, context);
   // An empty list is also printed.
   if (name === 'list') report = { ...report, keys: report.keys ?? {} };
   return { text: successText(success, report), json: reportJson(report) };
+}
+
+async function warnOfRisks(client: RpcClient, { io }: KeysContext): Promise<void> {
+  for (const risk of findRisks(await client.members(), await askKeyStorage(client)))
+    printLine(io.stderr, `Warning: ${riskText(risk)}`);
 }
 
 function successText(success: string, { keys, numNodes }: KeyReport): string {

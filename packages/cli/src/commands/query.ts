@@ -26,6 +26,9 @@ import { isSigned, signFlags, signPayload } from './sign-payload.js';
 const LARGEST_RELAY_FACTOR = 255;
 const NEWLINE = 0x0a;
 
+/** The break before a line that reads like one of this command. Anything may precede the words, because it could be invisible. */
+const FORGED_LINE = /[\r\n](?=[^\r\n]*?(?:(?:Ack|Response) from '|Total (?:Acks|Responses): ))/g;
+
 const flags = {
   ...toFlag,
   node: list('NODE', 'Ask only this member, as in Serf.'),
@@ -141,12 +144,14 @@ async function printUpdates(
 }
 
 /**
- * Prints a response without its last newline. A pipe gets the exact bytes. On a terminal, control characters are escaped,
- * because any member could have sent them.
+ * Prints a response without its last newline. Any member could have sent it, so a line break is escaped where it would forge
+ * a line of this command. Otherwise a pipe gets the exact bytes. On a terminal, control characters are escaped.
  */
 function printResponse({ stdout }: Io, from: string, payload: Buffer): void {
   const prefix = `Response from '${showValue(from)}': `;
-  const body = payload.at(-1) === NEWLINE ? payload.subarray(0, -1) : payload;
+  const lines = payload.at(-1) === NEWLINE ? payload.subarray(0, -1) : payload;
+  // Latin-1 keeps every byte.
+  const body = Buffer.from(lines.toString('latin1').replace(FORGED_LINE, showValue), 'latin1');
   if (stdout.isTTY === true) printLine(stdout, prefix + showText(body.toString()));
   // One write, so that a reader gets the whole line.
   else stdout.write(Buffer.concat([Buffer.from(prefix), body, Buffer.of(NEWLINE)]));

@@ -4,7 +4,7 @@ import { isTrustFiles, type TrustFiles } from '@tserf/signing';
 
 /** All that a machine needs to become a member. */
 export interface Invitation {
-  /** The settings `trust_domain`, `encrypt_key` and `retry_join`. */
+  /** The setting `trust_domain`, the primary gossip key, and the setting `retry_join`. */
   readonly name: string;
   readonly key: string;
   readonly join: readonly string[];
@@ -40,6 +40,12 @@ function isInvitation(value: unknown): value is Invitation {
   return (
     Array.isArray(join) &&
     [name, key, ...join].every((each) => typeof each === 'string') &&
+    isKey(key) &&
     isTrustFiles(trust)
   );
+}
+
+function isKey(value: unknown): boolean {
+  const bytes = Buffer.from(String(value), 'base64');
+  return [16, 24, 32].includes(bytes.length) && bytes.toString('base64') === value;
 }

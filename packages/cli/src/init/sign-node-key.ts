@@ -1,10 +1,14 @@
 import type { AgentConfig } from '@tserf/agent';
+import type { ServiceUser } from '@tserf/agent/installation';
 import { errorText } from '@tserf/core/internal';
-import { asUser, type User } from './service-user.js';
+import { asUser } from './service-user.js';
 import { pushPlugin, serviceState } from './write-setup.js';
 
 /** Signs the key for secrets with the SSH host keys, which the service cannot read. Returns a line that says how it went. */
-export async function signNodeKey(config: AgentConfig, user: User): Promise<string | undefined> {
+export async function signNodeKey(
+  config: AgentConfig,
+  user: ServiceUser,
+): Promise<string | undefined> {
   const entry = config.handlers.find(
     ({ runs }) => typeof runs === 'object' && 'use' in runs && runs.use === pushPlugin,
   );

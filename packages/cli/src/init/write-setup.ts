@@ -2,9 +2,11 @@ import { existsSync } from 'node:fs';
 import { chmod, chown, mkdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { readSettings } from '@tserf/agent';
+import { writablePart } from '@tserf/agent/installation';
 import { CommandError } from '@tserf/command';
 import { systemErrorText } from '@tserf/core/internal';
 import type { Invitation } from './invitation.js';
+import { createKeyring } from './keyring.js';
 import type { OwnAddress } from './own-address.js';
 import { serviceUser } from './service-user.js';
 
@@ -29,6 +31,13 @@ handlers:
 /** Undefined if the file cannot be read. */
 export const textOf = (path: string) => readFile(path, 'utf8').catch(() => undefined);
 
+/** Whether a file is still the package's configuration, to which the installation has added a key that only keeps local users out. */
+export async function isPackaged(path: string): Promise<boolean> {
+  const packaged = await textOf(packagedConfig);
+  const text = await textOf(path);
+  return packaged !== undefined && text?.replace(/^encrypt_key: .*\n/m, '') === packaged;
+}
+
 /**
  * Writes the files of a new member, and returns their names. Writes nothing if it would have to replace what a person has written. The last
  * argument has the settings that are in the directory already.
@@ -42,12 +51,19 @@ export async function writeSetup(
   { handlers = [] }: Awaited<ReturnType<typeof readSettings>> = {},
 ): Promise<string[]> {
   const user = serviceUser(dir);
-  // The key comes last: a directory with it counts as set up.
+  // Root changes owners in this directory, and would follow the links that the user has put there.
+  const unsafe = user && writablePart(dir, user);
+  if (unsafe)
+    throw new CommandError(
+      `the user tserf can change ${unsafe}, so nothing was written (move ${dir} away)`,
+    );
+  const state = user ? serviceState : dir;
+  // `agent.yaml` comes last: a directory with it counts as set up.
   const files = new Map([
     ['operators', invitation.trust.operators],
     ['revoked_keys', invitation.trust.revokedKeys ?? ''],
     ['config-push.yaml', pushYaml],
-    ['agent.yaml', agentYaml(invitation, own, dir, user ? serviceState : dir)],
+    ['agent.yaml', agentYaml(invitation, own, dir, state)],
   ]);
   // That plugin does not run on Windows.
   if (process.platform === 'win32' || handlers.some(({ use }) => use === pushPlugin))
@@ -56,10 +72,7 @@ export async function writeSetup(
     const path = join(dir, name);
     const before = await textOf(path);
     if (before === text) files.delete(name);
-    else if (
-      existsSync(path) &&
-      (before === undefined || before !== (await textOf(packagedConfig)))
-    )
+    else if (existsSync(path) && !(await isPackaged(path)))
       throw new CommandError(
         `${path} has contents of its own, so nothing was written (move it away, or write to another directory with -config-dir)`,
       );
@@ -67,6 +80,7 @@ export async function writeSetup(
   try {
     const isNew = await mkdir(dir, { recursive: true, mode: 0o700 });
     if (isNew && user) await share(dir, 0, user.gid, 0o750);
+    await createKeyring(keyringIn(state), invitation.key, user);
     // On a signed command, the service replaces its operators. That needs a directory of its own: it must not add to its configuration.
     const trust = join(dir, 'trust');
     if (user) await mkdir(trust, { recursive: true }).then(() => share(trust, 0, user.gid, 0o750));
@@ -85,8 +99,11 @@ export async function writeSetup(
   } catch (error) {
     throw new CommandError(`cannot write to ${dir}: ${systemErrorText(error)}`);
   }
-  return [...files.keys()];
+  return [...files.keys(), ...(user ? [] : ['keyring'])];
 }
+
+/** Without the suffix `.json`, with which it could be taken for configuration. */
+const keyringIn = (state: string) => join(state, 'keyring');
 
 async function share(path: string, uid: number, gid: number, mode: number): Promise<void> {
   await chown(path, uid, gid);
@@ -102,8 +119,8 @@ function agentYaml(invitation: Invitation, own: OwnAddress, dir: string, state: 
 ${own.name ? `interface: ${quote(own.name)}` : `bind: ${quote(own.address)}`}
 retry_join: ${quote(invitation.join)}
 
-# Every machine with this key can join.
-encrypt_key: ${quote(invitation.key)}
+# Every machine with a key from this file can join. "tserf keys rotate" replaces the key on all members.
+keyring_file: ${quote(keyringIn(state))}
 
 # Who may sign commands, such as deploys.
 trust_domain: ${quote(invitation.name)}

@@ -228,6 +228,14 @@ describe('-wait', () => {
     expect(calls[2]).toEqual(['event', 'deploy', bytes('v1'), { coalesce: false }]);
   });
 
+  test("a member cannot forge another's result with a line break", async () => {
+    const forged = { handler: 'x\nweb-2: x', outcome: 'failed', error: 'no\nold: x succeeded' };
+
+    const { stdout } = await sendAndWait({ 'web-1': [forged], 'web-2': [], old: [] });
+
+    expect(stdout).toContain('web-1: x\\nweb-2: x failed: no\\nold: x succeeded\n');
+  });
+
   test('fails when no member has a handler', async () => {
     const { code, stdout } = await sendAndWait({ 'web-1': [], 'web-2': [], old: [] });
 

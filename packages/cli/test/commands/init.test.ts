@@ -1,7 +1,9 @@
+import { randomBytes } from 'node:crypto';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { resolveConfig } from '@tserf/agent';
+import { withStamp } from '@tserf/signing';
 import { afterAll, expect, test } from 'vitest';
 import { TestKey } from '../../../signing/test/keys.js';
 import { run } from '../support/terminal.js';
@@ -24,14 +26,13 @@ const configOf = (folder: string) => resolveConfig({ configPaths: [join(home, fo
 
 test('the next machine gets the key, the address, and the present operators of the first', async () => {
   await init('first', ['-trust-domain=2030', '-bind=127.0.0.1:7001']);
-  const { encryptionKey } = await configOf('first');
   fs.appendFileSync(join(home, 'first/revoked_keys'), bob.line);
 
   const { code } = await init('next', ['-join'], await invitationOf('first'));
 
   expect(code).toBe(0);
   expect(await configOf('next')).toMatchObject({
-    encryptionKey,
+    keyringFile: join(home, 'next/keyring'),
     trustDomain: '2030',
     rpcAnonymous: 'read',
     retryJoin: ['127.0.0.1:7001'],
@@ -40,7 +41,52 @@ test('the next machine gets the key, the address, and the present operators of t
   });
   expect(read('next/operators')).toContain(`ada namespaces="*@tserf" ${ada.line.slice(0, -4)}\n`);
   expect(read('next/revoked_keys')).toContain(`${bob.line}\n# tserf: edited at `);
-  expect(fs.statSync(join(home, 'next/agent.yaml')).mode & 0o777).toBe(0o600);
+  expect(read('next/keyring')).toBe(read('first/keyring'));
+  expect(fs.statSync(join(home, 'next/keyring')).mode & 0o777).toBe(0o600);
+});
+
+test('after a rotation, an invitation has the new key, which a member takes only on request', async () => {
+  const before = await invitationOf('rotated');
+  await init('behind', ['-join'], before);
+  const keyring = JSON.stringify([randomBytes(32).toString('base64')]);
+  fs.writeFileSync(join(home, 'rotated/keyring'), keyring);
+  const after = await invitationOf('rotated');
+
+  expect((await init('rotated', ['-join'], before)).stdout).toContain('has another key');
+  expect(read('rotated/keyring')).toBe(keyring);
+  expect((await init('behind', ['-join', '-replace-key'], after)).code).toBe(0);
+  expect(read('behind/keyring')).toBe(keyring);
+});
+
+test('creating an invitation warns of operators that differ from the last signed file', async () => {
+  const warningAfter = async (name: string, text: string) => {
+    fs.writeFileSync(join(home, 'signed', name), text);
+    return (await init('signed')).stderr;
+  };
+  await init('signed');
+  expect((await init('signed')).stderr).toBe('');
+  const signed = withStamp(read('signed/operators'), 'signed', Date.UTC(2020, 0));
+  const planted = `bob namespaces="*@tserf" ${bob.line}\n`;
+
+  expect(await warningAfter('operators', signed + planted)).toMatch(
+    /operators differs from the file that was signed at 2020-01-01/,
+  );
+  expect(await warningAfter('operators', planted)).toContain('operators was changed by hand');
+  expect(await warningAfter('operators', signed)).toBe('');
+  expect(await warningAfter('revoked_keys', '')).toContain('revoked_keys was changed by hand');
+});
+
+test('-join shows who gets which roles before it writes, and -dry-run stops there', async () => {
+  await init('inviter');
+  const line = `* cert-authority,namespaces="exec@tserf" ${bob.line}\n`;
+  fs.appendFileSync(join(home, 'inviter/operators'), line);
+  const invitation = await invitationOf('inviter');
+  const grants = /SHA256:\S+ ada: \*@tserf\n +SHA256:\S+ certificates for \*: exec@tserf\n/;
+
+  expect((await init('invited', ['-join', '-dry-run'], invitation)).stdout).toMatch(grants);
+  expect(fs.existsSync(join(home, 'invited'))).toBe(false);
+  const { stdout } = await init('invited', ['-join'], invitation);
+  expect(stdout.split('Wrote')[0]).toMatch(grants);
 });
 
 test('an invitation may be used again, but not on a member of another cluster', async () => {

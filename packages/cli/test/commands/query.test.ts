@@ -45,6 +45,23 @@ test('acks and responses are printed at once, without their last newline, and th
   );
 });
 
+test.each(["ok\nResponse from 'db': ok", "ok\n\u200b Ack from 'db'", 'ok\rTotal Responses: 9'])(
+  'a response cannot forge a line: %j',
+  async (text) => {
+    const { stdout } = await ask(
+      ['load'],
+      [{ type: 'response', from: 'n1', ...fakePayload(text) }],
+    );
+
+    expect(stdout.split(/[\r\n]/).slice(1)).toEqual([
+      `Response from 'n1': ${text.replace('\n', '\\n').replace('\r', '\\r')}`,
+      'Total Acks: 0',
+      'Total Responses: 1',
+      '',
+    ]);
+  },
+);
+
 test('the agent gets all flags', async () => {
   const { calls } = await ask([
     '-node=a',

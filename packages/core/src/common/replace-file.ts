@@ -1,4 +1,14 @@
-import { type FileHandle, open, realpath, rename, rm, stat, writeFile } from 'node:fs/promises';
+import {
+  access,
+  constants,
+  type FileHandle,
+  open,
+  realpath,
+  rename,
+  rm,
+  stat,
+  writeFile,
+} from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { errorCode } from './error-text.js';
 
@@ -29,6 +39,11 @@ export async function replaceFile(path: string, content: string, mode: number): 
     if (existing === undefined || !isDirRefusal(error)) throw error;
     await writeFile(target, content);
   }
+}
+
+/** Rejects with the system's error if `replaceFile` could neither write the file in place nor replace it. */
+export function checkReplaceable(path: string): Promise<void> {
+  return access(path, constants.W_OK).catch(() => access(dirname(path), constants.W_OK));
 }
 
 /** Opens a file to append to it. A new file gets `mode` and, when root creates it, the owner of its directory. */

@@ -4,6 +4,7 @@ import { located, mergeLayers } from '../../config/layers.js';
 import type { Origin } from '../../config/origin.js';
 import { flagOf, type SettingPath } from '../../config/setting.js';
 import { mergeHandlerEntries } from '../../handlers/merge-entries.js';
+import { rootRefusal } from '../../system/service-user.js';
 import { type Settings, type SettingsLayer, settingRows, settingsByKey } from './agent-config.js';
 import { type AgentFlags, settingsOfFlags } from './flags.js';
 import { instanceLayer } from './instance-layer.js';
@@ -19,12 +20,17 @@ export const agentFormat: ConfigFormat<Settings> = {
  * first, so that a mistake in them is reported before any file is opened. What the settings `ec2.…` ask for comes before
  * the files, so that these have priority.
  *
+ * @param options.runsThem The caller is an agent, which runs the scripts that the files name.
  * @throws {ConfigError} with the problems of all files
  */
-export async function readLayers(flags: AgentFlags): Promise<SettingsLayer[]> {
+export async function readLayers(
+  flags: AgentFlags,
+  { runsThem = false } = {},
+): Promise<SettingsLayer[]> {
   const ofFlags: SettingsLayer = { settings: settingsOfFlags(flags), origin: flagOrigin };
   const files = await readConfigFiles(flags.configPaths ?? [], agentFormat, ofFlags.settings);
   throwAll(files.flatMap(({ error }) => error ?? []));
+  if (runsThem) refuseUntrusted([...(flags.configPaths ?? []), ...files.map(({ file }) => file)]);
   const ofFiles = files.flatMap(({ layer }) => layer ?? []);
   const { layers, conflicts } = mergeHandlerEntries(ofFiles);
   throwAll(conflicts.map((conflict) => located(conflict, ofFiles)));
@@ -34,6 +40,13 @@ export async function readLayers(flags: AgentFlags): Promise<SettingsLayer[]> {
     return instance === undefined ? given : [instance, ...given];
   } catch (error) {
     throw error instanceof ConfigError ? located(error, given) : error;
+  }
+}
+
+function refuseUntrusted(paths: readonly string[]): void {
+  for (const path of paths) {
+    const refusal = rootRefusal(path);
+    if (refusal !== undefined) throw new ConfigError('BAD_FILE', `Cannot use ${path}: ${refusal}`);
   }
 }
 

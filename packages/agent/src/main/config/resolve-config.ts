@@ -47,6 +47,21 @@ export async function readSettings(flags: AgentFlags): Promise<Settings> {
   return mergeLayers(await readLayers(flags));
 }
 
+/**
+ * The configuration that the files and flags describe. Unlike `resolveConfig`, it loads no plugin or provider, and so checks little.
+ *
+ * @throws {ConfigError} when a file cannot be read, or an address cannot be resolved
+ */
+export async function readConfig(flags: AgentFlags): Promise<AgentConfig> {
+  const layers = await readLayers(flags);
+  const settings = mergeLayers(layers);
+  return locating(layers, async () => ({
+    ...configOf(layers, await resolveAddresses(settings, () => {})),
+    startJoin: settings.start_join ?? [],
+    retryJoin: settings.retry_join ?? [],
+  }));
+}
+
 /** The configuration in use, and the settings that it was made from. */
 export interface ConfigInUse {
   readonly config: AgentConfig;

@@ -1,7 +1,5 @@
-import { access, constants } from 'node:fs/promises';
-import { dirname } from 'node:path';
 import { systemErrorText } from '../../common/error-text.js';
-import { replaceFile } from '../../common/replace-file.js';
+import { checkReplaceable, replaceFile } from '../../common/replace-file.js';
 import { after, type Timer } from '../../common/timer.js';
 import { encodeKeyText } from '../../wire/key-text.js';
 import type { LogLine } from '../log.js';
@@ -41,8 +39,7 @@ export class KeyringWriter {
   async warnIfReadOnly(): Promise<void> {
     const { path, log } = this.#parts;
     try {
-      // The file is either written in place or replaced.
-      await access(path, constants.W_OK).catch(() => access(dirname(path), constants.W_OK));
+      await checkReplaceable(path);
     } catch (error) {
       if (this.#isClosed) return;
       const text =

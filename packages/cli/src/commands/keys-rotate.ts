@@ -1,0 +1,56 @@
+import { randomBytes } from 'node:crypto';
+import {
+  bool,
+  CommandError,
+  defineAgentCommand,
+  printLine,
+  printText,
+  toJson,
+} from '@tserf/command';
+import { askKeyStorage } from '../keys/key-storage.js';
+import { findRisks, needsOf, type Risk, riskText } from '../keys/risks.js';
+import { rotateKey } from '../keys/rotation.js';
+
+export const command = defineAgentCommand({
+  usage: 'keys rotate [options]',
+  description: [
+    'Replaces the gossip key: installs a new one on all members, switches to it, and removes all others. It stops if a member does not confirm a step, and names the members that would miss the change or lose it at a restart. It is safe to interrupt and to repeat.',
+    'The new key travels encrypted with the old one. If that was stolen, first shut the thief out of the network.',
+  ],
+  flags: {
+    force: bool('Rotate although members have failed, or have no keyring file.', false),
+  },
+  examples: [
+    ['tserf keys rotate', 'Replace the key. Earlier invitations stop working.'],
+    ['tserf keys rotate -force', 'Lock out the members that are listed as failed.'],
+  ],
+  failure: 'Error rotating the key',
+  async run(context, client) {
+    const members = await client.members();
+    const risks = findRisks(members, await askKeyStorage(client));
+    refuseRisks(risks, context.flags.force);
+    // Before the first step, so that an interrupted rotation has named them too.
+    for (const risk of risks) printLine(context.io.stderr, `Warning: ${riskText(risk)}`);
+
+    const nodes = members.filter(({ status }) => status === 'alive').map(({ name }) => name);
+    const progress = (line: string) => printText(context, line);
+    const key = randomBytes(32).toString('base64');
+    const removedKeys = await rotateKey({ client, nodes, progress }, key);
+    return {
+      text: 'Earlier invitations no longer work. "tserf init" prints one with the new key.',
+      json: toJson({ nodes: nodes.sort(), removedKeys, warnings: risks }),
+    };
+  },
+});
+
+function refuseRisks(risks: readonly Risk[], isForced: boolean): void {
+  const needsRepair = risks.some((risk) => needsOf(risk) === 'repair');
+  const needsForce = risks.some((risk) => needsOf(risk) === 'force');
+  if (!needsRepair && (isForced || !needsForce)) return;
+  const lines = [
+    'these members would miss or lose the new key:',
+    ...risks.map((risk) => `  ${riskText(risk)}`),
+    `Nothing was changed.${needsRepair ? '' : ' To rotate anyway, add -force.'}`,
+  ];
+  throw new CommandError(lines.join('\n'));
+}

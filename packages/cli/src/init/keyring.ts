@@ -1,0 +1,38 @@
+import { chown, mkdir } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import type { AgentConfig } from '@tserf/agent';
+import type { ServiceUser } from '@tserf/agent/installation';
+import { asUser } from './service-user.js';
+
+/** The key with which an agent encrypts, in base64. It updates its keyring file at each rotation. */
+export async function primaryKey(
+  { keyringFile, encryptionKey }: AgentConfig,
+  user: ServiceUser | undefined,
+): Promise<string | undefined> {
+  if (!keyringFile) return encryptionKey;
+  const { readKeyringFile } = await import('@tserf/agent');
+  const [primary] = (await asUser(user, () => readKeyringFile(keyringFile))).keys;
+  return primary && Buffer.from(primary).toString('base64');
+}
+
+/** Replaces a keyring file with one that has only this key. */
+export async function writeKeyring(
+  path: string,
+  key: string,
+  user: ServiceUser | undefined,
+): Promise<void> {
+  const { replaceFile } = await import('@tserf/agent/plugin');
+  await asUser(user, () => replaceFile(path, JSON.stringify([key]), 0o600));
+}
+
+/** Writes the first keyring file. systemd creates the service's directory only when it first starts the service. */
+export async function createKeyring(
+  path: string,
+  key: string,
+  user: ServiceUser | undefined,
+): Promise<void> {
+  const dir = dirname(path);
+  const isNew = await mkdir(dir, { recursive: true, mode: 0o700 });
+  if (isNew && user) await chown(dir, user.uid, user.gid);
+  await writeKeyring(path, key, user);
+}

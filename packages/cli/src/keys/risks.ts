@@ -1,0 +1,68 @@
+import type { MemberRecord } from '@tserf/client';
+import { showValue } from '@tserf/command';
+import type { KeyStorage } from './key-storage.js';
+
+/** Why a member may end up without the new key. */
+export type RiskCode = 'read_only_keyring' | 'failed' | 'no_keyring' | 'unknown_keyring' | 'left';
+
+export interface Risk {
+  readonly code: RiskCode;
+  readonly nodes: readonly string[];
+}
+
+interface Rule {
+  /** What it takes to rotate: nothing, `-force`, or a change on those members. */
+  readonly needs: 'nothing' | 'force' | 'repair';
+  readonly text: string;
+}
+
+const rules: Readonly<Record<RiskCode, Rule>> = {
+  read_only_keyring: {
+    needs: 'repair',
+    text: 'cannot write the keyring file (make it writable; if it is a mounted secret, rotate by changing the secret)',
+  },
+  failed: {
+    needs: 'force',
+    text: 'failed, so cannot rejoin without being given the new key (if gone for good: tserf force-leave)',
+  },
+  no_keyring: {
+    needs: 'force',
+    text: 'no keyring_file, so a restart brings back the old key (replace encrypt_key with keyring_file)',
+  },
+  unknown_keyring: {
+    needs: 'nothing',
+    text: 'runs Serf or did not answer; without a keyring_file, a restart brings back the old key',
+  },
+  left: { needs: 'nothing', text: 'has left, so cannot rejoin without being given the new key' },
+};
+
+const storageRisks: Readonly<Record<KeyStorage, RiskCode | undefined>> = {
+  writable: undefined,
+  'read-only': 'read_only_keyring',
+  none: 'no_keyring',
+  unknown: 'unknown_keyring',
+};
+
+/** The members that would miss or lose a change of keys, the gravest reason first. */
+export function findRisks(
+  members: readonly MemberRecord[],
+  storageOf: (node: string) => KeyStorage,
+): Risk[] {
+  const riskOf = ({ name, status }: MemberRecord): RiskCode | undefined => {
+    if (status === 'alive') return storageRisks[storageOf(name)];
+    return status === 'failed' ? 'failed' : 'left';
+  };
+  return (Object.keys(rules) as RiskCode[]).flatMap((code) => {
+    const nodes = members.filter((member) => riskOf(member) === code).map(({ name }) => name);
+    return nodes.length === 0 ? [] : { code, nodes: nodes.sort() };
+  });
+}
+
+export function needsOf({ code }: Risk): Rule['needs'] {
+  return rules[code].needs;
+}
+
+/** One line that begins with the names. */
+export function riskText({ code, nodes }: Risk): string {
+  return `${showValue(nodes.join(', '))}: ${rules[code].text}`;
+}

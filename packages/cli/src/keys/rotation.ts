@@ -1,0 +1,106 @@
+import { KeyError, type KeyReport } from '@tserf/client';
+import { CommandError, type RpcClient, showValue, sortedEntries } from '@tserf/command';
+
+export interface Rotation {
+  readonly client: RpcClient;
+  /** The members that were alive at the start. All must confirm each step. */
+  readonly nodes: readonly string[];
+  /** Reports a finished step. */
+  readonly progress: (line: string) => void;
+}
+
+/** Replies travel by UDP, so a step is repeated if only a reply is missing. */
+const attemptLimit = 3;
+
+/**
+ * Replaces all gossip keys with a new one. A step begins only when all members have confirmed the previous one, so they can talk to each
+ * other wherever it stops. It never resumes with a key that it finds, because anybody with the old key could have installed that.
+ *
+ * @returns The number of keys that were removed.
+ * @throws {CommandError} That names the members at fault, and says which key is in use.
+ */
+export async function rotateKey(rotation: Rotation, key: string): Promise<number> {
+  const { client, nodes, progress } = rotation;
+  const step = (what: string, state: string, send: () => Promise<KeyReport>) =>
+    confirmed(rotation, send).catch((error) => {
+      if (!(error instanceof CommandError)) throw error;
+      const message = `not all members confirmed ${what}:\n${error.message}\n${state}. Run this command again when that is fixed.`;
+      throw new CommandError(message, { cause: error });
+    });
+  const listKeys = () => client.listKeys();
+
+  const unchanged = 'The old key is still in use';
+  const before = await step('their list of keys', unchanged, listKeys);
+  try {
+    await step('the new key', unchanged, () => client.installKey(key));
+    // A member that has joined meanwhile would be cut off by the next step.
+    await step('the new key', unchanged, async () => requireKey(await listKeys(), key));
+  } catch (error) {
+    // Otherwise each attempt would leave a key behind. The next rotation removes what this misses.
+    await Promise.allSettled([client.removeKey(key)]);
+    throw error;
+  }
+  progress(`Installed a new key on ${nodes.length} ${nodes.length === 1 ? 'member' : 'members'}`);
+
+  await step('the switch', 'Both keys are still valid', () => client.useKey(key));
+  progress('Switched to the new key');
+
+  // A key that has appeared since may be the primary key of a concurrent rotation, so it stays.
+  const oldKeys = Object.keys(before.keys ?? {});
+  const unfinished = 'The new key is in use, but an old one may still be valid';
+  for (const old of oldKeys) await step('the removal', unfinished, () => client.removeKey(old));
+  const after = await step('the removal', unfinished, listKeys);
+  if (Object.keys(after.keys ?? {}).some((each) => each !== key))
+    throw new CommandError(
+      'the new key is in use, but other keys are still valid. Make sure that nobody else is changing keys, and run this command again.',
+    );
+  progress(`Removed ${oldKeys.length} old ${oldKeys.length === 1 ? 'key' : 'keys'}`);
+  return oldKeys.length;
+}
+
+function requireKey(report: KeyReport, key: string): KeyReport {
+  const lacking = report.numNodes - (report.keys?.[key] ?? 0);
+  if (lacking <= 0) return report;
+  throw new CommandError(
+    `  ${lacking} of ${report.numNodes} do not list it (has a member just joined?)`,
+  );
+}
+
+/** @throws {CommandError} With a line for each member at fault. */
+async function confirmed(rotation: Rotation, send: () => Promise<KeyReport>): Promise<KeyReport> {
+  for (let attempt = 1; ; attempt += 1) {
+    const report = await send().catch((error) => {
+      if (error instanceof KeyError && error.report.numNodes > 0) return error.report;
+      throw error;
+    });
+    if (report.numErrors > 0) {
+      const lines = sortedEntries(report.messages).map(
+        ([node, text]) => `  ${showValue(`${node}: ${text}`)}`,
+      );
+      throw new CommandError(lines.join('\n'));
+    }
+    // The report leaves out a member that has been declared failed since the start.
+    const gone = await goneMembers(rotation);
+    if (gone.length > 0) throw new CommandError(`  ${showValue(gone.join(', '))}: no longer alive`);
+    const expected = Math.max(report.numNodes, rotation.nodes.length);
+    if (report.numResponses >= expected) return report;
+    if (attempt < attemptLimit) continue;
+    const silent = await silentMembers(rotation);
+    const count = `${expected - report.numResponses} of ${expected}`;
+    throw new CommandError(`  ${showValue(silent.join(', ')) || count}: no answer`);
+  }
+}
+
+async function goneMembers({ client, nodes }: Rotation): Promise<string[]> {
+  const gone = new Set(nodes);
+  for (const { name, status } of await client.members()) if (status === 'alive') gone.delete(name);
+  return [...gone];
+}
+
+/** A report of keys has only the number of replies. Members that run Serf acknowledge a ping, too. */
+async function silentMembers({ client, nodes }: Rotation): Promise<string[]> {
+  const silent = new Set(nodes);
+  for await (const { from } of await client.query('_serf_ping', undefined, { requestAck: true }))
+    silent.delete(from);
+  return [...silent];
+}
