@@ -5,6 +5,7 @@ import type { RpcClient } from '../connection/rpc-client.js';
 export type AskMember<Query extends TwoWayQuery> = (
   node: string,
   input: InputOf<Query>,
+  bytes?: Uint8Array,
 ) => Promise<Reply<OutputOf<Query>> | undefined>;
 
 /** An agent runs at most 256 queries for one client. */
@@ -18,11 +19,12 @@ export function memberAsker<Query extends TwoWayQuery>(
   query: Query,
 ): AskMember<Query> {
   const inTurn = limiter();
-  return (node, input) =>
+  return (node, input, bytes) =>
     inTurn(async () => {
       let reply: Reply<OutputOf<Query>> | undefined;
       // The loop runs to its end, because the query counts toward the limit until then.
-      for await (const each of client.ask(query, input, { nodes: [node], timeoutMs })) reply = each;
+      for await (const each of client.ask(query, input, { nodes: [node], timeoutMs, bytes }))
+        reply = each;
       return reply;
     });
 }

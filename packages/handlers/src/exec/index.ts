@@ -15,7 +15,7 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
     return {
       queries: {
         async poll(poll, call) {
-          const { output, end } = await jobs.answer(poll);
+          const { output, end } = await jobs.answer(poll, call.bytes);
           if (output !== undefined) call.attach(output);
           return { end };
         },

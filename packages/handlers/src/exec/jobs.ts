@@ -2,7 +2,7 @@ import { after, type HandlerContext, oneAtATime, type Timer, type z } from '@tse
 import { type SignedCommand, ticketRefusal } from '@tserf/signing';
 import { Job, type Page } from './job.js';
 import { isAllowed, type optionsSchema } from './options.js';
-import { type Poll, subject, termsSchema } from './protocol.js';
+import { digestOf, type Poll, subject, termsSchema } from './protocol.js';
 
 type Context = HandlerContext<z.output<typeof optionsSchema>>;
 
@@ -25,12 +25,12 @@ export class Jobs {
     this.#context = context;
   }
 
-  async answer(poll: Poll): Promise<Page> {
+  async answer(poll: Poll, stdin: Uint8Array): Promise<Page> {
     const { ticket, signedCommand } = poll;
     if (signedCommand !== undefined && !this.#byTicket.has(ticket) && !this.#starting.has(ticket))
       this.#starting.set(
         ticket,
-        this.#inTurn(() => this.#start(ticket, signedCommand)).finally(() =>
+        this.#inTurn(() => this.#start(ticket, signedCommand, stdin)).finally(() =>
           this.#starting.delete(ticket),
         ),
       );
@@ -50,7 +50,7 @@ export class Jobs {
   }
 
   /** Resolves to the reason if the command is refused. */
-  async #start(ticket: string, text: string): Promise<string | undefined> {
+  async #start(ticket: string, text: string, stdin: Uint8Array): Promise<string | undefined> {
     const { operators, options, count } = this.#context;
     if (operators === undefined) return "the agent has no setting 'operators'";
     const {
@@ -61,13 +61,14 @@ export class Jobs {
     } = await operators.accept(text, {
       ...subject,
       isStrict: true,
-      check: (signed) => this.#refusal(signed, ticket),
+      check: (signed) => this.#refusal(signed, ticket, stdin),
     });
     if (refusal !== undefined) return refusal;
     const { commandLine, timeoutMs = options.time_limit } = termsSchema.parse(command);
     const how = {
       timeoutMs: Math.min(timeoutMs, options.time_limit),
       dir: '/',
+      input: stdin,
       environment: { TSERF_SIGNER: signer, SERF_SELF_NAME: this.#context.self.name },
     };
     const job = new Job(commandLine, how, (end) => {
@@ -78,7 +79,7 @@ export class Jobs {
     return undefined;
   }
 
-  #refusal(command: SignedCommand, ticket: string): string | undefined {
+  #refusal(command: SignedCommand, ticket: string, stdin: Uint8Array): string | undefined {
     const { options, self } = this.#context;
     const terms = termsSchema.safeParse(command).data;
     if (terms === undefined) return 'the command cannot be read';
@@ -86,6 +87,10 @@ export class Jobs {
     if (refusal !== undefined) return refusal;
     if (!isAllowed(terms.commandLine, options.allow))
       return `the command is not in the option 'allow': ${JSON.stringify(options.allow)}`;
+    if (terms.stdinSha256 !== digestOf(stdin)) return 'the standard input is not the signed one';
+    // An allowed program may take commands from its input, as a database client does.
+    if (stdin.length > 0 && !(options.allow_stdin ?? options.allow === undefined))
+      return "standard input needs the option 'allow_stdin' (to send none, use -stdin=none)";
     const running = [...this.#byTicket.values()].filter(({ job }) => job.isRunning);
     return running.length < runningLimit
       ? undefined

@@ -5,6 +5,10 @@ export const optionsSchema = z.strictObject({
     .array(z.string().min(1))
     .optional()
     .describe('The only commands that may run. `*` stands for a plain word. Default: all.'),
+  allow_stdin: z
+    .boolean()
+    .optional()
+    .describe('Whether commands may get standard input. Default: only without `allow`.'),
   time_limit: duration('1h').describe('A command is killed after this time.'),
 });
 

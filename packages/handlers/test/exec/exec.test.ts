@@ -1,7 +1,10 @@
+import { PassThrough } from 'node:stream';
 import { TestCluster, TestOperator } from '@tserf/agent/testing';
-import { invokeCommand } from '@tserf/command/testing';
-import { expect, test } from 'vitest';
+import { type Connect, connectToAgent } from '@tserf/command';
+import { invokeCommand, recordIo } from '@tserf/command/testing';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { command } from '../../src/exec/commands/index.js';
+import { readStdin } from '../../src/exec/commands/stdin.js';
 import exec from '../../src/exec/index.js';
 
 test('output of several pages arrives whole, and a node without the plugin is reported', async () => {
@@ -21,3 +24,73 @@ test('output of several pages arrives whole, and a node without the plugin is re
   expect(stderr).toContain('Succeeded on 1 of 2 nodes');
   expect(code).toBe(1);
 }, 60_000);
+
+test('standard input reaches every node that permits it, and only as it was signed', async () => {
+  const ada = new TestOperator('ada');
+  await using cluster = await TestCluster.start(exec, {
+    nodes: [
+      'a',
+      { name: 'b', options: { allow: ['wc -c'], allow_stdin: true } },
+      { name: 'c', options: { allow: ['wc -c'] } },
+    ],
+    operators: [ada],
+  });
+  const input = Buffer.alloc(32 * 1_024, 0xff);
+  const count = (options: { input: Uint8Array; connect?: Connect }) =>
+    invokeCommand(command, ['wc -c'], { env: cluster.node('a').env(ada), ...options });
+  const replacing =
+    (bytes: Uint8Array): Connect =>
+    async (target) => {
+      const client = await connectToAgent(target);
+      const { ask } = client;
+      const replaced: typeof ask = (query, poll, options) =>
+        ask(query, poll, { ...options, bytes });
+      return Object.assign(client, { ask: replaced });
+    };
+
+  const sent = await count({ input });
+  const tooLarge = await count({ input: Buffer.alloc(input.length + 1) });
+  const removed = await count({ input, connect: replacing(Buffer.alloc(0)) });
+  const added = await count({ input: Buffer.alloc(0), connect: replacing(input) });
+
+  expect(sent.stdout.match(/\b[ab]\b(?=.*\| +32768$)/gm)?.sort()).toEqual(['a', 'b']);
+  expect(sent.stderr).toContain("c: refused: standard input needs the option 'allow_stdin'");
+  expect(tooLarge).toMatchObject({ code: 1, stdout: expect.stringContaining('more than 32 KiB') });
+  for (const { stderr } of [removed, added])
+    expect(stderr).toContain('a, b, c: refused: the standard input is not the signed one');
+}, 60_000);
+
+describe('an open and silent standard input', () => {
+  function silentIo() {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    onTestFinished(() => void vi.useRealTimers());
+    return { ...recordIo().io, input: new PassThrough() };
+  }
+
+  test('is an error that names the ways out', async () => {
+    const reading = readStdin('auto', silentIo());
+
+    vi.advanceTimersByTime(5_000);
+
+    await expect(reading).rejects.toThrow(/-stdin=none.*-stdin=wait/);
+  });
+
+  test('is awaited with -stdin=wait', async () => {
+    const io = silentIo();
+    const reading = readStdin('wait', io);
+
+    vi.advanceTimersByTime(60_000);
+    io.input.end('late');
+
+    expect(String(await reading)).toBe('late');
+  });
+
+  test('is left alone with -stdin=none, or if it is a terminal', async () => {
+    const io = silentIo();
+    io.input.write('next line');
+
+    expect(await readStdin('none', io)).toHaveLength(0);
+    expect(await readStdin('auto', { ...io, onKey: () => () => {} })).toHaveLength(0);
+    expect(String(io.input.read())).toBe('next line');
+  });
+});

@@ -19,6 +19,8 @@ export interface CommandOptions extends Pick<ProcessOptions, 'onOutput'> {
   readonly dir?: string;
   /** Variables in addition to those of the agent. */
   readonly environment?: Readonly<Record<string, string>>;
+  /** Its standard input. Default: empty. */
+  readonly input?: Uint8Array;
   /** Whether background processes go on after a success, such as a server that the command started. Default: false. */
   readonly leavesGroup?: boolean;
 }
@@ -62,14 +64,14 @@ const quotedCharacters = 1_000;
  */
 export async function runCommand(
   command: string | readonly string[],
-  { signal, timeoutMs, file, dir, environment, leavesGroup, onOutput }: CommandOptions,
+  { signal, timeoutMs, file, dir, environment, input, leavesGroup, onOutput }: CommandOptions,
 ): Promise<string> {
   const { script, program } = prepare(command, file, dir);
   return withSignal([signal], timeoutMs, async (limited) => {
     const options = {
       program,
       environment: { ...process.env, ...environment },
-      input: new Uint8Array(),
+      input: input ?? new Uint8Array(),
       outputLimitBytes,
       hasOwnGroup: true,
       waitsForOutput: false,

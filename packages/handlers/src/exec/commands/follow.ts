@@ -7,6 +7,7 @@ import type { MergedOutput } from './merged-output.js';
 interface Run {
   readonly ask: AskMember<typeof protocol.queries.poll>;
   readonly signedCommand: string;
+  readonly stdin: Uint8Array;
   readonly output: MergedOutput;
   /** Ends the command. */
   readonly signal: AbortSignal;
@@ -30,7 +31,8 @@ export async function follow(node: string, ticket: string, run: Run): Promise<Ex
     while (performance.now() - heardMs < silenceLimitMs) {
       const action = signal.aborted ? 'stop' : output.isBlocked ? 'wait' : 'read';
       const signedCommand = hasBegun || signal.aborted ? undefined : run.signedCommand;
-      const reply = await ask(node, { ticket, signedCommand, offset, action });
+      const stdin = signedCommand === undefined ? undefined : run.stdin;
+      const reply = await ask(node, { ticket, signedCommand, offset, action }, stdin);
       if (reply?.status === 'error' && reply.code !== 'BUSY') return endOf(reply);
       if (reply?.status === 'ok') {
         const { bytes } = reply;

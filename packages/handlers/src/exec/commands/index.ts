@@ -17,14 +17,16 @@ import {
 } from '@tserf/command';
 import { signCommand } from '@tserf/command/signing';
 import { newTickets } from '@tserf/signing';
-import { type ExecEnd, type ExecTerms, protocol, subject } from '../protocol.js';
+import { digestOf, type ExecEnd, type ExecTerms, protocol, subject } from '../protocol.js';
 import { follow } from './follow.js';
 import { MergedOutput } from './merged-output.js';
+import { readStdin, stdinFlag } from './stdin.js';
 
 export const command = defineAgentCommand({
   usage: 'exec [options] command ...',
   description: [
     'Runs a command on all nodes, or on some, and shows its output live. Equal outputs appear once. Write -- before the command. A single argument is a line for the shell; several are an executable and its arguments.',
+    'Standard input from a pipe or a file goes to the command on every node, up to 32 KiB. In a "while read" loop, use -stdin=none.',
     'The nodes need the plugin "@tserf/handlers/exec", and your SSH key needs the role exec@tserf.',
     'Ctrl-C kills the command everywhere. Exits with 0 if it has succeeded on all selected nodes, with 130 after Ctrl-C, and otherwise with 1.',
   ],
@@ -34,11 +36,13 @@ export const command = defineAgentCommand({
       'DURATION',
       'Kill the command after this time. Default and maximum: the time_limit of each node.',
     ),
+    ...stdinFlag,
     ...signerFlags,
   },
   examples: [
     ['tserf exec -to role=web -- df -h /', 'See how full the disks of the web servers are.'],
     ["tserf exec -- 'ps ax | wc -l'", 'Use the shell of each node.'],
+    ['tserf exec -- sh < cleanup.sh', 'Run a local script.'],
   ],
   isProgram: true,
   failure: 'Error running the command',
@@ -57,8 +61,14 @@ export const command = defineAgentCommand({
       throw new CommandError(
         `it has more than ${commandLimitBytes} bytes (send a script with "tserf push")`,
       );
+    const stdin = await readStdin(flags.stdin, io);
     const { ticketKey, ticketFor } = newTickets();
-    const terms: ExecTerms = { commandLine, timeoutMs: flags.timeout, ticketKey };
+    const terms: ExecTerms = {
+      commandLine,
+      timeoutMs: flags.timeout,
+      stdinSha256: digestOf(stdin),
+      ticketKey,
+    };
     const signedCommand = await signCommand(context, client, {
       ...subject,
       to: flags.to,
@@ -77,6 +87,7 @@ export const command = defineAgentCommand({
     const run = {
       ask: memberAsker(client, protocol.queries.poll),
       signedCommand,
+      stdin,
       output,
       signal: ending.signal,
     };

@@ -1,0 +1,56 @@
+import { after, errorText } from '@tserf/agent/plugin';
+import { CommandError, choice, type FlagTable, type Io, printLine } from '@tserf/command';
+
+/** Together with the signed command, the input must fit into one query. */
+const limitBytes = 32 * 1_024;
+
+/** An inherited pipe may never be closed. A slow producer looks the same, so running the command without its input would be a guess. */
+const silenceLimitMs = 5_000;
+
+export const stdinFlag = {
+  stdin: choice(
+    'MODE',
+    'auto: send standard input unless it is a terminal, and fail if it is silent for 5s; wait: read it to its end; none: leave it alone.',
+    ['auto', 'wait', 'none'],
+  ),
+} satisfies FlagTable;
+
+/**
+ * Reads the input for the command, as `-stdin` says.
+ *
+ * @throws {CommandError} If it is too large, unreadable or silent.
+ */
+export async function readStdin(mode: 'auto' | 'wait' | 'none', io: Io): Promise<Uint8Array> {
+  if (mode === 'none' || (mode === 'auto' && io.onKey !== undefined)) return new Uint8Array();
+  const { input } = io;
+  const giveUp = () =>
+    input.destroy(
+      new Error(
+        `it is open, but has been silent for ${silenceLimitMs / 1_000} s (use -stdin=none to send none, or -stdin=wait to wait for it)`,
+      ),
+    );
+  const watch = () => (mode === 'auto' ? after(silenceLimitMs, giveUp) : undefined);
+  let timer = watch();
+  let bytes = Buffer.alloc(0);
+  try {
+    for await (const chunk of input) {
+      bytes = Buffer.concat([bytes, chunk]);
+      if (bytes.length > limitBytes)
+        throw new Error(
+          `it has more than ${limitBytes / 1_024} KiB (send a file with "tserf push")`,
+        );
+      timer?.cancel();
+      timer = watch();
+    }
+  } catch (cause) {
+    throw new CommandError(`cannot send standard input: ${errorText(cause)}`, { cause });
+  } finally {
+    timer?.cancel();
+  }
+  if (bytes.length > 0)
+    printLine(
+      io.stderr,
+      `Sending ${bytes.length} bytes of standard input (-stdin=none sends none)`,
+    );
+  return bytes;
+}
