@@ -1,6 +1,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { TestHandler, testMember } from '@tserf/agent/testing';
 import dns from '@tserf/handlers/dns';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test, vi } from 'vitest';
@@ -290,4 +292,38 @@ test('a wrong clock is named as the reason', async () => {
   } finally {
     vi.useRealTimers();
   }
+});
+
+test('HAProxy finds all 20 servers with long names through SRV records', async () => {
+  const port = await freePort();
+  const handler = await TestHandler.start(dns, { options: { zone: 'cluster.internal', port } });
+  for (let number = 101; number <= 120; number += 1) {
+    const name = `ip-172-31-20-${number}.eu-central-1.compute.internal`;
+    const tags = { role: 'web', port: '8080' };
+    await handler.join(testMember({ name, address: `127.31.20.${number}`, tags }));
+  }
+  const socket = join(folder, 'haproxy.sock');
+  writeFileSync(
+    join(folder, 'haproxy.cfg'),
+    `global
+       stats socket ${socket}
+     resolvers tserf
+       nameserver agent 127.0.0.1:${port}
+       accepted_payload_size 8192
+     backend web
+       server-template web 20 _web._tcp.cluster.internal resolvers tserf init-addr none
+     frontend http
+       bind 127.0.0.1:${await freePort()}
+       default_backend web\n`,
+  );
+  new Running('haproxy', ['-db', '-f', join(folder, 'haproxy.cfg')]);
+
+  await eventually(
+    async () => {
+      const state = await text(connect(socket).end('show servers state web\n'));
+      expect(new Set(state.match(/127\.31\.20\.\d+/g)).size).toBe(20);
+    },
+    { withinMs: 20_000 },
+  );
+  await handler.stop();
 });

@@ -12,8 +12,13 @@ import {
 import type { RecordTable } from './record-table.js';
 import { headerBytes, recordBytes } from './wire.js';
 
-/** Larger UDP packets can be split on their way and get lost. Most DNS servers have this limit. */
-const longestUdpBytes = 1_232;
+/** The size that this server offers for queries. Larger packets may be fragmented, so most clients offer the same for answers. */
+const unfragmentedBytes = 1_232;
+/**
+ * A client that offers more gets it, because some never retry over TCP, such as HAProxy. The limit bounds the traffic that a forged sender
+ * address can cause, and is below the largest datagram of macOS.
+ */
+const longestUdpBytes = 8_192;
 /** The limit for clients without EDNS (RFC 1035 §4.2.1). */
 const shortestUdpBytes = 512;
 const longestTcpBytes = 65_535;
@@ -161,7 +166,7 @@ function optRecord(requestedVersion: number): OptAnswer {
   return {
     type: 'OPT',
     name: '.',
-    udpPayloadSize: longestUdpBytes,
+    udpPayloadSize: unfragmentedBytes,
     extendedRcode: requestedVersion === 0 ? 0 : badVersion,
     ednsVersion: 0,
     flags: 0,

@@ -106,7 +106,7 @@ test.each([
   [undefined, 512],
   [edns(100), 512],
   [edns(800), 800],
-  [edns(65_535), 1_232],
+  [edns(1_232), 1_232],
 ])('tells clients to use TCP when an answer is too long', (option, limit) => {
   const response = ask(query('web.cluster.test', 'A', option && [option]));
 
@@ -114,6 +114,13 @@ test.each([
   expect(response.bytes).toBeLessThanOrEqual(limit);
   expect(response.bytes).toBeGreaterThan(limit - 50);
   expect(ask(query('web.cluster.test', 'A'), 'tcp')).toMatchObject({ flag_tc: false });
+});
+
+test('a client that offers more than 1,232 bytes gets them, up to 8,192', () => {
+  const services = (size: number) => ask(query('_web._tcp.cluster.test', 'SRV', [edns(size)]));
+
+  expect(services(8_192)).toMatchObject({ flag_tc: false, answers: { length: 100 } });
+  expect(services(65_535).bytes).toBeLessThanOrEqual(8_192);
 });
 
 test('a query for any type gets the records of one type only', () => {
@@ -173,7 +180,7 @@ test('any bytes get a short answer that can be decoded, or none', () => {
     fc.property(fc.oneof(mutated, random), (bytes) => {
       const response = respond(bytes, table, 'udp');
       if (response === undefined) return;
-      expect(response.length).toBeLessThanOrEqual(1_232);
+      expect(response.length).toBeLessThanOrEqual(8_192);
       expect(decode(response).type).toBe('response');
     }),
     { numRuns: 2_000 },
