@@ -1,13 +1,18 @@
+import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { connect } from 'node:net';
+import { createServer } from 'node:http';
+import { type AddressInfo, connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { TestHandler, testMember } from '@tserf/agent/testing';
+import loadBalancer from '@tserf/handlers/load-balancer';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { parse } from 'yaml';
 import { Agent, lastWords, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
-import { root } from '../harness/pages.ts';
+import { blocksOf, root } from '../harness/pages.ts';
 import { freePort } from '../harness/ports.ts';
 import { endAll, Running } from '../harness/processes.ts';
 import { get, Traffic } from './traffic.ts';
@@ -132,6 +137,85 @@ test('HAProxy checks the servers that it gets, and leaves out one that is down a
     generous,
   );
   expect(await get(ports.haproxy)).not.toBe('web-5');
+});
+
+test('with the configuration of the first-deploy guide, a reload of HAProxy loses no request', async () => {
+  const port = await freePort();
+  const dir = mkdtempSync(join(folder, 'guide-'));
+  const fileOfGuide = (name: string) => {
+    const pattern = new RegExp(`/${name} <<'END'\n(.*?)^END$`, 'ms');
+    const [content = ''] = blocksOf('docs/first-deploy.md').flatMap(
+      ({ text }) => pattern.exec(text)?.[1] ?? [],
+    );
+    return content.replaceAll(/\/run\/haproxy|\/var\/lib\/tserf/g, dir);
+  };
+  const config = fileOfGuide('haproxy.cfg').replace('bind :80', `bind 127.0.0.1:${port}`);
+  writeFileSync(join(dir, 'haproxy.cfg'), config);
+  const master = new Running('haproxy', ['-W', '-db', '-f', join(dir, 'haproxy.cfg')]);
+  onTestFinished(async () => {
+    master.signal('SIGTERM');
+    await master.exited;
+  });
+  const server = createServer((_, response) => response.end('web')).listen(0, '127.0.0.1');
+  onTestFinished(() => void server.close());
+  await once(server, 'listening');
+  const entry = parse(fileOfGuide('balancer.yaml')).handlers.find(
+    ({ use }: { use: string }) => use === '@tserf/handlers/load-balancer',
+  );
+  const options = { ...entry.with, port: (server.address() as AddressInfo).port };
+  const plugin = await TestHandler.start(loadBalancer, { options });
+  await plugin.join(testMember({ name: 'web', address: '127.0.0.1', tags: { role: 'web' } }));
+  await eventually(() => expect(plugin.log).toContain('INFO haproxy: 1 server (web)'), generous);
+  // The plugin would add the server again within a second, and so hide most of the loss.
+  await plugin.stop();
+  const traffic = new Traffic(port);
+
+  master.signal('SIGUSR2');
+  await master.printed(/Former worker .*exited/);
+
+  await expect(get(port)).resolves.toBe('web');
+  await traffic.stop();
+  expect(traffic.failures).toEqual([]);
+});
+
+test('nginx is not reloaded for each change of a weight, but at once for a drain', async () => {
+  const port = await freePort();
+  const dir = mkdtempSync(join(folder, 'weights-'));
+  const upstream = () => readFileSync(join(dir, 'upstream.conf'), 'utf8');
+  const config = nginxConfig().replace(`:${ports.nginx}`, `:${port}`);
+  writeFileSync(join(dir, 'nginx.conf'), config.replace('stderr', 'stderr notice'));
+  writeFileSync(join(dir, 'upstream.conf'), 'upstream web { server 127.0.0.1:1 down; }\n');
+  const command = ['-p', dir, '-c', 'nginx.conf'];
+  const master = new Running('nginx', command);
+  onTestFinished(async () => {
+    master.signal('SIGTERM');
+    await master.exited;
+  });
+  await master.printed(/start worker process/);
+  const reloads = () => master.stderr.match(/SIGHUP.*reconfiguring/g)?.length;
+  const file = join(dir, 'upstream.conf');
+  const reload = `nginx ${command.join(' ')} -s reload`;
+  const nginx = { upstream: 'web', file, check: 'true', reload };
+  const options = { select: { role: 'web' }, port: 80, weight: 'weight', nginx };
+  const plugin = await TestHandler.start(loadBalancer, { options });
+  const web = (number: number) =>
+    testMember({ name: `web-${number}`, address: `10.0.0.${number}`, tags: { role: 'web' } });
+  await Promise.all([plugin.join(web(1)), plugin.join(web(2))]);
+  await eventually(() => expect(reloads()).toBe(1), generous);
+
+  for (const weight of ['2', '3', '4']) {
+    await plugin.update('web-1', { role: 'web', weight });
+    // Longer than the quiet period in which changes are merged.
+    await sleep(500);
+  }
+  await plugin.update('web-2', { role: 'web', drain: 'true' });
+
+  await eventually(() => expect(plugin.log).toContain('INFO nginx: 1 server (web-1)'), {
+    withinMs: 20_000,
+  });
+  await plugin.stop();
+  await eventually(() => expect(reloads()).toBe(2), { withinMs: 10_000 });
+  expect(upstream()).toContain('weight=4');
 });
 
 /** Waits until the agent has told HAProxy and nginx to use these servers. */

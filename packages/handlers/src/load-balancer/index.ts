@@ -1,8 +1,9 @@
-import { defineHandler, type HandlerDefinition, printable, z } from '@tserf/agent/plugin';
+import { defineHandler, duration, type HandlerDefinition, printable, z } from '@tserf/agent/plugin';
 import { addressOf, type BackEnd, backEndOptions } from '../shared/pool/back-ends.js';
 import { poolFile } from '../shared/pool/checked-file.js';
 import { keepPool, type PoolTarget } from '../shared/pool/pool-keeper.js';
 import { haproxyBackend } from './haproxy/haproxy.js';
+import { throttleWeights } from './throttle-weights.js';
 
 /** What HAProxy and nginx accept as a name without quotes. */
 const name = z.string().regex(/^[\w.:-]+$/, 'expected letters, digits and . : _ -');
@@ -26,6 +27,8 @@ const options = z
         file: z.string().min(1),
         check: z.string().default('nginx -t'),
         reload: z.string().default('nginx -s reload'),
+        /** A change of weights alone waits until the last reload is this old. */
+        weight_interval: duration('1m'),
       })
       .optional(),
   })
@@ -41,8 +44,10 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
     const { haproxy, nginx } = context.options;
     const targets: PoolTarget[] = [];
     if (haproxy !== undefined) targets.push(haproxyBackend(haproxy));
-    if (nginx !== undefined)
-      targets.push(poolFile('nginx', nginx, (backEnds) => upstreamFile(nginx.upstream, backEnds)));
+    if (nginx !== undefined) {
+      const file = poolFile('nginx', nginx, (backEnds) => upstreamFile(nginx.upstream, backEnds));
+      targets.push(throttleWeights(file, nginx.weight_interval));
+    }
     return keepPool(context, targets);
   },
 });
