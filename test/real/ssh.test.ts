@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import {
   appendFileSync,
+  existsSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -128,6 +129,7 @@ test('reaches the socket through an alias and a jump host, and leaves no ssh beh
   expect(code, stdout + stderr).toBe(0);
   expect((await via(`shared:${sshPort}${socket}`, 'members')).stdout).toContain('via=ssh');
   expect(await sshProcesses()).toBe('');
+  expect(existsSync(join(dir, 'master'))).toBe(false);
 });
 
 test('uploads a large release, signed with the key that is configured for the host', async () => {
