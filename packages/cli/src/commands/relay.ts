@@ -39,7 +39,7 @@ export const command = defineCommand({
       await (context.flags.http ? relayHttp(target, context) : relayRpc(target, io));
       return 0;
     } catch (error) {
-      const reason = `cannot reach the agent there: ${failureText(error)} (see "systemctl status tserf" on the server)`;
+      const reason = `cannot reach the agent there: ${failureText(error)} (it must be running, and its socket is only for the group tserf)`;
       io.stdout.write(greetingLine({ status: 'failed', reason }));
       return 1;
     }
