@@ -78,7 +78,7 @@ export {
   parseBindAddress,
   resolveBindAddress,
 } from './net/bind-address.js';
-export { interfaceExists } from './net/interfaces.js';
+export { interfaceExists, networkInterfaces } from './net/interfaces.js';
 export { canonicalIp } from './net/ip.js';
 export { parseJoinAddress } from './net/join-address.js';
 export { Resolver } from './net/resolver.js';

@@ -1,5 +1,4 @@
-import { networkInterfaces } from 'node:os';
-import { canonicalIp, errorText, joinHostPort } from '@tserf/core/internal';
+import { canonicalIp, errorText, joinHostPort, networkInterfaces } from '@tserf/core/internal';
 import type { Agent } from '../node/agent.js';
 import type { Log } from '../system/log/log-record.js';
 

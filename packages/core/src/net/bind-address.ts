@@ -1,9 +1,13 @@
 import { lookup } from 'node:dns/promises';
-import { networkInterfaces } from 'node:os';
 import { AddressError, isMissingPort, parsePort, splitHostPort } from '../common/host-port.js';
 import { withRemedy } from '../common/remedy.js';
 import { isHostName, unknownHost } from './host-name.js';
-import { interfaceExists, type NetworkAddress, networkAddresses } from './interfaces.js';
+import {
+  interfaceExists,
+  type NetworkAddress,
+  networkAddresses,
+  networkInterfaces,
+} from './interfaces.js';
 import { canonicalIp } from './ip.js';
 
 /** The default port of gossip, TCP and UDP. */

@@ -1,6 +1,7 @@
 import { createSocket } from 'node:dgram';
 import { existsSync } from 'node:fs';
-import { networkInterfaces } from 'node:os';
+import os from 'node:os';
+import { AddressError } from '../common/host-port.js';
 import { sourceHost } from './ip.js';
 
 /** An address of this machine. */
@@ -9,6 +10,22 @@ export interface NetworkAddress {
   readonly address: string;
   /** The network mask's length. */
   readonly prefixBits: number;
+}
+
+/**
+ * `os.networkInterfaces`, which reports a sandbox only as "Unknown system error 97".
+ *
+ * @throws {AddressError} If the system refuses to list the interfaces.
+ */
+export function networkInterfaces(): ReturnType<typeof os.networkInterfaces> {
+  try {
+    return os.networkInterfaces();
+  } catch (cause) {
+    throw new AddressError(
+      'cannot list the network interfaces: the process needs netlink sockets (under systemd, add AF_NETLINK to RestrictAddressFamilies)',
+      { cause },
+    );
+  }
 }
 
 /** All addresses of active interfaces, in the system's order. */

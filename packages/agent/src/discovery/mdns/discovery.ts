@@ -1,5 +1,5 @@
-import { hostname, networkInterfaces } from 'node:os';
-import { pause } from '@tserf/core/internal';
+import { hostname } from 'node:os';
+import { networkInterfaces, pause } from '@tserf/core/internal';
 import type { Agent } from '../../node/agent.js';
 import type { NodeConfig } from '../../node/settings.js';
 import { RareLog } from '../../system/log/rare-log.js';

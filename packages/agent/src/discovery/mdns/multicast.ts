@@ -1,7 +1,8 @@
 import { createSocket, type RemoteInfo, type Socket, type SocketType } from 'node:dgram';
 import { once } from 'node:events';
 import { BlockList } from 'node:net';
-import { networkInterfaces, platform } from 'node:os';
+import { platform } from 'node:os';
+import { networkInterfaces } from '@tserf/core/internal';
 
 const mdnsPort = 5_353;
 /** The TTL that RFC 6762 §11 requires. */

@@ -1,7 +1,7 @@
-import { networkInterfaces } from 'node:os';
 import {
   interfaceBindAddress,
   interfaceExists,
+  networkInterfaces,
   resolveBindAddress,
   textWithRemedy,
 } from '@tserf/core/internal';
