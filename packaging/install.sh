@@ -3,6 +3,9 @@ set -eu
 
 release=https://github.com/tserf/tserf/releases/latest/download
 
+# The public key that signs SHA256SUMS, as PEM. CONTRIBUTING.md explains how the maintainers create it.
+release_key=''
+
 help() {
   cat <<EOF
 Installs tserf on this Linux server, or upgrades it:
@@ -10,62 +13,109 @@ Installs tserf on this Linux server, or upgrades it:
   curl -fsSL $release/install.sh | sudo sh
 
 It downloads the package for this machine (.deb, .rpm, or .tar.gz where there is
-neither dpkg nor rpm), compares its SHA-256 with SHA256SUMS, and installs it.
-The agent then runs as the service tserf. It has its own user, and its
-configuration is in /etc/tserf.
+neither dpkg nor rpm), verifies its signature, and installs it. The agent then
+runs as the service tserf. It has its own user, and its configuration is in
+/etc/tserf.
 
-TSERF_URL names another place for the packages, such as a copy of a release in
-your network.
+  --download FILE    Only download and verify a file of the release, such as
+                     tserf-x64.tar.gz, into the current directory.
+
+  TSERF_URL          Where the release is, such as a mirror in your network:
+                     an https:// or file:// URL.
+  TSERF_RELEASE_KEY  A file with your own public key, for packages that you
+                     have built and signed yourself.
 EOF
 }
 
 fail() {
-  echo "tserf is not installed: $*" >&2
+  echo "Error: $*" >&2
   exit 1
 }
 
-download() {
-  echo "Downloading $url/$1"
-  if command -v curl >/dev/null; then curl -fsSL "$url/$1" -o "$1"; else wget -q "$url/$1" -O "$1"; fi ||
-    fail "cannot download $url/$1"
+check_requirements() {
+  for tool in curl openssl; do
+    command -v $tool >/dev/null || fail "$tool is missing; install the package of that name"
+  done
+  echo "$url" | grep -Eq '^(https://|file:///|http://(localhost|127(\.[0-9]+){3}|\[::1\])(:[0-9]+)?(/|$))' ||
+    fail 'TSERF_URL must start with https:// or file:///; plain HTTP is accepted only on loopback'
+  if [ -n "${TSERF_RELEASE_KEY-}" ]; then
+    release_key=$(cat "$TSERF_RELEASE_KEY") || fail 'cannot read the file in TSERF_RELEASE_KEY'
+  fi
+  [ -n "$release_key" ] ||
+    fail 'this installer has no release key, so it cannot verify a package. Use the installer of a release, or set TSERF_RELEASE_KEY'
 }
 
-# Called in the last line, so that half a script does nothing.
-main() {
-  case "${1-}" in -h | --help) help && exit ;; esac
+# Usage: make_work_dir PARENT
+make_work_dir() {
+  work_dir=$(mktemp -d "$1/tserf.XXXXXX")
+  trap 'rm -rf "$work_dir"' EXIT
+}
+
+download() {
+  echo "Downloading $1"
+  curl -fsSL --proto-redir =https "$url/$1" -o "$work_dir/$1" || fail "cannot download $1 (see TSERF_URL in --help)"
+}
+
+download_verified() {
+  download SHA256SUMS
+  download SHA256SUMS.sig
+  echo "$release_key" >"$work_dir/key.pem"
+  openssl dgst -sha256 -verify "$work_dir/key.pem" -signature "$work_dir/SHA256SUMS.sig" "$work_dir/SHA256SUMS" >/dev/null ||
+    fail 'SHA256SUMS is not signed by the release key'
+  download "$1"
+  checksum=$(cd "$work_dir" && sha256sum "$1")
+  grep -qxF "$checksum" "$work_dir/SHA256SUMS" || fail "$1 does not match the signed SHA256SUMS"
+}
+
+install_archive() {
+  tar -xzf "$1" -C "$work_dir"
+  "$work_dir/tserf/tserf" version >/dev/null || fail 'the bundled Node.js does not run here; it needs glibc 2.28 or later'
+  rm -rf /usr/lib/tserf
+  mv "$work_dir/tserf" /usr/lib/
+  systemd_dir=/usr/lib/tserf/node_modules/tserf/systemd
+  ln -sf ../lib/tserf/tserf /usr/bin/tserf
+  ln -sf $systemd_dir/tserf-control /usr/sbin/tserf-control
+  [ ! -d /etc/systemd ] || cp $systemd_dir/*.service $systemd_dir/*.socket /etc/systemd/system/
+  /usr/lib/tserf/setup.sh configure
+}
+
+install_package() {
   case $(uname -sm) in
     'Linux x86_64') arch=x64 ;;
     'Linux aarch64') arch=arm64 ;;
     *) fail "there are packages for Linux on x86_64 and aarch64, not for $(uname -sm)" ;;
   esac
-  [ "$(id -u)" = 0 ] || fail 'only root can install it: curl … | sudo sh'
+  [ "$(id -u)" = 0 ] || fail 'only root can install tserf: curl … | sudo sh'
   if command -v dpkg >/dev/null; then format=deb; elif command -v rpm >/dev/null; then format=rpm; else format=tar.gz; fi
 
-  url=${TSERF_URL:-$release}
+  # Not in /tmp, which may be mounted with noexec.
+  make_work_dir /usr/lib
   file=tserf-$arch.$format
-  # Not in /tmp, where programs may be forbidden.
-  folder=$(mktemp -d /usr/lib/tserf.XXXXXX)
-  trap 'rm -rf "$folder"' EXIT
-  cd "$folder"
-  download SHA256SUMS
-  download "$file"
-  grep " $file\$" SHA256SUMS >expected || fail "SHA256SUMS does not name $file"
-  sha256sum -c expected >/dev/null || fail "$file is damaged: its SHA-256 differs from the one in SHA256SUMS"
-
+  download_verified "$file"
   case $format in
-    deb) dpkg -i "$file" ;;
-    rpm) rpm -U --replacepkgs "$file" ;;
-    tar.gz)
-      tar -xzf "$file"
-      tserf/tserf version >/dev/null || fail 'its Node.js does not run here, it needs glibc 2.28 or later'
-      rm -rf /usr/lib/tserf
-      mv tserf /usr/lib/
-      ln -sf ../lib/tserf/tserf /usr/bin/tserf
-      [ ! -d /etc/systemd ] || cp /usr/lib/tserf/node_modules/tserf/systemd/tserf.service /etc/systemd/system/
-      /usr/lib/tserf/setup.sh configure
-      ;;
+    deb) dpkg -i "$work_dir/$file" ;;
+    rpm) rpm -U --replacepkgs "$work_dir/$file" ;;
+    tar.gz) install_archive "$work_dir/$file" ;;
   esac
   echo 'tserf is installed. Run "tserf init" on the first server of a cluster: it prints the command for the others.'
+}
+
+download_only() {
+  make_work_dir .
+  download_verified "$1"
+  mv "$work_dir/$1" .
+  echo "Verified $1"
+}
+
+# Called in the last line, so that half a script does nothing.
+main() {
+  url=${TSERF_URL:-$release}
+  case "$# ${1-}" in
+    '0 ') check_requirements; install_package ;;
+    '2 --download') check_requirements; download_only "$2" ;;
+    '1 -h' | '1 --help') help ;;
+    *) fail "unexpected arguments: $* (see --help)" ;;
+  esac
 }
 
 main "$@"

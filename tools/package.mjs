@@ -4,10 +4,10 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { nodeVersion, verifyNodeArchive } from './bundled-node.mjs';
 import { nfpmPath, nfpmRemedy } from './components.mjs';
 import { prepare, root } from './setup.mjs';
 
-const nodeVersion = '24.24.0';
 const wanted = process.argv[2] ?? '';
 const files = ['x64', 'arm64'].flatMap((arch) =>
   ['deb', 'rpm', 'tar.gz'].map((format) => ({ arch, format, name: `${arch}.${format}` })),
@@ -24,33 +24,36 @@ process.env['VERSION'] = version;
 await prepare();
 
 const dist = join(root, 'dist');
-const folder = mkdtempSync(join(tmpdir(), 'tserf-package-'));
-process.once('exit', () => rmSync(folder, { recursive: true, force: true }));
-const run = (command, ...args) => execFileSync(command, args, { cwd: folder, stdio: 'inherit' });
+const dir = mkdtempSync(join(tmpdir(), 'tserf-package-'));
+process.once('exit', () => rmSync(dir, { recursive: true, force: true }));
+const run = (command, ...args) => execFileSync(command, args, { cwd: dir, stdio: 'inherit' });
 
 const { copyInstalledPackages } = await import('@tserf/docker-tools');
 const parts = ['cli', 'docker-tools', 'aws-tools'].map((name) => join(root, 'packages', name));
-await copyInstalledPackages(parts, join(folder, 'tserf'));
+await copyInstalledPackages(parts, join(dir, 'tserf'));
 // An optional part that npm has compiled for this machine and its Node.js.
-rmSync(join(folder, 'tserf/node_modules/ssh2/lib/protocol/crypto/build'), {
+rmSync(join(dir, 'tserf/node_modules/ssh2/lib/protocol/crypto/build'), {
   recursive: true,
   force: true,
 });
-cpSync(join(root, 'packaging'), folder, { recursive: true });
-cpSync(join(root, 'LICENSE'), join(folder, 'tserf/LICENSE'));
+cpSync(join(root, 'packaging'), dir, { recursive: true });
+cpSync(join(root, 'packaging/install.sh'), join(dir, 'tserf/install.sh'));
+cpSync(join(root, 'LICENSE'), join(dir, 'tserf/LICENSE'));
 rmSync(dist, { recursive: true, force: true });
 mkdirSync(dist);
 cpSync(join(root, 'packaging/install.sh'), join(dist, 'install.sh'));
 
 for (const { arch, format, name } of chosen) {
   const node = `node-linux-${arch}`;
-  if (!existsSync(join(folder, node))) {
-    mkdirSync(join(folder, node));
+  if (!existsSync(join(dir, node))) {
+    mkdirSync(join(dir, node));
     run('npm', 'pack', '--silent', `${node}@${nodeVersion}`);
-    run('tar', '-xzf', `${node}-${nodeVersion}.tgz`, '-C', node, '--strip-components=1');
+    const archive = join(dir, `${node}-${nodeVersion}.tgz`);
+    verifyNodeArchive(archive, arch);
+    run('tar', '-xzf', archive, '-C', node, '--strip-components=1');
   }
-  cpSync(join(folder, node, 'bin/node'), join(folder, 'tserf/node'));
-  cpSync(join(folder, node, 'LICENSE'), join(folder, 'tserf/LICENSE.node'));
+  cpSync(join(dir, node, 'bin/node'), join(dir, 'tserf/node'));
+  cpSync(join(dir, node, 'LICENSE'), join(dir, 'tserf/LICENSE.node'));
   const file = join(dist, `tserf-${name}`);
   if (format === 'tar.gz') {
     run('tar', '-czf', file, '--owner=0', '--group=0', 'tserf');
