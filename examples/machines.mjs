@@ -19,6 +19,12 @@ const programs = [
   '/usr/sbin',
 ].join(delimiter);
 
+/** These machines have no systemd, so `tserf unit VERB NAME` runs the machine's own command `unit-VERB NAME`. */
+const tserfWithoutSystemd = `#!/bin/sh
+[ "$1" != unit ] || exec "unit-$2" "$3"
+exec '${join(root, 'node_modules/.bin/tserf')}' "$@"
+`;
+
 const network = await claimNetwork();
 checkNeeds(basename(example), !network.isShared);
 
@@ -43,6 +49,7 @@ export class Machine {
     this.disk = join(disks, name);
     for (const folder of ['bin', 'srv']) fs.mkdirSync(join(this.disk, folder), { recursive: true });
     fs.symlinkSync(join(root, 'node_modules'), join(this.disk, 'srv/node_modules'));
+    fs.writeFileSync(join(this.disk, 'bin/tserf'), tserfWithoutSystemd, { mode: 0o755 });
     this.#nominalAddress = address;
     this.address = network.host(address);
     this.environment = {
@@ -149,14 +156,14 @@ export class Machine {
     return child;
   }
 
-  /** Keeps a program running, which `systemctl restart NAME` restarts. `journalctl -u NAME` shows its last output. */
+  /** Keeps a program running, which `tserf unit restart NAME` restarts. `tserf unit log NAME` shows its last output. */
   service(name, line) {
     this.start(
       `while :; do ${line} >> /run/${name}.log 2>&1 & echo $! > /run/${name}.pid; wait; sleep 0.2; done`,
     );
-    const restart = 'pid=$(cat /run/$2.pid); while kill $pid 2> /dev/null; do sleep 0.1; done';
-    this.replaceCommand('systemctl', restart);
-    this.replaceCommand('journalctl', 'tail -n 20 /run/$2.log');
+    const restart = 'pid=$(cat /run/$1.pid); while kill $pid 2> /dev/null; do sleep 0.1; done';
+    this.replaceCommand('unit-restart', restart);
+    this.replaceCommand('unit-log', 'tail -n 20 /run/$1.log');
   }
 
   /** Starts nginx with the files in /etc/nginx/conf.d. */
@@ -164,6 +171,7 @@ export class Machine {
     const http = 'http { access_log off; include /etc/nginx/conf.d/*.conf; }';
     this.write('/etc/nginx/nginx.conf', `pid /run/nginx.pid; error_log stderr; events {} ${http}`);
     this.replaceCommand('nginx', 'exec nginx -c /etc/nginx/nginx.conf "$@"');
+    this.replaceCommand('unit-reload', 'exec nginx -c /etc/nginx/nginx.conf -s reload');
     this.start(`nginx -g 'daemon off;'`);
   }
 

@@ -17,10 +17,11 @@ overrides: { rpm: { depends: [glibc >= 2.28, libstdc++ >= 8], recommends: [opens
 contents:
   - { src: tserf, dst: /usr/lib/tserf, type: tree }
   - { src: ../lib/tserf/tserf, dst: /usr/bin/tserf, type: symlink }
-  - {
-      src: tserf/node_modules/tserf/systemd/tserf.service,
-      dst: /usr/lib/systemd/system/tserf.service,
-    }
+  - src: ../lib/tserf/node_modules/tserf/systemd/tserf-control
+    dst: /usr/sbin/tserf-control
+    type: symlink
+  - { src: tserf/node_modules/tserf/systemd/*.service, dst: /usr/lib/systemd/system/ }
+  - { src: tserf/node_modules/tserf/systemd/*.socket, dst: /usr/lib/systemd/system/ }
   - { src: tserf/LICENSE, dst: /usr/share/doc/tserf/copyright }
 scripts: { postinstall: tserf/setup.sh, preremove: preremove.sh, postremove: postremove.sh }
 deb: { compression: zstd }

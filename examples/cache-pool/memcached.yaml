@@ -7,4 +7,4 @@ handlers:
       port: 11211
       listen: 127.0.0.1:22121 # programs connect to this port
       file: /etc/nutcracker/nutcracker.yml # written by the agent
-      reload: systemctl restart nutcracker
+      reload: tserf unit restart nutcracker

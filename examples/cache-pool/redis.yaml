@@ -8,4 +8,4 @@ handlers:
       redis: true
       listen: 127.0.0.1:22121 # programs connect to this port
       file: /etc/nutcracker/nutcracker.yml # written by the agent
-      reload: systemctl restart nutcracker
+      reload: tserf unit restart nutcracker

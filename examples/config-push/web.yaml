@@ -8,6 +8,6 @@ handlers:
       files: # what this node accepts; by default nothing
         - path: /etc/nginx/conf.d/*.conf
           service: nginx # a push never takes the last node that serves it
-          reload: nginx -t && nginx -s reload # if it fails, the old file comes back
+          reload: tserf unit reload nginx # if it fails, the old file comes back
           health: http://127.0.0.1:8000/
           healthy_for: 2s # by default 10s: then the next servers change

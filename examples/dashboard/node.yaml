@@ -14,8 +14,8 @@ handlers:
       apps:
         shop:
           dir: /srv/shop
-          after: systemctl restart shop
+          after: tserf unit restart shop
           health: http://127.0.0.1:8080/
           health_timeout: 15s
           healthy_for: 1s
-          log: journalctl -u shop -n 20
+          log: tserf unit log shop

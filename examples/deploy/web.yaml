@@ -8,9 +8,9 @@ handlers:
       apps:
         shop:
           dir: /srv/shop # /srv/shop/current is the release that runs
-          after: systemctl restart shop
+          after: tserf unit restart shop
           health: http://127.0.0.1:8080/
           health_timeout: 10s
           healthy_for: 3s # by default 10s: then the next servers change
-          log: journalctl -u shop -n 20 # shown when a release does not become healthy
+          log: tserf unit log shop # shown when a release does not become healthy
           drain: 3s # gets no new requests from 3 seconds before the restart until it is healthy

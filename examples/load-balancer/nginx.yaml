@@ -9,3 +9,5 @@ handlers:
       nginx:
         upstream: web
         file: /etc/nginx/conf.d/web-upstream.conf # written by the agent
+        check: tserf unit reload nginx # fails if nginx refuses the file
+        reload: "true" # the check has reloaded it

@@ -8,11 +8,14 @@ getent passwd tserf >/dev/null ||
 install -d -m 750 -g tserf /etc/tserf
 # Not a conffile: apt would stop and ask when both sides have changed it.
 if [ -z "$(ls -A /etc/tserf)" ]; then
-  install -m 640 -g tserf /usr/lib/tserf/agent.yaml /etc/tserf/
   # Without a key, every user of this machine could join the agent on 127.0.0.1.
   key=$(head -c 32 /dev/urandom | base64)
-  echo "encrypt_key: \"$key\"" >>/etc/tserf/agent.yaml
+  # The agent may own this directory. Unlike a redirection, install does not follow a link.
+  echo "encrypt_key: \"$key\"" | cat /usr/lib/tserf/agent.yaml - | install -T -m 640 -g tserf /dev/stdin /etc/tserf/agent.yaml
 fi
+# Not in /etc/tserf, which the agent may be allowed to write.
+install -d -m 755 /etc/tserf-control
+[ -e /etc/tserf-control/units ] || install -m 644 /usr/lib/tserf/units /etc/tserf-control/
 
 command -v systemctl >/dev/null || exit 0
 # An administrator may have masked it.

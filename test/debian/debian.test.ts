@@ -1,63 +1,45 @@
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import {
+  buildRelease,
+  failureOf,
+  install,
+  removeServers,
+  serviceGuide,
+  startServer,
+  untilBooted,
+} from '../harness/debian-servers.ts';
 import { docker, inside, membersOf } from '../harness/docker.ts';
-import { debianImage, makeDebianImage } from '../harness/docker-images.ts';
 import { eventually } from '../harness/eventually.ts';
 import { blocksOf } from '../harness/pages.ts';
-import { run } from '../harness/processes.ts';
 
-/** Installs the package on servers with Debian: containers with systemd as their first process. */
+/* Installs the package on servers with Debian 12. */
 
-const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 const one = `debian-one-${process.pid}`;
 const other = `debian-other-${process.pid}`;
-const install = 'export TSERF_URL=file:///dist; curl -fsS $TSERF_URL/install.sh | sh';
 
 beforeAll(async () => {
-  const made = await run(process.execPath, ['tools/package.mjs', `${process.arch}.deb`]);
-  expect(made.code, made.stdout + made.stderr).toBe(0);
-  makeDebianImage();
   // One that an interrupted run has left would have the same addresses.
   docker('network', 'prune', '--force', '--filter=label=tserf-test');
   docker('network', 'create', '--label=tserf-test', '--subnet=10.0.0.0/24', network);
-  for (const name of [one, other]) startServer(name, `--hostname=${name}`);
+  await buildRelease(`${process.arch}.deb`);
+  for (const name of [one, other]) startServer(name, [`--hostname=${name}`]);
 }, 900_000);
 afterAll(() => {
-  if (servers.length === 0) return;
-  docker('rm', '--force', '--volumes', ...servers);
+  removeServers();
   docker('network', 'rm', network);
 });
 
-const servers: string[] = [];
+test('a package that the release key has not signed is not installed', async () => {
+  await untilBooted(one);
+  inside(one, 'openssl ecparam -genkey -name prime256v1 | openssl pkey -pubout > /root/other.pem');
 
-function startServer(name: string, ...options: readonly string[]): void {
-  servers.push(name);
-  // systemd needs a control group of its own, which Docker makes only on some machines.
-  const init = `cd /sys/fs; umount -R cgroup; mount -t cgroup2 none cgroup
-    mkdir cgroup/$HOSTNAME; echo $$ >cgroup/$HOSTNAME/cgroup.procs; exec /sbin/init`;
-  docker(
-    'run',
-    '--detach',
-    `--name=${name}`,
-    ...options,
-    '--env=container=docker',
-    '--cgroupns=private',
-    '--cap-add=SYS_ADMIN',
-    '--security-opt=apparmor=unconfined',
-    '--security-opt=seccomp=unconfined',
-    '--tmpfs=/run',
-    `--volume=${join(root, 'dist')}:/dist:ro`,
-    debianImage,
-    'sh',
-    '-c',
-    init,
+  expect(failureOf(one, 'TSERF_RELEASE_KEY=/root/other.pem sh /dist/install.sh')).toContain(
+    'not signed by the release key',
   );
-}
+  expect(inside(one, 'find /usr -name "tserf*"')).toBe('');
+});
 
 test('a new server runs an agent that no other machine reaches', async () => {
-  await eventually(() => inside(one, 'systemctl is-system-running'), { withinMs: 30_000 });
-
   inside(one, install);
 
   await eventually(() => expect(membersOf(one)).toEqual([`${one} alive`]), { withinMs: 30_000 });
@@ -92,6 +74,144 @@ test('the folder of the socket stays while the agent is stopped', async () => {
   await eventually(() => expect(membersOf(one)).toEqual([`${one} alive`]), { withinMs: 30_000 });
 });
 
+test('the agent starts when its address appears long after boot', async () => {
+  inside(one, "echo 'bind: 10.9.9.9' > /etc/tserf/vpn.yaml; systemctl restart tserf");
+  onTestFinished(() => void inside(one, 'rm /etc/tserf/vpn.yaml; systemctl restart tserf'));
+  // By default, systemd gives up after five starts.
+  const restarts = () => Number(inside(one, 'systemctl show -P NRestarts tserf'));
+  await eventually(() => expect(restarts()).toBeGreaterThan(5), { withinMs: 60_000, everyMs: 500 });
+
+  inside(one, 'ip address add 10.9.9.9/32 dev lo');
+
+  await eventually(() => expect(inside(one, 'tserf members')).toContain('10.9.9.9:7946'), {
+    withinMs: 30_000,
+  });
+});
+
+test('an agent without netlink sockets names the setting that forbids them', async () => {
+  inside(
+    one,
+    `systemd-run -p 'RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6' -p StandardOutput=file:/run/output \\
+      tserf agent -bind=0.0.0.0:7947 -rpc-addr=127.0.0.1:7374`,
+  );
+
+  await eventually(
+    () =>
+      expect(inside(one, 'cat /run/output')).toContain('add AF_NETLINK to RestrictAddressFamilies'),
+    { withinMs: 30_000 },
+  );
+});
+
+describe('a handler', () => {
+  /** Runs a command through the agent, and returns its output and exit status. */
+  function asHandler(command: string): string {
+    const query = `tserf query -format=json -timeout=30s -early run '${command}'`;
+    return JSON.parse(inside(one, query)).Responses[one].trim();
+  }
+
+  beforeAll(async () => {
+    inside(
+      one,
+      `set -e
+      cat > /etc/tserf/run.yaml <<'END'
+handlers: [{ name: run, on: "query:run", script: 'sh -c "$(cat)" 2>&1; echo "status $?"' }]
+END
+      cat > /etc/systemd/system/shop.service <<'END'
+[Service]
+ExecStart=/bin/sh -c 'echo shop has started; test ! -e /run/broken && exec sleep infinity'
+ExecReload=/usr/bin/test ! -e /run/broken
+Restart=always
+END
+      systemctl daemon-reload
+      systemctl restart tserf`,
+    );
+    await eventually(() => expect(asHandler('id -un')).toBe('tserf\nstatus 0'), {
+      withinMs: 30_000,
+    });
+  });
+
+  test('cannot become root by a setuid executable, or write to /usr', () => {
+    inside(one, 'install -m 4755 /usr/bin/id /opt/id; install -d -o tserf /usr/local/open');
+
+    expect(asHandler('/opt/id -un')).toBe('tserf\nstatus 0');
+    expect(asHandler('touch /usr/local/open/file')).toContain('Read-only file system');
+    expect(asHandler('unshare --user true')).toContain('Operation not permitted');
+  });
+
+  test('controls a service and reads its log once root has listed it', () => {
+    expect(asHandler('tserf unit restart shop')).toMatch(/shop is not listed in .*\nstatus 1$/);
+    for (const block of serviceGuide('Reload and restart other services'))
+      inside(one, block.replace('haproxy', 'shop'));
+
+    expect(asHandler('tserf unit restart shop && tserf unit reload shop.service')).toBe('status 0');
+    expect(inside(one, 'systemctl is-active shop')).toBe('active');
+    expect(asHandler('tserf unit log shop')).toContain('shop has started');
+    expect(asHandler('tserf unit log -lines=1 shop').split('\n')).toHaveLength(2);
+  });
+
+  test('learns that a reload has failed, and restarts a service that has hit its start limit', async () => {
+    inside(one, 'touch /run/broken');
+    expect(asHandler('tserf unit reload shop')).toMatch(/Job for shop.service failed.*status 1$/s);
+    inside(one, 'systemctl restart shop');
+    await eventually(() => inside(one, 'systemctl is-failed shop'), { withinMs: 30_000 });
+
+    inside(one, 'rm /run/broken');
+
+    expect(asHandler('tserf unit restart shop')).toBe('status 0');
+  });
+
+  test('cannot change the allow list', () => {
+    expect(asHandler('echo nginx >> /etc/tserf-control/units')).toContain('Permission denied');
+  });
+});
+
+describe('the root script', () => {
+  const send = (request: string) =>
+    docker(
+      'exec',
+      '--user=tserf',
+      one,
+      '/usr/lib/tserf/node',
+      '--eval',
+      'net.connect("/run/tserf-control.sock").end(process.argv[1]).pipe(process.stdout)',
+      request,
+    );
+
+  test.each([
+    ['', 'unknown request'],
+    ['unit stop shop', 'unknown request'],
+    ['unit restart shop nginx', 'unknown request'],
+    ['unit restart shop\nunit restart nginx', 'invalid request'],
+    ['unit restart sho*', 'invalid request'],
+    ['unit restart $(id)', 'invalid request'],
+    ['unit restart --all', 'invalid unit name'],
+    ['unit restart .service', 'invalid unit name'],
+    ['unit restart sho', 'not listed'],
+    ['unit restart sho.', 'not listed'],
+    ['unit restart shop.socket', 'not listed'],
+    ['unit log nginx 20', 'not listed'],
+    ['unit log shop all', 'number of lines'],
+  ])('refuses %j', (request, reason) => {
+    expect(send(request)).toMatch(new RegExp(`^.*${reason}.*\nexit 1$`));
+  });
+
+  test.each(['/etc/tserf-control', '/etc/tserf-control/units'])(
+    'refuses everything if the agent can write %s',
+    (path) => {
+      inside(one, `chown tserf ${path}`);
+      onTestFinished(() => void inside(one, `chown root ${path}`));
+
+      expect(send('unit restart shop')).toContain(`${path} must belong to root`);
+    },
+  );
+
+  test('is closed to the group tserf', () => {
+    expect(failureOf(one, 'runuser -u nobody -g tserf -- tserf unit log shop')).toContain(
+      'only root and the user tserf may use it',
+    );
+  });
+});
+
 test('members notice nothing of an upgrade, which keeps the configuration', async () => {
   inside(other, install);
   const key = inside(one, 'grep ^encrypt_key /etc/tserf/agent.yaml');
@@ -109,7 +229,7 @@ test('members notice nothing of an upgrade, which keeps the configuration', asyn
   const eventsBefore = events();
   const processBefore = process();
 
-  inside(other, install);
+  inside(other, 'sh /usr/lib/tserf/install.sh');
 
   // The new process takes its name a moment after its start.
   await eventually(() => expect(process()).not.toBe(processBefore), { withinMs: 30_000 });
@@ -143,21 +263,18 @@ const places: Readonly<Record<string, readonly string[]>> = {
 /** What stands for the internet and for the secrets of the reader. */
 const own: Record<string, string> = {
   'https://github.com/tserf/tserf/releases/latest/download': 'file:///dist',
-  '| sh\n': '| TSERF_URL=file:///dist sh\n',
   'apt-get update && ': '',
   'topic: TOPIC': 'topic: shop, server: "http://127.0.0.1:9999"',
 };
 
 test('the page leads from empty servers to a deploy, a broken release and a dead server', async () => {
   for (const [name, address] of Object.entries(addresses))
-    startServer(
-      machine(name as keyof typeof addresses),
+    startServer(machine(name as keyof typeof addresses), [
       `--hostname=${name}`,
       `--network=${network}`,
       `--ip=10.0.0.${address}`,
-    );
-  for (const name of [balancer, ...webServers])
-    await eventually(() => inside(name, 'systemctl is-system-running'), { withinMs: 60_000 });
+    ]);
+  for (const name of [balancer, ...webServers]) await untilBooted(name);
 
   // The image has all programs, because the machines have no internet.
   inside(balancer, 'systemctl stop nginx');

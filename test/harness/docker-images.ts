@@ -40,16 +40,20 @@ export function makeSerfImage(): void {
   importImage(serfImage, { '/bin/serf': '/usr/bin/serf' }, ['ENTRYPOINT ["serf"]']);
 }
 
-/** A new Debian with systemd and curl. Machines keep the image, so raise its number when its programs change. */
-export const debianImage = 'tserf-test/debian:2';
+/** Debian 12 has systemd 252, and Debian 13 has systemd 257. */
+export type DebianRelease = 'bookworm' | 'trixie';
 
-export function makeDebianImage(): void {
-  if (execFileSync('docker', ['image', 'ls', '--quiet', debianImage]).length > 0) return;
+/** Makes a new Debian with systemd and curl, and returns the name of its image. */
+export function makeDebianImage(release: DebianRelease): string {
+  // Machines keep the image, so raise its number when its packages change.
+  const image = `tserf-test/debian-${release}:3`;
+  if (execFileSync('docker', ['image', 'ls', '--quiet', image]).length > 0) return image;
   const options =
-    '--variant=minbase --include=systemd-sysv,curl,haproxy,nginx-light,openssh-client --dpkgopt=force-unsafe-io';
-  execFileSync('sh', ['-c', `mmdebstrap ${options} bookworm - | docker import - ${debianImage}`], {
+    '--variant=minbase --include=systemd-sysv,curl,openssl,haproxy,nginx-light,openssh-client --dpkgopt=force-unsafe-io';
+  execFileSync('sh', ['-c', `mmdebstrap ${options} ${release} - | docker import - ${image}`], {
     stdio: 'pipe',
   });
+  return image;
 }
 
 function importImage(

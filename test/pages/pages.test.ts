@@ -144,7 +144,7 @@ const readElsewhere = {
   'docs/metrics.md': 'has no blocks',
   'docs/orchestrators.md': 'has no blocks',
   'docs/operators.md': 'has no commands in blocks',
-  'docs/service.md': 'needs systemd',
+  'docs/service.md': 'needs systemd; tested in test/debian',
   'docs/platforms.md': 'needs other systems',
   'docs/first-deploy.md': 'test/debian/debian.test.ts',
   'docs/laptop-and-ci.md': 'test/real/ssh.test.ts',

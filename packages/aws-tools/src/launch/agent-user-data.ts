@@ -1,3 +1,4 @@
+import { isLoopback, OperationError } from '@tserf/core/internal';
 import { tagKeys } from '../api/tags.js';
 import { version } from '../api/version.js';
 
@@ -16,6 +17,8 @@ export interface AgentUserData {
  * Writes a script that makes an agent of a new instance: it installs Node.js and tserf, and starts the agent as a service. EC2 runs it
  * as root at the first start. The programs on the instance, and whoever may describe it, can read the script and so the
  * configuration.
+ *
+ * @throws {OperationError} With `code` `INVALID`, if a download would use plain HTTP to another host.
  */
 export function agentUserData({
   config,
@@ -23,6 +26,7 @@ export function agentUserData({
   packages = [`tserf@${version}`, `@tserf/aws-tools@${version}`],
   nodeUrl = 'https://nodejs.org/dist/latest-v22.x',
 }: AgentUserData): string {
+  for (const source of [nodeUrl, ...packages]) refusePlainHttp(source);
   const provider = `provider=aws tag_key=${tagKeys.cluster} tag_value=${cluster}`;
   // Read before the other file, which has priority.
   const defaults = `retry_join: [${JSON.stringify(provider)}]\nec2: { node_name: instance-id }\n`;
@@ -37,7 +41,7 @@ case $(uname -m) in
   aarch64) machine=arm64 ;;
   *) echo "there is no Node.js for $(uname -m)" >&2; exit 1 ;;
 esac
-download() { curl --fail --silent --show-error --location --retry 10 --remote-name ${quoted(nodeUrl)}/"$1"; }
+download() { curl --fail --silent --show-error --location --proto-redir =https --retry 10 --remote-name ${quoted(nodeUrl)}/"$1"; }
 cd "$(mktemp -d)"
 download SHASUMS256.txt
 archive=$(grep --only-matching "node-v[0-9.]*-linux-$machine.tar.gz" SHASUMS256.txt)
@@ -57,9 +61,23 @@ ${writeFile('/etc/tserf/agent.yaml', config)}
 chgrp tserf /etc/tserf/*.yaml
 chmod 640 /etc/tserf/*.yaml
 
-cp "$(npm root --global)/tserf/systemd/tserf.service" /etc/systemd/system/
+cd "$(npm root --global)/tserf/systemd"
+cp ./*.service ./*.socket /etc/systemd/system/
+install -D tserf-control /usr/local/sbin/tserf-control
+install -d -m 755 /etc/tserf-control
 systemctl enable --now tserf
 `;
+}
+
+function refusePlainHttp(source: string): void {
+  // npm also accepts `NAME@URL` and `git+URL`.
+  const url = /http:\/\/.*/i.exec(source)?.[0];
+  if (url === undefined) return;
+  const host = URL.canParse(url) ? new URL(url).hostname : '';
+  if (isLoopback(host)) return;
+  throw new OperationError('INVALID', `instances would install from ${host} over plain HTTP`, {
+    remedy: 'use an https URL',
+  });
 }
 
 function quoted(text: string): string {

@@ -17,3 +17,19 @@ test('the script is valid, and writes the configuration to the letter', () => {
   expect(readFileSync(join(folder, 'agent.yaml'), 'utf8')).toBe(`${config}\n`);
   rmSync(folder, { recursive: true });
 });
+
+test.each([
+  { nodeUrl: 'http://mirror.example/node' },
+  { packages: ['tserf', 'http://127.0.0.1@mirror.example/tserf.tgz'] },
+  { packages: ['tserf@http://mirror.example/tserf.tgz'] },
+])('a download over plain HTTP is refused: %j', (sources) => {
+  expect(() => agentUserData({ config: '', cluster: 'lab', ...sources })).toThrow(
+    'instances would install from mirror.example over plain HTTP',
+  );
+});
+
+test('HTTPS, and plain HTTP on loopback, are accepted', () => {
+  const packages = ['https://mirror.example/a.tgz', 'http://[::1]:8080/b.tgz'];
+
+  expect(agentUserData({ config: '', cluster: 'lab', packages })).toContain(packages[1]);
+});

@@ -63,6 +63,7 @@ export const ownCommands = (catalog: () => Catalog): readonly CommandEntry[] =>
     ],
     tags: ["Changes the agent's tags", () => import('../commands/tags.js')],
     token: ['Makes tokens for the clients of an agent', () => import('../commands/token.js')],
+    unit: ['Reloads or restarts an allowed systemd service', () => import('../commands/unit.js')],
     version: [
       'Shows the version of tserf and of the agent protocol',
       () => import('../commands/version.js'),

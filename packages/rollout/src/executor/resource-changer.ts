@@ -191,7 +191,7 @@ export class ResourceChanger {
       try {
         await resource.start(version, step);
       } finally {
-        // A command that stops the agent, such as 'systemctl restart tserf', has done its work.
+        // A command that stops the agent, such as 'tserf unit restart tserf', has done its work.
         if (this.#host.signal.aborted) await enter('check', 0);
       }
     }

@@ -1,0 +1,52 @@
+import {
+  commandTable,
+  defineCommand,
+  defineCommandGroup,
+  formatFlag,
+  integer,
+} from '@tserf/command';
+import { requestControl } from '../control/request-control.js';
+
+const reload = defineCommand({
+  usage: 'unit reload [options] name',
+  description: 'Reloads a systemd service on this machine, and waits for the result.',
+  flags: formatFlag,
+  examples: [['tserf unit reload haproxy', 'Apply a pushed configuration file.']],
+  async run({ args: [unit = ''] }) {
+    await requestControl(['unit', 'reload', unit]);
+    return { json: { unit } };
+  },
+});
+
+const restart = defineCommand({
+  usage: 'unit restart [options] name',
+  description: 'Restarts or starts a systemd service on this machine, and waits for the result.',
+  flags: formatFlag,
+  examples: [['tserf unit restart shop', 'Run the release that was just deployed.']],
+  async run({ args: [unit = ''] }) {
+    await requestControl(['unit', 'restart', unit]);
+    return { json: { unit } };
+  },
+});
+
+const log = defineCommand({
+  usage: 'unit log [options] name',
+  description: 'Prints the most recent journal entries of a systemd service on this machine.',
+  flags: { lines: integer('N', 'Number of entries, at most 999. Default: 20.'), ...formatFlag },
+  examples: [['tserf unit log shop', 'Show why a release does not start.']],
+  async run({ args: [unit = ''], flags }) {
+    const lines = await requestControl(['unit', 'log', unit, String(flags.lines ?? 20)]);
+    return { text: lines.join('\n'), json: { unit, lines } };
+  },
+});
+
+export const command = defineCommandGroup({
+  name: 'unit',
+  description:
+    'Lets handlers control the systemd services that root has listed in /etc/tserf-control/units. Only root and the user tserf can run it.',
+  commands: commandTable({
+    reload: ['Reloads a service', async () => reload],
+    restart: ['Restarts a service', async () => restart],
+    log: ["Prints the end of a service's log", async () => log],
+  }),
+});

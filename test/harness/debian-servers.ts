@@ -1,0 +1,78 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect } from 'vitest';
+import { docker, inside } from './docker.ts';
+import { type DebianRelease, makeDebianImage } from './docker-images.ts';
+import { eventually } from './eventually.ts';
+import { blocksOf, root } from './pages.ts';
+import { run } from './processes.ts';
+import { signRelease } from './release-key.ts';
+
+/* Servers with Debian: containers with systemd as their first process, and a signed release of this clone in /dist. */
+
+const dist = join(root, 'dist');
+const servers: string[] = [];
+
+export const install = 'curl -fsS $TSERF_URL/install.sh | sh';
+
+/** `packages` is the argument of `npm run package`. */
+export async function buildRelease(packages: string): Promise<void> {
+  const made = await run(process.execPath, ['tools/package.mjs', packages]);
+  expect(made.code, made.stdout + made.stderr).toBe(0);
+  writeFileSync(join(dist, 'test-key.pem'), signRelease(dist));
+}
+
+/** `options` are those of `docker run`. */
+export function startServer(
+  name: string,
+  options: readonly string[],
+  release: DebianRelease = 'bookworm',
+): void {
+  const image = makeDebianImage(release);
+  servers.push(name);
+  // systemd needs a control group of its own, which Docker makes only on some machines.
+  const init = `cd /sys/fs; umount -R cgroup; mount -t cgroup2 none cgroup
+    mkdir cgroup/$HOSTNAME; echo $$ >cgroup/$HOSTNAME/cgroup.procs; exec /sbin/init`;
+  docker(
+    'run',
+    '--detach',
+    `--name=${name}`,
+    ...options,
+    '--env=container=docker',
+    '--env=TSERF_URL=file:///dist',
+    '--env=TSERF_RELEASE_KEY=/dist/test-key.pem',
+    '--cgroupns=private',
+    '--cap-add=SYS_ADMIN',
+    '--cap-add=NET_ADMIN',
+    '--security-opt=apparmor=unconfined',
+    '--security-opt=seccomp=unconfined',
+    '--tmpfs=/run',
+    `--volume=${dist}:/dist:ro`,
+    image,
+    'sh',
+    '-c',
+    init,
+  );
+}
+
+export async function untilBooted(server: string): Promise<void> {
+  await eventually(() => inside(server, 'systemctl is-system-running'), { withinMs: 60_000 });
+}
+
+export function removeServers(): void {
+  if (servers.length > 0) docker('rm', '--force', '--volumes', ...servers.splice(0));
+}
+
+/** Runs a command that must fail, and returns its stdout and stderr. */
+export function failureOf(server: string, command: string): string {
+  return inside(server, `! { ${command}; } 2>&1`);
+}
+
+/** The shell blocks of a section of docs/service.md. */
+export function serviceGuide(heading: string): string[] {
+  const blocks = blocksOf('docs/service.md').filter(
+    (block) => block.heading === heading && block.language === 'sh',
+  );
+  expect(blocks, heading).not.toEqual([]);
+  return blocks.map(({ text }) => `set -e\n${text}`);
+}
