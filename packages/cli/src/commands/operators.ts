@@ -1,5 +1,9 @@
 import {
+  type Command,
+  CommandError,
+  commandTable,
   defineAgentCommand,
+  defineCommandGroup,
   formatTable,
   groupNodes,
   isoTime,
@@ -9,8 +13,28 @@ import {
 import { askAllOperators, type NodeReport } from '@tserf/command/signing';
 import { errorText } from '@tserf/core/internal';
 import { fingerprintOf, parseTrust, roleMistakes } from '@tserf/signing';
+import type { Catalog } from '../discovery/catalog.js';
 
-export const command = defineAgentCommand({
+export function operatorsCommand(catalog: Catalog): Command {
+  const change = (name: keyof typeof import('../operators/change-commands.js')) => async () => {
+    const push = await catalog.find('push')?.load();
+    if (push === undefined) throw new CommandError('this installation lacks the command "push"');
+    return (await import('../operators/change-commands.js'))[name](push);
+  };
+  return defineCommandGroup({
+    name: 'operators',
+    description: [],
+    commands: commandTable({
+      add: ['Gives roles to a key on all nodes', change('addCommand')],
+      remove: ['Removes a person or an authority from all nodes', change('removeCommand')],
+      revoke: ['Revokes a key, with all its certificates', change('revokeCommand')],
+      sign: ["Sends this agent's operators to all nodes again", change('signCommand')],
+    }),
+    otherwise: listCommand,
+  });
+}
+
+const listCommand = defineAgentCommand({
   usage: 'operators [options]',
   description: [
     'Shows who may sign which commands for which nodes, and where the nodes differ. Comments and the order of lines in their files do not count.',
@@ -18,6 +42,8 @@ export const command = defineAgentCommand({
   ],
   examples: [['tserf operators', 'See whether a key is gone from all nodes.']],
   failure: 'Error asking for the operators',
+  explainExtra: (_, word) =>
+    `unknown command "operators ${word}" (there are add, remove, revoke and sign; without one, it lists the operators)`,
   async run(_context, client) {
     const summary = summarize((await askAllOperators(client)).map(read));
     const exitCode = summary.problems.length > 0 ? 1 : 0;

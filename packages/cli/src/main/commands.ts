@@ -36,8 +36,8 @@ export const ownCommands = (catalog: () => Catalog): readonly CommandEntry[] =>
     members: ['Lists the members of the cluster', () => import('../commands/members.js')],
     monitor: ["Shows the agent's log and events live", () => import('../commands/monitor.js')],
     operators: [
-      'Shows who may sign commands for which nodes',
-      () => import('../commands/operators.js'),
+      'Shows and changes who may sign commands',
+      async () => (await import('../commands/operators.js')).operatorsCommand(catalog()),
     ],
     plugin: [
       'Creates a new plugin package',

@@ -16,6 +16,9 @@ export async function withMissedNodes(progress: Progress, client: RpcClient): Pr
   const isSelected = await memberSelector(signed.to);
   const members = (await client.members()).filter(isSelected);
   const nodes = new Map(progress.nodes.map((node) => [node.name, node]));
+  // With -max-failures, a node that keeps its old file would count as allowed.
+  for (const node of nodes.values())
+    if (node.state === 'failed') nodes.set(node.name, { ...node, state: 'rejected' });
   const isDone = (name: string) => ['done', 'unchanged'].includes(nodes.get(name)?.state ?? '');
   const reports = await askAllOperators(client);
   const pushed = reports.find(({ node, report }) => isDone(node) && report?.texts)?.report;

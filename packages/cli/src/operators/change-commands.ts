@@ -1,0 +1,191 @@
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import {
+  bool,
+  type Command,
+  CommandError,
+  defineAgentCommand,
+  list,
+  printLine,
+  text,
+} from '@tserf/command';
+import { errorText, parseGoDuration, systemErrorText } from '@tserf/core/internal';
+import { parseTrust, readKeyLine, type SshKey } from '@tserf/signing';
+import { includesKey, keysOf, withGrant, withoutKeys, withRevoked } from './edit-files.js';
+import { askFiles, type CurrentFiles, changeFlags, pushChange } from './push-change.js';
+
+const effect =
+  'Signs the new file with your key, which needs the role admin@tserf, and pushes it to all nodes. Nodes that are away get it when they return. Exits with 1 if a live node keeps its old file.';
+
+export const addCommand = (push: Command): Command =>
+  defineAgentCommand({
+    usage: 'operators add [options] name key',
+    description: [
+      'Gives roles to a public SSH key: a .pub file, or its content. A key that has roles already gets these instead.',
+      effect,
+    ],
+    flags: {
+      role: list('ROLE', 'A role, such as deploy.shop, "push./etc/nginx/*" or admin. "*" is all.'),
+      until: text(
+        'TIME',
+        'When the key expires: a date such as 2030-12-31 (at 00:00 UTC), an RFC 3339 time, or a duration such as 8h.',
+      ),
+      'cert-authority': bool(
+        'The key signs certificates. The name is a pattern for their principals.',
+        false,
+      ),
+      ...changeFlags,
+    },
+    argument: 'file',
+    examples: [
+      ['tserf operators add -role deploy.shop bob@example.com bob.pub', 'Let Bob deploy the shop.'],
+      [
+        "tserf operators add -cert-authority -role 'deploy.*' '*@example.com' ca.pub",
+        'Let people with a certificate deploy.',
+      ],
+    ],
+    failure: 'Error adding the operator',
+    check({ args: [name = ''], flags: { role, until } }) {
+      if (!/^[^\s"#][^\s"]*$/.test(name))
+        return 'the name must be one word, such as bob@example.com';
+      if (role.length === 0) return 'give at least one -role ("*" grants all)';
+      if (!rolesOf(role).every((each) => /^[^\s"]+$/.test(each)))
+        return 'a role cannot be empty, or contain spaces or quotes';
+      if (until === undefined || timeOf(until) > Date.now()) return undefined;
+      return '-until must be in the future, such as 2030-12-31 or 8h';
+    },
+    async run(context, client) {
+      const { flags, args } = context;
+      const [name = '', source = ''] = args;
+      const key = await readPublicKey(source);
+      if (key.certificate !== undefined)
+        throw new CommandError('this is a certificate: add its authority, with -cert-authority');
+      const current = await askFiles(context, client);
+      if (includesKey(parseTrust(current.texts).revoked, key))
+        throw new CommandError('this key is revoked, so it cannot have roles (use a new one)');
+      const grant = {
+        name,
+        key,
+        roles: rolesOf(flags.role),
+        isAuthority: flags['cert-authority'],
+        untilMs: flags.until === undefined ? undefined : timeOf(flags.until),
+      };
+      const edit = (old: string) => withGrant(old, grant);
+      return pushChange(context, push, current, { file: 'operators', edit });
+    },
+  });
+
+export const removeCommand = (push: Command): Command =>
+  defineAgentCommand({
+    usage: 'operators remove [options] who',
+    description: [
+      'Removes a person or a certificate authority: all lines with the keys of a name, a fingerprint or a .pub file. Another admin must remove your own key.',
+      effect,
+    ],
+    flags: changeFlags,
+    examples: [['tserf operators remove bob@example.com', 'Take all roles from Bob.']],
+    failure: 'Error removing the operator',
+    async run(context, client) {
+      const [who = ''] = context.args;
+      const current = await askFiles(context, client);
+      const keys = await findKeys(who, current);
+      const isListed = ({ texts }: Pick<CurrentFiles, 'texts'>) =>
+        parseTrust(texts).signers.some(({ key }) => includesKey(keys, key));
+      if (![current, ...current.nodes].some(isListed)) throw unknown(who);
+      const edit = (old: string) => withoutKeys(old, keys);
+      const { signers } = parseTrust({ operators: edit(current.texts.operators) });
+      if (signers.some(({ isAuthority }) => isAuthority))
+        printLine(context.io.stderr, `Note: certificates stay valid ${revokeHint}`);
+      return pushChange(context, push, current, { file: 'operators', edit });
+    },
+  });
+
+export const revokeCommand = (push: Command): Command =>
+  defineAgentCommand({
+    usage: 'operators revoke [options] who',
+    description: [
+      'Adds keys to revoked_keys: that of a .pub file or a certificate, or those that operators has for a name or a fingerprint. A revoked key signs nothing, with any certificate. Revoking an authority revokes all its certificates.',
+      effect,
+    ],
+    flags: changeFlags,
+    argument: 'file',
+    examples: [['tserf operators revoke bob-cert.pub', "Shut out Bob's stolen laptop."]],
+    failure: 'Error revoking the key',
+    async run(context, client) {
+      const current = await askFiles(context, client);
+      const keys = await findKeys(context.args[0] ?? '', current);
+      const edit = (old: string) => withRevoked(old, keys);
+      return pushChange(context, push, current, { file: 'revokedKeys', edit });
+    },
+  });
+
+export const signCommand = (push: Command): Command =>
+  defineAgentCommand({
+    usage: 'operators sign [options]',
+    description: [
+      "Sends this agent's operators as they are: after an edit by hand, or when their last signer has expired or was removed.",
+      effect,
+    ],
+    flags: { 'revoked-keys': bool('Send revoked_keys instead.', false), ...changeFlags },
+    examples: [['tserf operators sign -overwrite', 'Spread an edit that was made by hand.']],
+    failure: 'Error signing the file',
+    async run(context, client) {
+      const file = context.flags['revoked-keys'] ? 'revokedKeys' : 'operators';
+      const current = await askFiles(context, client);
+      return pushChange(context, push, current, { file, edit: (old) => old });
+    },
+  });
+
+const revokeHint = '(for a key with a certificate, run "tserf operators revoke KEY.pub")';
+
+function unknown(who: string): CommandError {
+  const what = isKeyText(who) ? 'this key' : who;
+  return new CommandError(`${what} is not in the operators file of any live node ${revokeHint}`);
+}
+
+/** The keys that some node has for a name or a fingerprint, or else the given public key. */
+async function findKeys(who: string, current: CurrentFiles): Promise<SshKey[]> {
+  const own = keysOf(current.texts.operators, who);
+  if (own.length > 0) return own;
+  if (isKeyText(who) || existsSync(who)) return [await readPublicKey(who)];
+  // A member could list anybody's key under the name, so keys that this agent knows under another one don't count.
+  const known = parseTrust(current.texts).signers.map(({ key }) => key);
+  const others = current.nodes
+    .flatMap(({ texts }) => keysOf(texts.operators, who))
+    .filter((key) => !includesKey(known, key));
+  if (others.length === 0) throw unknown(who);
+  return others;
+}
+
+function isKeyText(source: string): boolean {
+  return /\sAAAA/.test(source);
+}
+
+async function readPublicKey(source: string): Promise<SshKey> {
+  const content = isKeyText(source)
+    ? source
+    : await readFile(source, 'utf8').catch((cause) => {
+        throw new CommandError(`cannot read ${source}: ${systemErrorText(cause)}`, { cause });
+      });
+  const [line = '', ...more] = content.split('\n').filter((each) => !/^\s*(#|$)/.test(each));
+  if (more.length > 0) throw new CommandError('expected one public key, as in id_ed25519.pub');
+  try {
+    return readKeyLine(line);
+  } catch (cause) {
+    throw new CommandError(`invalid key: ${errorText(cause)}`, { cause });
+  }
+}
+
+function rolesOf(values: readonly string[]): string[] {
+  return values.flatMap((value) => value.split(','));
+}
+
+/** Milliseconds since the epoch; NaN for an invalid text. */
+function timeOf(until: string): number {
+  if (/^\d{4}-\d\d-\d\d/.test(until)) return Date.parse(until);
+  try {
+    return Date.now() + parseGoDuration(until);
+  } catch {
+    return Number.NaN;
+  }
+}
