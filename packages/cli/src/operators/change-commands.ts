@@ -1,4 +1,3 @@
-import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import {
   bool,
@@ -95,7 +94,10 @@ export const removeCommand = (push: Command): Command =>
       const edit = (old: string) => withoutKeys(old, keys);
       const { signers } = parseTrust({ operators: edit(current.texts.operators) });
       if (signers.some(({ isAuthority }) => isAuthority))
-        printLine(context.io.stderr, `Note: certificates stay valid ${revokeHint}`);
+        printLine(
+          context.io.stderr,
+          `Note: the file still has a certificate authority ${revokeHint}`,
+        );
       return pushChange(context, push, current, { file: 'operators', edit });
     },
   });
@@ -136,7 +138,7 @@ export const signCommand = (push: Command): Command =>
     },
   });
 
-const revokeHint = '(for a key with a certificate, run "tserf operators revoke KEY.pub")';
+const revokeHint = '(to shut out a key with a certificate, run "tserf operators revoke KEY.pub")';
 
 function unknown(who: string): CommandError {
   const what = isKeyText(who) ? 'this key' : who;
@@ -147,7 +149,7 @@ function unknown(who: string): CommandError {
 async function findKeys(who: string, current: CurrentFiles): Promise<SshKey[]> {
   const own = keysOf(current.texts.operators, who);
   if (own.length > 0) return own;
-  if (isKeyText(who) || existsSync(who)) return [await readPublicKey(who)];
+  if (isKeyText(who) || who.endsWith('.pub')) return [await readPublicKey(who)];
   // A member could list anybody's key under the name, so keys that this agent knows under another one don't count.
   const known = parseTrust(current.texts).signers.map(({ key }) => key);
   const others = current.nodes

@@ -40,6 +40,7 @@ type Context = AgentContext<typeof changeFlags>;
 
 /** What the nodes say that they have. It is not signed. */
 export interface CurrentFiles {
+  readonly client: RpcClient;
   /** Those of the agent that the command is connected to. */
   readonly paths: TrustFiles;
   readonly texts: TrustFiles;
@@ -72,7 +73,7 @@ export async function askFiles({ flags }: Context, client: RpcClient): Promise<C
       ? { node, texts: report.texts }
       : [],
   );
-  return { paths: own.files, texts: own.texts, nodes };
+  return { client, paths: own.files, texts: own.texts, nodes };
 }
 
 /**
@@ -112,24 +113,33 @@ export async function pushChange(
     throw new CommandError('nothing was changed');
   const stamps = [current, ...nodes].map(({ texts }) => readStamp(texts[file] ?? '')?.atMs ?? 0);
   const basisMs = stamps.reduce((latest, atMs) => Math.max(latest, atMs));
-  return runPush(context, push, flags.path ?? path, withPrecondition(next, basisMs));
+  const content = withPrecondition(next, basisMs);
+  return runPush(context, push, current.client, { path: flags.path ?? path, content });
 }
 
-async function runPush(context: Context, push: Command, path: string, content: string) {
-  const { flags, io, connect } = context;
+async function runPush(
+  context: Context,
+  push: Command,
+  client: RpcClient,
+  { path, content }: { readonly path: string; readonly content: string },
+) {
+  const { flags, io } = context;
+  // A second connection through SSH could ask for another touch, so the push connects anew only if this one breaks.
+  const unused = [client];
+  const connect = async () => unused.pop() ?? context.connect(rpcTarget(flags, io.env));
   const dir = await mkdtemp(join(tmpdir(), 'tserf-operators-'));
   try {
     const file = join(dir, 'new');
     await writeFile(file, content);
     const forwarded = [
-      ...(['format', 'identity', 'trust-domain'] as const).flatMap((name) =>
+      ...(['format', 'rpc-addr', 'identity', 'trust-domain'] as const).flatMap((name) =>
         flags[name] ? `-${name}=${flags[name]}` : [],
       ),
       ...Object.entries(flags.to).map(([key, pattern]) => `-to=${key}=${pattern}`),
     ];
     // Edits by hand need no further protection: the files of the live nodes have just been compared.
     const args = [file, `-path=${path}`, '-overwrite', ...bestEffort, ...forwarded];
-    return await push.run(args, { io, connect: () => connect(rpcTarget(flags, io.env)) });
+    return await push.run(args, { io, connect });
   } finally {
     await rm(dir, { recursive: true, force: true });
   }

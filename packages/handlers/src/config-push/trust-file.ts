@@ -38,14 +38,11 @@ export function isSensitivePath(path: string, context: Context): boolean {
   return own.some((each) => places.includes(resolved(each)));
 }
 
-/** Rejects if the spec replaces such a file by `draft`, and this has a mistake, restores an old version, or would lock its sender out. */
+/** Rejects if the spec replaces such a file by `draft`, and this has a mistake or would lock its sender out. */
 export async function checkTrustFile(spec: Spec, draft: string, context: Context): Promise<void> {
   const name = trustFileAt(spec.resource, context);
   const files = context.operators?.policy.files;
   if (name === undefined || files === undefined) return;
-  // The signer of a rollback has not seen the content, so the agent could bring back any key.
-  if (spec.isKept)
-    throw new Error('this file is never rolled back (use "tserf operators add" or "remove")');
   const trust = parseTrust(await readTrustFiles({ ...files, [name]: draft }), files);
   const { refusal } = verifyCommand(signedText(spec.envelope.spec), trust);
   if (refusal !== undefined) throw new Error(`the new file would lock you out: ${refusal}`);
@@ -60,9 +57,12 @@ export async function checkTrustFile(spec: Spec, draft: string, context: Context
 export async function stampTrustFile(
   file: string,
   pushed: Buffer,
-  { atMs }: Spec,
+  { atMs, isKept }: Spec,
   context: Context,
 ): Promise<Buffer> {
+  // The signer of a rollback has not seen the content, so the agent could bring back any key.
+  if (isKept)
+    throw new Error('this file is never rolled back (use "tserf operators add" or "remove")');
   const next = withStamp(`${pushed}`, 'signed', atMs);
   const present = await unlessMissing(readFile(file, 'utf8'));
   if (present === undefined || present === next) return Buffer.from(next);

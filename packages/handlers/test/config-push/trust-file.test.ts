@@ -5,7 +5,6 @@ import type { Spec } from '@tserf/rollout';
 import { readStampedFiles, withPrecondition, withStamp } from '@tserf/signing';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import {
-  checkTrustFile,
   isSensitivePath,
   recordInitialFiles,
   stampTrustFile,
@@ -83,9 +82,11 @@ test('a change does not undo one that its author has not seen', async () => {
 
 test('an operator cannot roll the operators back', async () => {
   const { file, context } = await startNode('a', '');
-  const spec = { resource: '/a/operators', isKept: true } as Spec;
+  const spec = { atMs: 1, isKept: true } as Spec;
 
-  await expect(checkTrustFile(spec, file, context)).rejects.toThrow('never rolled back');
+  await expect(stampTrustFile(file, Buffer.of(), spec, context)).rejects.toThrow(
+    'never rolled back',
+  );
 });
 
 test('the operators and the configuration are sensitive, also through links', async () => {

@@ -1,8 +1,9 @@
 import { byCodePoint } from '@tserf/agent/plugin';
 import { type Answer, liveNames, type Member } from '../host/host.js';
-import { fitting } from '../protocol/limits.js';
+import { clipReason, fitting } from '../protocol/limits.js';
 import { type MessageInput, type MessageReply, pageSizes } from '../protocol/messages.js';
 import { outputsLimit } from '../protocol/progress.js';
+import type { Spec } from '../protocol/spec.js';
 import type { ResourceState, Status } from '../protocol/status.js';
 import type { EngineParts } from './parts.js';
 
@@ -67,19 +68,21 @@ export async function clusterStatus(
     .filter((name) => end === undefined || byCodePoint(name, end) <= 0)
     .slice(0, limit);
 
-  const resources = names.map((resource) => {
+  const resources: Status = [];
+  for (const resource of names) {
     const servers = knownServers(
       replies.flatMap(({ states }) => states.filter((state) => state.resource === resource)),
     );
-    const nodes = members.flatMap(
+    const lines = members.flatMap(
       (member) => lineOf(parts, { resource, servers }, member, answers.get(member.name)) ?? [],
     );
+    const nodes = await withRemovedSigners(parts, resource, lines);
     const shown = nodes.filter(({ output }) => withOutput && output).slice(0, outputsLimit);
-    return {
+    resources.push({
       resource,
       nodes: nodes.map((node) => (shown.includes(node) ? node : { ...node, output: undefined })),
-    };
-  });
+    });
+  }
   const hasMore =
     selection.resource === undefined && (end !== undefined || names.length < known.length);
   return {
@@ -122,6 +125,27 @@ function lineOf(
   if (answer?.failure === 'silent' && (isExplicit || antiEntropy.isPeer(name)))
     return { name, desired, isCurrent: false, problem: 'it does not answer' };
   return undefined;
+}
+
+/** A node does not store a spec whose signer was removed or revoked, so it cannot say why it lacks that version. */
+async function withRemovedSigners(
+  { host, store, verifier }: EngineParts,
+  resource: string,
+  lines: readonly NodeStatus[],
+): Promise<readonly NodeStatus[]> {
+  const isUnexplained = ({ isCurrent, problem, phase, leasedTo }: NodeStatus) =>
+    !isCurrent && (problem ?? phase ?? leasedTo) === undefined;
+  if (!lines.some(isUnexplained)) return lines;
+  const problems = new Map<Spec | undefined, string>();
+  for (const spec of store.of(resource)) {
+    const rejection = await verifier.rejection(spec);
+    if (rejection?.code === 'unauthorized')
+      problems.set(spec, clipReason(`${spec.version} must be signed again: ${rejection.message}`));
+  }
+  return lines.map((line) => {
+    const member = isUnexplained(line) ? host.member(line.name) : undefined;
+    return member ? { ...line, problem: problems.get(store.desiredFor(member, resource)) } : line;
+  });
 }
 
 function selected(names: readonly string[], { resource, after }: Selection): string[] {

@@ -119,5 +119,5 @@ export class Executors {
 /** The spec may be a forgery, so the operator must not sign it blindly. */
 function expiredText({ spec, message }: ExpiredSpec): string {
   const what = spec.content === undefined ? '"forget"' : spec.version;
-  return `${what} must be signed again: ${message} (repeat that command; if nobody issued it, revoke the key)`;
+  return `${what} must be signed again: ${message} (if its signer confirms the command, repeat it; otherwise revoke the key)`;
 }

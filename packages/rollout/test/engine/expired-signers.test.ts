@@ -101,6 +101,19 @@ test('a sensitive spec does not outlive its signer, and status says what to sign
   expect(await problems()).toEqual([undefined, undefined]);
 });
 
+test('status says that a release of a removed operator must be signed again', async () => {
+  const { world, clock, web, problems } = await startCluster();
+  world.trust = parseTrust({ operators: bob.line });
+
+  web[1].recreate(second);
+  await clock.run(minute);
+
+  expect(await problems()).toEqual([
+    undefined,
+    expect.stringMatching(/^1 must be signed again: .* is not in the operators file/),
+  ]);
+});
+
 test('a rollout that began in time ends, although its signer expires meanwhile', async () => {
   const { world, web, ops, deploy, versions } = await startCluster(ada, 3 * second);
   world.isSensitive = true;
