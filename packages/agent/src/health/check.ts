@@ -27,7 +27,8 @@ export async function runCheck(
   const address = http ?? tcp;
   if (address !== undefined)
     return runNetworkCheck(address, check, { signal: options.signal, refusal });
-  if (command !== undefined) await runCommand(command, { ...options, timeoutMs: timeout });
+  if (command !== undefined)
+    await runCommand(command, { ...options, name: 'the health command', timeoutMs: timeout });
   return {};
 }
 

@@ -293,6 +293,8 @@ function valueAt(given: unknown, path: readonly string[]): unknown {
 
 /** Zod's own texts about types are for programmers. Other texts are kept. */
 function textOf(issue: StandardSchemaV1.Issue, given: unknown): string {
+  const { issues: [aboutKey] = [] } = issue as Partial<z.core.$ZodIssueInvalidKey>;
+  if (aboutKey !== undefined) return aboutKey.message;
   const { code, errors = [] } = issue as Partial<z.core.$ZodIssueInvalidUnion>;
   const isAboutType = ['invalid_type', 'invalid_union'].includes(code ?? '');
   if (!isAboutType || !/^(Invalid input|an? )/.test(issue.message)) return issue.message;

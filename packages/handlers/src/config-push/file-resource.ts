@@ -121,7 +121,7 @@ class FileResource implements Resource {
     const { reload } = spec === undefined ? (before ?? {}) : this.#commandsOf(spec);
     if (reload === undefined) return;
     enter('reloading');
-    await this.#run(reload, this.#file.path, { leavesGroup: true });
+    await this.#run(reload, this.#file.path, { name: "the hook 'reload'", leavesGroup: true });
   }
 
   async prune(specs: readonly Spec[]): Promise<void> {
@@ -200,7 +200,7 @@ class FileResource implements Resource {
         await checkTrustFile(spec, path, this.#host.context);
         if (validate === undefined) return;
         context.enter('validating');
-        await this.#run(validate, path);
+        await this.#run(validate, path, { name: "the hook 'validate'" });
       },
     };
   }

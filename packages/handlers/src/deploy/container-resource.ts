@@ -109,7 +109,7 @@ export class ContainerResource implements Resource {
     const { run = '', command = '' } = this.#options;
     const own = `--name ${this.#next} --label ${label}=${image}`;
     const create = `docker create --restart unless-stopped ${run} ${own} ${image} ${command}`;
-    await this.#run(create, signal, spec);
+    await this.#run(create, signal, spec, "'docker create'");
   }
 
   async start(spec: Spec | undefined, context: StepContext): Promise<void> {
@@ -216,15 +216,20 @@ export class ContainerResource implements Resource {
     const command = this.#options[hook];
     if (command === undefined) return;
     enter(`running '${hook}'`);
-    await this.#run(command, signal, spec);
+    await this.#run(command, signal, spec, `the hook '${hook}'`);
   }
 
-  #run(command: string, signal: AbortSignal, spec?: Spec): Promise<string> {
+  #run(command: string, signal: AbortSignal, spec?: Spec, name?: string): Promise<string> {
     const ofSpec = spec && {
       DEPLOY_VERSION: spec.version,
       DEPLOY_IMAGE: this.#imageOf(spec),
     };
     const environment = { DEPLOY_APP: this.#app, ...ofSpec };
-    return runCommand(command, { signal, timeoutMs: this.#options.command_timeout, environment });
+    return runCommand(command, {
+      name,
+      signal,
+      timeoutMs: this.#options.command_timeout,
+      environment,
+    });
   }
 }

@@ -10,12 +10,19 @@ export const nameSchema = z
     'must have 1 to 64 letters, digits, dots, dashes, plus signs or underscores, and begin with a letter or digit',
   );
 
+/** `tserf deploy` would take an app with one of these names for its subcommand. */
+const subcommands = ['cancel', 'forget', 'promote', 'rollback', 'status', 'unlock'];
+
 /** An app is a service, so its name appears in the tags `down` and `drain`. */
 export const appNameSchema = z
   .string()
   .refine(
     (name) => serviceNamePattern.test(name) && nameSchema.safeParse(name).success,
     "must have 1 to 64 letters, digits, dots, dashes or underscores, begin with a letter or digit, and be neither 'true' nor 'false'",
+  )
+  .refine(
+    (name) => !subcommands.includes(name),
+    'is a subcommand of "tserf deploy": give the app another name',
   );
 
 /** Why a spec cannot have this version. It becomes part of paths and commands. */

@@ -244,6 +244,7 @@ export class ReleaseResource implements Resource {
     const timeoutMs = this.#options.command_timeout;
     this.#printed = await runCommand(command, {
       ...this.#runOptions(release),
+      name: `the hook '${hook}'`,
       signal,
       timeoutMs,
       leavesGroup: true,

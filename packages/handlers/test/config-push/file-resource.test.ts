@@ -102,7 +102,9 @@ test('validates a hidden draft with the ending of the file, and changes nothing'
   const resource = open({ validate });
 
   await resource.prepare(await spec('good'), step);
-  await expect(resource.prepare(await spec('bad'), step)).rejects.toThrow("app.conf.yaml' failed");
+  await expect(resource.prepare(await spec('bad'), step)).rejects.toThrow(
+    "the hook 'validate' failed",
+  );
 
   expect(await read('names')).toMatch(/^(\.tmp-[0-9a-f]{8}\.app\.conf\.yaml\n){2}$/);
   expect(await read()).toBe('old');

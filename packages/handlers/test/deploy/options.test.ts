@@ -1,4 +1,7 @@
+import { TestHandler } from '@tserf/agent/testing';
 import { expect, test } from 'vitest';
+import { command } from '../../src/deploy/commands/index.js';
+import deploy from '../../src/deploy/index.js';
 import { optionsSchema } from '../../src/deploy/options.js';
 
 test('two apps in one directory are refused: each would delete the releases of the other', () => {
@@ -42,3 +45,13 @@ test.each(['c++', 'true', '.shop'])(
     expect(error?.message).toContain('must have 1 to 64 letters');
   },
 );
+
+test('an app cannot have the name of a subcommand, because it could not be deployed', async () => {
+  const names = command.commands?.map(({ name }) => name) ?? [];
+  expect(names).toContain('status');
+
+  for (const name of names) {
+    const options = { apps: { [name]: { dir: '/srv/shop' } } };
+    await expect(TestHandler.start(deploy, { options }), name).rejects.toThrow('is a subcommand');
+  }
+});

@@ -14,6 +14,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { replaceFile, type z } from '@tserf/agent/plugin';
+import { stepError } from '@tserf/rollout';
 import { create } from 'tar';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { ResourceChanger } from '../../../rollout/src/executor/resource-changer.js';
@@ -110,6 +111,15 @@ test('runs its commands in the directory of the release: `before` once, `after` 
     'after shop 2 2/2',
     'after shop 1 1/1',
   ]);
+});
+
+test('a failing hook is named instead of quoted, with its output', async () => {
+  const resource = open({ before: 'set -e\necho no database\nexit 3' });
+
+  expect(await deploy(resource, specFor('1')).catch(stepError)).toMatchObject({
+    message: "the hook 'before' failed (exit status 3)",
+    output: 'no database',
+  });
 });
 
 describe('without a spec, the app is as before the first one', () => {

@@ -1,4 +1,4 @@
-import type { Io } from '@tserf/command';
+import type { Io, TextSink } from '@tserf/command';
 import { alignColumns, countNodes, printLine, showText, showValue } from '@tserf/command';
 import type { RolloutKind } from '../protocol/kind.js';
 import type { NodeProgress, NodeState, Progress } from '../protocol/progress.js';
@@ -34,27 +34,29 @@ const activeStates: ReadonlySet<NodeState> = new Set([
 /** The result lists this many nodes with a problem. `-format=json` has all of them. */
 const problemsLimit = 20;
 
+/** Without a terminal, a phase in which only a number has changed is printed again after this time. */
+const countIntervalMs = 10_000;
+
 /** Enough of a rollout's ID to tell it from the others. */
 export function shortId(rollout: string): string {
   return showValue(rollout.slice(0, 8));
 }
 
-/** Shows a running rollout: redrawn in place on a terminal, and otherwise as one line for each node when it is finished. */
+/** Shows a running rollout: redrawn in place on a terminal, and otherwise as a line for each phase and result of a node. */
 export function openRolloutView({
   stdout,
 }: Pick<Io, 'stdout'>): (progress: Progress, footer: string | undefined) => void {
   let drawn = '';
-  const printed = new Map<string, string>();
-  const printChange = (key: string, text: string) => {
-    if (printed.get(key) !== text) printLine(stdout, text);
-    printed.set(key, text);
-  };
+  const printChange = changePrinter(stdout);
   return (progress, footer) => {
     const { nodes } = progress;
     if (stdout.isTTY !== true) {
       printChange('title', `${titleOf(progress)}: ${countNodes(nodes.length)}`);
-      for (const { name, state } of nodes.filter((node) => !isActive(node)))
-        printChange(`node ${name}`, `  ${showValue(name)}: ${words[state]}`);
+      for (const node of nodes) {
+        const text = isActive(node) ? node.phase : words[node.state];
+        if (text !== undefined)
+          printChange(`node ${node.name}`, showValue(`  ${node.name}: ${text}`));
+      }
       if (footer !== undefined) printChange('footer', footer);
       return;
     }
@@ -109,6 +111,20 @@ export function unknownNote({ end, unknown }: Progress): string | undefined {
   const more =
     unknown.count > unknown.names.length ? ` and ${unknown.count - unknown.names.length} more` : '';
   return `Not reached, and updated later if they have the plugin: ${unknown.names.map(showValue).join(', ')}${more}`;
+}
+
+/** Returns a function that prints a line if it differs from the last one with the same key. */
+function changePrinter(sink: TextSink): (key: string, text: string) => void {
+  const printed = new Map<string, { readonly text: string; readonly atMs: number }>();
+  const withoutNumbers = (text: string) => text.replace(/\d+/g, '');
+  return (key, text) => {
+    const last = printed.get(key);
+    const atMs = performance.now();
+    const isSamePhase = last !== undefined && withoutNumbers(last.text) === withoutNumbers(text);
+    if (isSamePhase && (last.text === text || atMs - last.atMs < countIntervalMs)) return;
+    printLine(sink, text);
+    printed.set(key, { text, atMs });
+  };
 }
 
 function summaryOf(progress: Progress): string {

@@ -75,7 +75,9 @@ export async function serviceLog(
   options: Pick<CommandOptions, 'file' | 'dir' | 'environment' | 'signal'>,
 ): Promise<string> {
   if (log === undefined) return "To see here what the service printed, set its option 'log'.";
-  return lastLines(await runCommand(log, { ...options, timeoutMs }).catch(reasonOf));
+  return lastLines(
+    await runCommand(log, { ...options, name: "the command in 'log'", timeoutMs }).catch(reasonOf),
+  );
 }
 
 /** Keeps the end of what a failed command printed. */

@@ -13,6 +13,8 @@ export interface CommandOptions extends Pick<ProcessOptions, 'onOutput'> {
   readonly signal: AbortSignal;
   /** The command and everything that it started are ended after this time. */
   readonly timeoutMs: number;
+  /** What errors call the command, such as `the hook 'after'`. Default: its first line, in quotes. */
+  readonly name?: string | undefined;
   /** Replaces each `{}` in the command: the path of a file. It is quoted where necessary. */
   readonly file?: string;
   /** The directory in which the command runs. Default: that of the agent. */
@@ -37,8 +39,9 @@ export class ShellCommandError extends Error {
   /** The end of what the command printed. */
   readonly output: string;
 
-  constructor(command: string, failure: string, output: string) {
-    const summary = `'${command}' failed (${failure})`;
+  /** @param name What the message calls the command. */
+  constructor(name: string, failure: string, output: string) {
+    const summary = `${name} failed (${failure})`;
     super(`${summary}${quotation(output)}`);
     this.summary = summary;
     this.reason = `${failure}${quotation(output)}`;
@@ -64,7 +67,7 @@ const quotedCharacters = 1_000;
  */
 export async function runCommand(
   command: string | readonly string[],
-  { signal, timeoutMs, file, dir, environment, input, leavesGroup, onOutput }: CommandOptions,
+  { signal, timeoutMs, name, file, dir, environment, input, leavesGroup, onOutput }: CommandOptions,
 ): Promise<string> {
   const { script, program } = prepare(command, file, dir);
   return withSignal([signal], timeoutMs, async (limited) => {
@@ -84,7 +87,7 @@ export async function runCommand(
       ? `timed out after ${formatGoDuration(timeoutMs)}`
       : failureText(result.end, program.file);
     if (failure === undefined) return output;
-    throw new ShellCommandError(script, failure, output);
+    throw new ShellCommandError(name ?? quotedName(script), failure, output);
   });
 }
 
@@ -99,6 +102,11 @@ function prepare(command: string | readonly string[], file?: string, dir?: strin
   const script = words.map(shellWord).join(' ');
   const isWindows = process.platform === 'win32';
   return { script, program: isWindows ? windowsProgram(words, dir) : shellProgram(script, dir) };
+}
+
+function quotedName(script: string): string {
+  const [first, ...rest] = script.trim().split(/\r?\n/);
+  return `'${first}${rest.length > 0 ? ' …' : ''}'`;
 }
 
 function quotation(output: string): string {

@@ -25,6 +25,10 @@ test('a command gets its directory and additional variables', async () => {
   expect(await runCommand('pwd; echo "$VERSION"', given)).toBe('/usr\n1.2.3\n');
 });
 
+test('an error quotes only the first line of a command', async () => {
+  await expect(runCommand('true\nexit 2\n', options)).rejects.toThrow(/^'true …' failed/);
+});
+
 test('the error of a failed command contains its status and what it printed', async () => {
   const error = await runCommand('echo bad line 3; echo test failed >&2; exit 2', options).catch(
     (reason) => reason,

@@ -1,0 +1,38 @@
+import { recordIo } from '@tserf/command/testing';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { openRolloutView } from '../../src/commands/progress-text.js';
+import type { NodeState, Progress } from '../../src/protocol/progress.js';
+
+test('without a terminal, each phase gets a line, and its percentage one every ten seconds', () => {
+  vi.useFakeTimers({ toFake: ['performance'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const { io, stdout } = recordIo();
+  const show = openRolloutView(io);
+  const polls: readonly [NodeState, string?][] = [
+    ['queued'],
+    ['preparing', 'fetching 1 %'],
+    ['preparing', 'fetching 40 %'],
+    ['preparing', 'fetching 90 %'],
+    ['waiting'],
+    ['applying'],
+    ['applying', 'draining'],
+    ['applying', "running 'after'"],
+    ['applying', "running 'after'"],
+    ['applying', "running 'after'"],
+    ['done'],
+  ];
+
+  for (const [state, phase] of polls) {
+    const nodes = [{ name: 'web-1', state, phase }];
+    show({ resource: 'shop', version: '1.2', action: 'update', nodes } as Progress, undefined);
+    vi.advanceTimersByTime(5_000);
+  }
+
+  expect(stdout()).toBe(`shop 1.2: 1 node
+  web-1: fetching 1 %
+  web-1: fetching 90 %
+  web-1: draining
+  web-1: running 'after'
+  web-1: done
+`);
+});
