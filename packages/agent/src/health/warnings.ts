@@ -13,7 +13,7 @@ interface Entry {
   readonly sinceMs: number;
 }
 
-/** Minimum time between two changes of the tag, because each one reaches all members. */
+/** After a change of the tag, no name leaves it for this long. This limits what a flapping warning sends to all members. */
 const tagPauseMs = 10_000;
 
 /** A node's tags have 512 bytes, which `down` and `drain` need more. Names beyond this length are only in `warningsQuery`. */
@@ -24,7 +24,8 @@ export class Warnings {
   readonly #host: WatcherHost;
   /** By source and name. */
   readonly #entries = new Map<string, Entry>();
-  #tag = '';
+  /** The names in the tag. */
+  #tagged: readonly string[] = [];
   #pause: Timer | undefined;
   #isUpdateQueued = false;
 
@@ -63,9 +64,9 @@ export class Warnings {
   clear(): void {
     for (const name of this.#names()) this.#host.gauge('warning', undefined, { name });
     this.#entries.clear();
-    this.#updateTag();
     this.#pause?.cancel();
     this.#pause = undefined;
+    this.#sendTag([]);
   }
 
   #names(): string[] {
@@ -78,25 +79,34 @@ export class Warnings {
     this.#isUpdateQueued = true;
     queueMicrotask(() => {
       this.#isUpdateQueued = false;
-      if (this.#pause === undefined) this.#updateTag();
+      this.#updateTag();
     });
   }
 
   #updateTag(): void {
-    // The oldest stay in the tag, or they would look resolved.
-    const names: string[] = [];
-    for (const name of this.#names())
-      if ([...names, name].join(',').length <= tagLimitCharacters) names.push(name);
-    const tag = names.sort(byCodePoint).join(',');
-    if (tag === this.#tag) return;
-    this.#tag = tag;
-    this.#pause?.cancel();
-    this.#pause = after(tagPauseMs, () => {
+    const current = this.#names();
+    // Names keep their place in the tag, or they would look resolved.
+    const names = this.#tagged.filter(
+      (name) => this.#pause !== undefined || current.includes(name),
+    );
+    for (const name of current)
+      if (!names.includes(name) && [...names, name].join(',').length <= tagLimitCharacters)
+        names.push(name);
+    if (!this.#sendTag(names.sort(byCodePoint))) return;
+    this.#pause ??= after(tagPauseMs, () => {
       this.#pause = undefined;
       this.#updateTag();
     });
+  }
+
+  /** Returns whether the tag has changed. */
+  #sendTag(names: readonly string[]): boolean {
+    const tag = names.join(',');
+    if (tag === this.#tagged.join(',')) return false;
+    this.#tagged = names;
     this.#host.setTag(warnTag, tag || undefined).catch((error) => {
       this.#host.log.error(`cannot set the tag ${warnTag}=${tag}: ${reasonOf(error)}`);
     });
+    return true;
   }
 }

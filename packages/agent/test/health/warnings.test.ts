@@ -17,19 +17,21 @@ function open() {
   return { warnings, tags, gauges };
 }
 
-test('the tag changes at once, and then at most every ten seconds', async () => {
+test('a warning enters the tag at once, and leaves it at most every ten seconds', async () => {
   const { warnings, tags } = open();
 
-  warnings.set('plugin', 'memory', 'full');
+  warnings.set('check', 'shop', 'expires');
+  await vi.advanceTimersByTimeAsync(0);
   for (let count = 0; count < 9; count += 1) {
     warnings.set('plugin', 'disk', count % 2 === 0 ? 'full' : undefined);
     await vi.advanceTimersByTimeAsync(1_000);
   }
-  warnings.set('plugin', 'memory', undefined);
-  expect(tags).toEqual(['disk,memory']);
+  warnings.set('check', 'shop', undefined);
+  await vi.advanceTimersByTimeAsync(0);
+  expect(tags).toEqual(['shop', 'disk,shop']);
 
   await vi.advanceTimersByTimeAsync(1_000);
-  expect(tags).toEqual(['disk,memory', 'disk']);
+  expect(tags).toEqual(['shop', 'disk,shop', 'disk']);
 });
 
 test('a new message keeps the age of a warning', async () => {
