@@ -55,6 +55,20 @@ test('a stream has the state, and then what changes', async () => {
   expect(all('nodes')).toContainEqual(like({ problems: [{ kind: 'service', name: 'postgres' }] }));
 });
 
+test('shows the warning of another node, with its message and in the timeline', async () => {
+  const { json, db } = await pair(withPlugin('backup'));
+
+  await db.event('backup', 'huge');
+
+  const problems = [like({ kind: 'warning', name: 'backup', reason: 'the bucket is almost full' })];
+  await vi.waitFor(async () => {
+    const { nodes } = stateSchema.parse(await json('/api/state'));
+    expect(nodes).toContainEqual(like({ name: 'db/1', problems }));
+    const { entries } = await json('/api/history?kind=node');
+    expect(entries).toContainEqual(like({ type: 'warning', name: 'backup' }));
+  }, patient);
+});
+
 test('a node without plugins reports its load', async () => {
   const { json } = await pair();
   const load = Array(3).fill(expect.any(Number));

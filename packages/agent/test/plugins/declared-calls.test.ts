@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { z } from 'zod';
 import { TestKey } from '../../../signing/test/keys.js';
 import { handlerConfig } from '../../src/handlers/handler-config.js';
-import { servicesQuery } from '../../src/health/protocol.js';
+import { servicesQuery, warningsQuery } from '../../src/health/protocol.js';
 import { startAgent } from '../../src/main/start-agent.js';
 import { timelineQuery } from '../../src/node/timeline-protocol.js';
 
@@ -56,6 +56,7 @@ const plugin = `
         down: () => services.report('db', { problem: 'no connection' }),
         up: () => services.report('db'),
         watch: () => services.watch('queue', () => { throw new Error('too long'); }, { everyMs: 20 }),
+        warn: () => services.warn('disk', 'almost full'),
         unwatch: () => services.remove('queue'),
         measure() { gauge('free', 7, { disk: 'a' }); timeline({ title: 'Measured', details: { Free: '7' } }); },
       };
@@ -336,6 +337,15 @@ describe.each(['main', 'thread'])('a plugin on the node %s', (node) => {
     await act('up');
     await act('unwatch');
     expect(await services()).toMatchObject({ output: [{ name: 'db', state: 'up' }] });
+  });
+
+  test('raises a warning that other nodes can read', async () => {
+    await act('warn');
+
+    await vi.waitFor(() => expect(agentOf(node).local.tags['warn']).toBe('disk'), soon);
+    expect(await only(agentOf('bare').ask(warningsQuery, {}, there))).toMatchObject({
+      output: [{ name: 'disk', message: 'almost full' }],
+    });
   });
 
   test('adds gauges to its record, and entries to a timeline that other nodes can fetch', async () => {

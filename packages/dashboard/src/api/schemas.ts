@@ -111,6 +111,7 @@ export const entrySchema = z.object({
     'tags',
     'down',
     'up',
+    'resolved',
     'succeeded',
     'canceled',
     'interrupted',

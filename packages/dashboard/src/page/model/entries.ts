@@ -29,6 +29,10 @@ export function storyOf(entry: Entry): Story {
       return ['problem', `${name} went down on `, nodes];
     case 'up':
       return ['up', `${name} is up again on `, nodes];
+    case 'warning':
+      return ['problem', `Warning about ${name} on `, nodes];
+    case 'resolved':
+      return ['up', `The warning about ${name} is resolved on `, nodes];
     default:
       return ['up', nodes, ` ${type}`];
   }

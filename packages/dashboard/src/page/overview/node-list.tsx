@@ -18,7 +18,9 @@ export function NodeList() {
   const filter = parameter('q');
   const shown = all.filter(filterOf(filter, memberHas)).sort(urgentFirst);
   const keys = tagKeys.value;
-  const tag = [parameter('by'), roleKey.value, siteKey.value, keys[0]].find(
+  // The agents' own tags come and go, so they would regroup the nodes just when something is wrong.
+  const firstKey = keys.find((key) => !['down', 'drain', 'warn'].includes(key));
+  const tag = [parameter('by'), roleKey.value, siteKey.value, firstKey].find(
     (key) => key && keys.includes(key),
   );
   const legend = (['up', 'updating', 'problem', 'failed', 'hollow'] as const).filter((mark) =>

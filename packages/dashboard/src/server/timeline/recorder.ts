@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { downServices, downTag, type HttpHost } from '@tserf/agent/http';
+import { downServices, downTag, type HttpHost, warningNames, warnTag } from '@tserf/agent/http';
 import type { MemberEvent, QueryEvent, SerfMember, Tags, UserEvent } from '@tserf/core';
 import { after, joinHostPort, type Timer, within } from '@tserf/core/internal';
 import type { Entry } from '../../api/schemas.js';
@@ -147,6 +147,10 @@ function* changesOf(
   const isDown = downServices(now.tags);
   for (const name of isDown) if (!wasDown.includes(name)) yield { type: 'down', name };
   for (const name of wasDown) if (!isDown.includes(name)) yield { type: 'up', name };
+  const hadWarnings = warningNames(old?.tags ?? {});
+  const warnings = warningNames(now.tags);
+  for (const name of warnings) if (!hadWarnings.includes(name)) yield { type: 'warning', name };
+  for (const name of hadWarnings) if (!warnings.includes(name)) yield { type: 'resolved', name };
   const Before = tagsText((old ?? now).tags);
   const After = tagsText(now.tags);
   if (Before !== After) yield { type: 'tags', facts: { Before, After } };
@@ -157,9 +161,9 @@ function factsOf([only, other]: readonly SerfMember[]): Entry['facts'] {
   return { Address: joinHostPort(only.address, only.port), Tags: tagsText(only.tags) };
 }
 
-/** Leaves out the tag `down`, whose changes have entries of their own. */
+/** Leaves out the tags `down` and `warn`, whose changes have entries of their own. */
 function tagsText(tags: Tags): string {
-  const pairs = Object.entries(tags).filter(([name]) => name !== downTag);
+  const pairs = Object.entries(tags).filter(([name]) => name !== downTag && name !== warnTag);
   return (
     pairs
       .map((pair) => pair.join('='))
