@@ -58,7 +58,7 @@ test('a stream has the state, and then what changes', async () => {
 test('shows the warning of another node, with its message and in the timeline', async () => {
   const { json, db } = await pair(withPlugin('backup'));
 
-  await db.event('backup', 'huge');
+  await db.event('backup', Buffer.from('huge'), false);
 
   const problems = [like({ kind: 'warning', name: 'backup', reason: 'the bucket is almost full' })];
   await vi.waitFor(async () => {

@@ -4,7 +4,16 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { SMTPServer, type SMTPServerOptions } from 'smtp-server';
-import { afterAll, afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import {
+  afterAll,
+  afterEach,
+  beforeEach,
+  describe,
+  expect,
+  onTestFinished,
+  test,
+  vi,
+} from 'vitest';
 import { mail, mailOptions } from '../../src/notify/mail.js';
 
 /** Where the server appears to be. */
@@ -13,7 +22,9 @@ const network = vi.hoisted(() => ({ remoteAddress: '127.0.0.1' }));
 vi.mock('@tserf/agent/plugin', async (original) => {
   const api = await original<typeof import('@tserf/agent/plugin')>();
   const connectTcp: typeof api.connectTcp = async (...args) =>
-    Object.defineProperty(await api.connectTcp(...args), 'remoteAddress', { value: network.remoteAddress });
+    Object.defineProperty(await api.connectTcp(...args), 'remoteAddress', {
+      value: network.remoteAddress,
+    });
   return { ...api, connectTcp };
 });
 
@@ -109,8 +120,8 @@ test.each(['smtp', 'smtps'])(
 
 describe('a server on another machine', () => {
   beforeEach(() => {
- network.remoteAddress = '192.0.2.1';
-});
+    network.remoteAddress = '192.0.2.1';
+  });
 
   test('needs a trusted certificate, a CA file or insecure', async () => {
     const { address, seen } = await mailServer();

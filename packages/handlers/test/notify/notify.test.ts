@@ -305,7 +305,10 @@ test('it sends mail', async () => {
   const mail = { from: 'tserf@example.com', to: ['ops@example.com'] };
   const start = (password: string) =>
     TestHandler.start(notify, {
-      options: { mail: { server: `smtp://me:${password}@127.0.0.1:${port}`, ...mail }, collect: '1ms' },
+      options: {
+        mail: { server: `smtp://me:${password}@127.0.0.1:${port}`, ...mail },
+        collect: '1ms',
+      },
       members,
     });
 

@@ -29,5 +29,7 @@ test.for([
 ])('loopback is refused as %s', async (address) => {
   const options = { signal: new AbortController().signal, refusal };
 
-  await expect(runCheck(checkSchema.parse(address), options)).rejects.toThrow('not a public address');
+  await expect(runCheck(checkSchema.parse(address), options)).rejects.toThrow(
+    'not a public address',
+  );
 });

@@ -55,7 +55,7 @@ test('thresholds warn without taking anything down, until they are removed', asy
 });
 
 test.each([90, '90', '0%', '101%'])('%j is not a threshold', async (disk) => {
-  await expect(TestHandler.start(uptime, { options: { thresholds: { disk: disk as string } } })).rejects.toThrow(
-    'must be a percentage, such as 90%',
-  );
+  await expect(
+    TestHandler.start(uptime, { options: { thresholds: { disk: disk as string } } }),
+  ).rejects.toThrow('must be a percentage, such as 90%');
 });
