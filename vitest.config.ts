@@ -1,7 +1,16 @@
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { type Suite, suites } from './tools/suites.mjs';
-import { tags } from './vitest.shared.ts';
+import { fromSource, tags } from './vitest.shared.ts';
+
+/**
+ * The tests of all packages are one project, because each project starts its own workers, and compiles and loads all modules again.
+ * A package's own configuration is for Nx.
+ */
+const unit = {
+  ...fromSource,
+  test: { ...fromSource.test, name: 'unit', include: ['packages/*/test/**/*.test.ts'] },
+};
 
 /** Vitest runs one group of projects after another. The unit tests are group 0. */
 const lanes = {
@@ -20,7 +29,7 @@ class SuiteOrder extends BaseSequencer {
 
 export default defineConfig({
   test: {
-    projects: ['packages/*', ...suites.map(projectOf)],
+    projects: [unit, ...suites.map(projectOf)],
     sequence: { sequencer: SuiteOrder },
     coverage: {
       include: ['packages/*/src/**/*.{ts,tsx}'],

@@ -1,15 +1,24 @@
 import { availableParallelism } from 'node:os';
 import { engineProgramModule } from './tools/engine-program.mjs';
 import { testTempDir } from './tools/setup.mjs';
-import { isNightly } from './tools/suites.mjs';
+import { isNightly, skipsSlowTests } from './tools/suites.mjs';
 
 // Nx sets this, and it would change the output of the processes that tests start.
 delete process.env['FORCE_COLOR'];
 process.env['TMPDIR'] = testTempDir();
 
-/** `test('…', { tags: ['nightly'] }, …)` runs only in `npm run test:nightly`. `describe` takes the same option. */
+/**
+ * `test('…', { tags: ['nightly'] }, …)` runs only in `npm run test:nightly`. With `slow`, it runs everywhere except in `npm test` without
+ * arguments. `describe` takes the same option.
+ */
 export const tags = [
-  { name: 'nightly', description: 'Too slow for every change.', skip: !isNightly },
+  {
+    name: 'nightly',
+    description: 'Too slow for every change.',
+    skip: !isNightly,
+    timeout: 900_000,
+  },
+  { name: 'slow', description: 'Too slow for a plain `npm test`.', skip: skipsSlowTests },
 ];
 
 /** Bundles the engine's thread as the build does. Loading it from TypeScript would cost each node of a test eight times the CPU time. */
@@ -32,8 +41,8 @@ export const fromSource = {
     // Files share their worker: starting one for each takes four times as long as the tests.
     isolate: false,
     setupFiles: [new URL('./tools/fresh-modules.ts', import.meta.url).pathname],
-    // Many tests wait for timers or processes, so one more worker than cores keeps them all busy.
-    maxWorkers: availableParallelism() + 1,
+    // Many tests wait for timers or processes, so it takes more workers than cores to keep them all busy.
+    maxWorkers: availableParallelism() + 2,
     // These limits only stop a test that hangs: machines that run tests are busy.
     testTimeout: 60_000,
     hookTimeout: 60_000,

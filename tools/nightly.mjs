@@ -6,6 +6,9 @@ import { newestNodeIsMissing, newestNodePath } from './components.mjs';
 import { prepare, root } from './setup.mjs';
 
 /** .github/workflows/nightly.yml has a job for each step. */
+/** What `npm test` runs. Naming them includes the tests tagged `slow`. */
+const basicSuites = ['unit', 'quick', 'answers'];
+
 const steps = {
   suites: () => npmRun(['test', 'all'], { NIGHTLY: 'yes' }),
   'newest-node': unitTestsOnNewestNode,
@@ -41,12 +44,15 @@ function unitTestsOnNewestNode() {
     return false;
   }
   const PATH = `${dirname(newestNodePath)}${delimiter}${process.env['PATH']}`;
-  return npmRun(['test'], { PATH });
+  return npmRun(['test', ...basicSuites], { PATH });
 }
 
 function testsLikeMacos() {
   const script = join(root, 'tools/like-macos.sh');
-  return spawnSync(script, ['npm', 'test'], { cwd: root, stdio: 'inherit' }).status === 0;
+  return (
+    spawnSync(script, ['npm', 'test', '--', ...basicSuites], { cwd: root, stdio: 'inherit' })
+      .status === 0
+  );
 }
 
 /** Returns whether the script succeeded. */

@@ -35,6 +35,9 @@ import {
 /** `npm run test:nightly` sets this. It adds the tests tagged `nightly`, and the full version matrix. */
 export const isNightly = Boolean(process.env['NIGHTLY']);
 
+/** `npm test` without arguments sets this. It leaves out the tests tagged `slow`. */
+export const skipsSlowTests = Boolean(process.env['TSERF_SKIP_SLOW']);
+
 const [stableSerf, newestSerf] = serfBinaries;
 
 /**

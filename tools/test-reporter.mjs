@@ -2,12 +2,12 @@
 // to tools/test.mjs, which adds up those of all Vitest processes.
 import { relative } from 'node:path';
 import { root } from './setup.mjs';
-import { isNightly } from './suites.mjs';
+import { isNightly, skipsSlowTests } from './suites.mjs';
 
 /** Tests that take longer are listed under their file. */
 const slowTestMs = 20_000;
 
-/** @typedef {{ passed: number, skipped: number, nightly: number, failures: string[] }} Counts */
+/** @typedef {{ passed: number, skipped: number, nightly: number, slow: number, failures: string[] }} Counts */
 
 /** @implements {import('vitest/node').Reporter} */
 export default class TestReporter {
@@ -36,10 +36,12 @@ export default class TestReporter {
 
     const passed = [...module.children.allTests('passed')];
     const notRun = [...module.children.allTests('skipped')];
-    const nightly = isNightly ? 0 : notRun.filter(({ tags }) => tags.includes('nightly')).length;
-    const skipped = notRun.length - nightly;
-    send({ passed: passed.length, skipped, nightly });
-    if (nightly > 0 && nightly === [...module.children.allTests()].length) return;
+    const reasons = notRun.map(whyNotRun);
+    const count = (reason) => reasons.filter((each) => each === reason).length;
+    const skipped = count('skipped');
+    send({ passed: passed.length, skipped, nightly: count('nightly'), slow: count('slow') });
+    const deferred = notRun.length - skipped;
+    if (deferred > 0 && deferred === [...module.children.allTests()].length) return;
 
     const { duration, collectDuration } = module.diagnostic();
     const counts = `${passed.length} passed${skipped > 0 ? `, ${skipped} skipped` : ''}`;
@@ -63,6 +65,11 @@ export default class TestReporter {
     for (const error of errors) this.#logger.printError(error, { project });
     send({ failures: [title] });
   }
+}
+
+function whyNotRun({ tags }) {
+  if (!isNightly && tags.includes('nightly')) return 'nightly';
+  return skipsSlowTests && tags.includes('slow') ? 'slow' : 'skipped';
 }
 
 function send(/** @type {Partial<Counts>} */ counts) {

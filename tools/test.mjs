@@ -1,6 +1,6 @@
-// `npm test` runs the unit tests and the quick suites, `npm test -- all` every suite that this machine can run, and
-// `npm test -- unit docker` the named ones. Vitest runs the tests. This script installs and builds first, kills what the
-// tests leave running, and ends with one line of counts.
+// `npm test` runs the quick suites and the unit tests that are not tagged `slow`, `npm test -- all` every suite that this
+// machine can run, and `npm test -- unit docker` the named ones. Vitest runs the tests. This script installs and builds first,
+// kills what the tests leave running, and ends with one line of counts.
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
@@ -10,10 +10,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { prepare, root, testTempDir } from './setup.mjs';
 import { isNightly, suites } from './suites.mjs';
 
-/** Each package is a Vitest project with the package's name. */
-const unit = { name: 'unit', project: '*tserf*' };
-
-const chosen = choose(process.argv.slice(2));
+const args = process.argv.slice(2);
+const chosen = choose(args);
+if (args.length === 0) process.env['TSERF_SKIP_SLOW'] = 'yes';
 await prepare();
 
 const notices = [];
@@ -24,7 +23,7 @@ const runnable = chosen.filter(({ name, missing }) => {
 });
 for (const notice of notices) console.log(notice);
 
-const total = { passed: 0, skipped: 0, nightly: 0, failures: [] };
+const total = { passed: 0, skipped: 0, nightly: 0, slow: 0, failures: [] };
 const processGroups = new Set();
 const tempDir = mkdtempSync(join(testTempDir(), 'tserf-test-'));
 // Some tests work in it as another user.
@@ -47,7 +46,7 @@ const isIncomplete = Boolean(process.env['CI']) && notices.length > 0;
 finish(total.failures.length > 0 || total.passed === 0 || isIncomplete ? 1 : 0);
 
 function choose(args) {
-  const all = [unit, ...suites];
+  const all = [{ name: 'unit' }, ...suites];
   if (args.includes('all')) return all.filter(({ isNightlyOnly }) => isNightly || !isNightlyOnly);
   const names = args.length > 0 ? args : ['unit', 'quick', 'answers'];
   const unknown = names.find((name) => !all.some((suite) => suite.name === name));
@@ -67,7 +66,7 @@ async function runVitest(list) {
     [
       'run',
       `--reporter=${join(root, 'tools', 'test-reporter.mjs')}`,
-      ...list.map(({ name, project = name }) => `--project=${project}`),
+      ...list.map(({ name }) => `--project=${name}`),
     ],
     {
       cwd: root,
@@ -82,10 +81,11 @@ async function runVitest(list) {
   if (list[0].lane !== 'parallel') setPriority(child.pid, constants.priority.PRIORITY_BELOW_NORMAL);
 
   let hasReportedFailure = false;
-  child.on('message', ({ passed = 0, skipped = 0, nightly = 0, failures = [] }) => {
+  child.on('message', ({ passed = 0, skipped = 0, nightly = 0, slow = 0, failures = [] }) => {
     total.passed += passed;
     total.skipped += skipped;
     total.nightly += nightly;
+    total.slow += slow;
     total.failures.push(...failures);
     hasReportedFailure ||= failures.length > 0;
   });
@@ -121,6 +121,7 @@ function finish(exitCode) {
   console.log('');
   for (const failure of total.failures) console.log(`FAILED  ${failure}`);
   for (const notice of notices) console.log(notice);
+  if (total.slow > 0) console.log(`${total.slow} more tests run in npm test -- unit`);
   if (total.nightly > 0) console.log(`${total.nightly} more tests run in npm run test:nightly`);
   console.log(`${total.passed} passed, ${total.failures.length} failed, ${total.skipped} skipped`);
   process.exit(exitCode);

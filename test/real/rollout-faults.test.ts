@@ -8,7 +8,7 @@ import { BusySite, coordinator, type Moment, patient, webs } from './busy-site.t
 // No request may be lost, except those in progress on a killed node: `settles` checks that.
 
 // Each test has a site of its own, and waits most of the time. More sites at once would starve each other while their agents start.
-vi.setConfig({ testTimeout: 900_000, maxConcurrency: 2 });
+vi.setConfig({ maxConcurrency: 2 });
 
 const sites: BusySite[] = [];
 

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { fileURLToPath } from 'node:url';
 import { handlerConfig } from '@tserf/agent';
 import { Client } from '@tserf/client';

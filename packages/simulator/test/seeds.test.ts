@@ -1,6 +1,9 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { describeFailure, randomScenario, simulate } from '../src/index.js';
 import { seedsFrom } from './runs.js';
+
+// Simulations compute all the time, so a busy machine makes them slow.
+vi.setConfig({ testTimeout: 400_000 });
 
 // The seeds are fixed, so that a change fails only for its own faults. `npm run test:nightly` also tries 1,000 new ones.
 const title = 'seed %i breaks no rule, and all nodes agree at the end';

@@ -105,7 +105,9 @@ test('a new plugin starts when the one that it replaces has ended, also when an 
   ]);
 });
 
-test('`concurrency` gives a plugin as many threads, and one that loops is ended at its timeout', async () => {
+test('`concurrency` gives a plugin as many threads, and one that loops is ended at its timeout', {
+  tags: ['slow'],
+}, async () => {
   const busy = `
     protocol: ${protocolSource('busy', { requests: { events: 'read' } })},
     setup({ log }) {

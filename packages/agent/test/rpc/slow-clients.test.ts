@@ -1,3 +1,4 @@
+// @module-tag slow
 import { Client } from '@tserf/client';
 import { UserEvent } from '@tserf/core';
 import { expect, test } from 'vitest';

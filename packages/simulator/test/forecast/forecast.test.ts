@@ -1,6 +1,9 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { forecast, type Plan, runForecast } from '../../src/index.js';
 
+// Simulations compute all the time, so a busy machine makes them slow.
+vi.setConfig({ testTimeout: 400_000 });
+
 const plan: Plan = {
   nodes: 20,
   join: 2,

@@ -1,6 +1,9 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { describeFailure, type Scenario, type Step, simulate } from '../../src/index.js';
 import { eventsOf, play } from '../runs.js';
+
+// Simulations compute all the time, so a busy machine makes them slow.
+vi.setConfig({ testTimeout: 400_000 });
 
 function five(steps: readonly Step[], changes: Partial<Scenario> = {}): Scenario {
   return { name: 'five nodes', nodes: 5, profile: 'local', steps, runMs: 20_000, ...changes };
@@ -29,7 +32,9 @@ test('faults end with the run: cuts are repaired and paused nodes are resumed', 
   expect(result.agreedAfterMs).toBeGreaterThan(0);
 });
 
-test('a long pause loses the packets that do not fit into the socket buffer', () => {
+test('a long pause loses the packets that do not fit into the socket buffer', {
+  tags: ['slow'],
+}, () => {
   const calm = play(five([], { settleMs: 0, runMs: 2_400_000 }), 1);
   const flooded = play(
     five([{ atMs: 10_000, do: 'pause', node: 'n2' }], {

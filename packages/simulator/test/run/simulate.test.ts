@@ -1,6 +1,9 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { randomScenario, type Scenario, simulate } from '../../src/index.js';
 import { seedsFrom } from '../runs.js';
+
+// Simulations compute all the time, so a busy machine makes them slow.
+vi.setConfig({ testTimeout: 400_000 });
 
 const eventful: Scenario = {
   name: 'a bit of everything',
