@@ -1,4 +1,3 @@
-import { channel } from 'node:diagnostics_channel';
 import { EventEmitter } from 'node:events';
 import { withRemedy } from '../common/remedy.js';
 import { abortable, within } from '../common/timer.js';
@@ -6,45 +5,27 @@ import type { Coordinate } from '../coordinates/coordinate.js';
 import { distanceMs } from '../coordinates/distance.js';
 import type { SerfMember } from '../serf/member.js';
 import type { KeyReport } from '../serf/output.js';
-import { programPrefix } from '../serf/queries/query-names.js';
-import { type Metric, Metrics, statsOf } from '../swim/metrics.js';
-import { nodeMetrics } from '../swim/node-metrics.js';
+import { type Metric, statsOf } from '../swim/metrics.js';
 import type { TagChanges } from '../wire/tags.js';
 import { keyOf, payloadOf, refuseUnknown, tagsOf, textOf, textsOf } from './arguments.js';
-import { ClusterError, JoinError, KeysError, keysProblem } from './cluster-error.js';
+import { JoinError, KeysError, keysProblem } from './cluster-error.js';
 import {
   type ClusterEvent,
   type ClusterEvents,
   type Json,
   type Payload,
-  QueryEvent,
   type QueryResponse,
-  UserEvent,
   withJson,
 } from './cluster-events.js';
 import { type NodeOptions, resolveOptions } from './cluster-options.js';
-import { type ClusterNotice, type Command, EngineLink, unexpected } from './engine-link.js';
+import { ClusterState } from './cluster-state.js';
+import { type Command, unexpected } from './engine-link.js';
 import { checkEventOptions, type EventOptions, queryForEvent } from './event-targets.js';
 import { Listeners } from './listeners.js';
-import {
-  type OwnerOptions,
-  Ownership,
-  type OwnersListener,
-  type ReplicaOptions,
-} from './ownership.js';
-import {
-  type Query,
-  type QueryOptions,
-  queryRequest,
-  RunningQueries,
-  RunningQuery,
-  type UndeliveredListener,
-} from './query.js';
-import { type RequestOptions, type RequestResponder, Requests, requestPrefix } from './requests.js';
-import { type QueryResponder, Responders } from './responders.js';
-
-/** Every event of every cluster in this process, as `{ node, event }`, for tools such as OpenTelemetry. */
-const eventChannel = channel('tserf:event');
+import type { OwnerOptions, OwnersListener, ReplicaOptions } from './ownership.js';
+import type { Query, QueryOptions } from './query.js';
+import type { RequestOptions, RequestResponder } from './requests.js';
+import type { QueryResponder } from './responders.js';
 
 /** How long `close` waits for the leave. */
 const farewellMs = 5_000;
@@ -78,39 +59,15 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    * when another member has the same name. This rejection need not be handled.
    */
   readonly closed: Promise<void>;
-  readonly #link: EngineLink;
-  readonly #listeners: Listeners;
-  readonly #responders = new Responders((level, text) => this.#listeners.log(level, text));
-  readonly #queries = new RunningQueries();
-  readonly #requests = new Requests({
-    member: (name) => this.member(name),
-    query: (...args) => this.#query(...args),
-    log: (level, text) => this.#listeners.log(level, text),
-  });
-  readonly #ownership = new Ownership(
-    () => this.members,
-    (error) => this.#listeners.failed('watchOwners', error),
-  );
-  readonly #metrics = new Metrics(nodeMetrics);
-  readonly #members = new Map<string, SerfMember>();
-  /** The same members as an array, until one changes. */
-  #memberList: readonly SerfMember[] | undefined;
-  #bind: { readonly host: string; readonly port: number } | undefined;
+  readonly #state: ClusterState;
   #leaving: Promise<void> | undefined;
 
   private constructor(name: string, { thread = true, onEvent, logger }: ClusterOptions) {
     super();
     this.name = name;
-    this.#listeners = new Listeners(this, logger);
+    this.#state = new ClusterState(name, new Listeners(this, logger), thread);
+    this.closed = this.#state.link.closed;
     if (onEvent !== undefined) this.on('event', (event) => onEvent(event, this));
-    this.#link = new EngineLink(thread, {
-      notice: (notice) => this.#handleNotice(notice),
-      ended: (end) => this.#ended(end),
-    });
-    this.closed = this.#link.closed;
-    const dropped = () => this.#listeners.dropped + this.#queries.dropped;
-    this.#metrics.observe('dropped_deliveries', dropped);
-    this.#metrics.observe('unanswered_queries', () => this.#responders.unanswered);
   }
 
   /**
@@ -125,7 +82,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
     signal?.throwIfAborted();
     const cluster = new Cluster(resolved.node, options);
     try {
-      await abortable(signal, () => cluster.#link.start(resolved));
+      await abortable(signal, () => cluster.#state.link.start(resolved));
       if (join.length > 0) await cluster.join(join, signal && { signal });
     } catch (error) {
       await cluster.shutdown();
@@ -136,25 +93,25 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
 
   /** This node as the other members see it. */
   get local(): SerfMember {
-    const member = this.#members.get(this.name);
+    const member = this.#state.member(this.name);
     if (member === undefined) throw new Error('the node has not started yet');
     return member;
   }
 
   /** The address on which this node listens, with the real port when 0 was configured. */
   get bind(): { readonly host: string; readonly port: number } {
-    if (this.#bind === undefined) throw new Error('the node has not started yet');
-    return this.#bind;
+    const { bind } = this.#state;
+    if (bind === undefined) throw new Error('the node has not started yet');
+    return bind;
   }
 
   /** All known members of any status, including this node. The array stays the same until a member changes. */
   get members(): readonly SerfMember[] {
-    this.#memberList ??= Object.freeze([...this.#members.values()]);
-    return this.#memberList;
+    return this.#state.members;
   }
 
   member(name: string): SerfMember | undefined {
-    return this.#members.get(name);
+    return this.#state.member(name);
   }
 
   /**
@@ -168,7 +125,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   ): Promise<number> {
     const texts = textsOf(addresses, 'addresses');
     const result = await abortable(signal, () =>
-      this.#link.request({ type: 'join', addresses: texts, replay }),
+      this.#state.link.request({ type: 'join', addresses: texts, replay }),
     );
     if (result.type !== 'joined') throw unexpected(result);
     const { contacted, errors, remedy } = result;
@@ -178,7 +135,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
 
   /** After `startOffline`: starts to answer other nodes, and rejoins those of the snapshot. Calling it again is harmless. */
   goOnline(): Promise<void> {
-    return this.#link.expectOk({ type: 'goOnline' });
+    return this.#state.link.expectOk({ type: 'goOnline' });
   }
 
   /**
@@ -186,14 +143,14 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    * Leaving twice is harmless. Most programs call `close`.
    */
   leave(): Promise<void> {
-    this.#leaving ??= this.#link.expectOk({ type: 'leave' });
+    this.#leaving ??= this.#state.link.expectOk({ type: 'leave' });
     return this.#leaving;
   }
 
   /** Changes a failed member to one that left, so that no member contacts it again. `prune` removes it from the list at once. */
   async forceLeave(node: string, options: { readonly prune?: boolean } = {}): Promise<void> {
     const prune = options.prune ?? false;
-    await this.#link.expectOk({ type: 'forceLeave', node: textOf(node, 'node'), prune });
+    await this.#state.link.expectOk({ type: 'forceLeave', node: textOf(node, 'node'), prune });
   }
 
   /** Changes this node's own tags; other tags stay. Resolves when the change was sent to other members. */
@@ -201,7 +158,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
     refuseUnknown(changes, { set: true, delete: true }, 'changes');
     const set = tagsOf(changes.set ?? {}, 'set');
     const deleted = textsOf(changes.delete ?? [], 'delete');
-    await this.#link.expectOk({ type: 'updateTags', changes: { set, delete: deleted } });
+    await this.#state.link.expectOk({ type: 'updateTags', changes: { set, delete: deleted } });
   }
 
   /**
@@ -217,11 +174,11 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
     checkEventOptions(options);
     if (options.to !== undefined) {
       const carrier = await queryForEvent(name, options.to, this.members);
-      const query = await this.#query(carrier.name, payload, carrier.options);
+      const query = await this.#state.query(carrier.name, payload, carrier.options);
       // Nobody answers. Gossip spreads it all the same.
       return query.close();
     }
-    await this.#link.expectOk({
+    await this.#state.link.expectOk({
       type: 'userEvent',
       name: textOf(name, 'name'),
       payload: payloadOf(withJson(payload)),
@@ -239,32 +196,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    * ```
    */
   query(name: string, payload?: Payload | Json, options: QueryOptions = {}): Promise<Query> {
-    return this.#query(name, payload, options);
-  }
-
-  async #query(
-    name: string,
-    payload: Payload | Json,
-    options: QueryOptions,
-    onUndelivered?: UndeliveredListener,
-  ): Promise<Query> {
-    const asked = queryRequest(name, payload, options);
-    const request = this.#link.nextRequest();
-    const query = new RunningQuery(name, () => {
-      this.#queries.remove(request);
-      // Fails only when the node has ended, and its queries with it.
-      this.#link.expectOk({ type: 'endQuery', query: request }).catch(() => undefined);
-    });
-    this.#queries.add(request, query, onUndelivered);
-    const { signal } = options;
-    try {
-      await abortable(signal, () => this.#link.request({ type: 'query', query: asked }, request));
-      query.endOnAbort(signal);
-      return query;
-    } catch (error) {
-      this.#queries.remove(request);
-      throw error;
-    }
+    return this.#state.query(name, payload, options);
   }
 
   /**
@@ -272,12 +204,12 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    * logged, and the query stays without an answer. An answer may have up to 1 MiB. Throws when the name has a responder already.
    */
   onQuery(name: string, responder: QueryResponder): this {
-    this.#responders.add(name, responder);
+    this.#state.responders.add(name, responder);
     return this;
   }
 
   offQuery(name: string): this {
-    this.#responders.remove(name);
+    this.#state.responders.remove(name);
     return this;
   }
 
@@ -297,7 +229,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
     payload?: Payload | Json,
     options?: RequestOptions,
   ): Promise<QueryResponse> {
-    return this.#requests.send(member, name, payload, options);
+    return this.#state.requests.send(member, name, payload, options);
   }
 
   /**
@@ -309,12 +241,12 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    * cluster.onRequest('get', ({ text }) => values.get(text));
    */
   onRequest(name: string, responder: RequestResponder): this {
-    this.#requests.add(name, responder);
+    this.#state.requests.add(name, responder);
     return this;
   }
 
   offRequest(name: string): this {
-    this.#requests.remove(name);
+    this.#state.requests.remove(name);
     return this;
   }
 
@@ -326,7 +258,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    * if (cluster.ownerOf('invoices', { tags: { role: 'api' } })?.name === cluster.name) await sendInvoices();
    */
   ownerOf(key: string, options?: OwnerOptions): SerfMember | undefined {
-    return this.#ownership.ownerOf(key, options);
+    return this.#state.ownership.ownerOf(key, options);
   }
 
   /**
@@ -336,7 +268,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    * const [primary, backup] = cluster.ownersOf(key, { tags: { role: 'cache' }, replicas: 2 });
    */
   ownersOf(key: string, options?: ReplicaOptions): SerfMember[] {
-    return this.#ownership.ownersOf(key, options);
+    return this.#state.ownership.ownersOf(key, options);
   }
 
   /**
@@ -349,7 +281,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    * });
    */
   watchOwners(options: OwnerOptions, listener: OwnersListener): () => void {
-    return this.#ownership.watchOwners(options, listener);
+    return this.#state.ownership.watchOwners(options, listener);
   }
 
   /**
@@ -378,16 +310,16 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
 
   /** All metrics of this node, with totals since the start. Reading them changes nothing. */
   async metrics(): Promise<readonly Metric[]> {
-    const result = await this.#link.request({ type: 'metrics' });
+    const result = await this.#state.link.request({ type: 'metrics' });
     if (result.type !== 'metrics') throw unexpected(result);
-    return [...result.metrics, ...this.#metrics.read()];
+    return [...result.metrics, ...this.#state.metrics.read()];
   }
 
   /** Serf's statistics under Serf's names, and counters of everything that was refused or dropped, as text. */
   async stats(): Promise<Record<string, string>> {
-    const result = await this.#link.request({ type: 'stats' });
+    const result = await this.#state.link.request({ type: 'stats' });
     if (result.type !== 'stats') throw unexpected(result);
-    return { ...result.stats, ...statsOf(this.#metrics.read()) };
+    return { ...result.stats, ...statsOf(this.#state.metrics.read()) };
   }
 
   /**
@@ -395,7 +327,10 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    * when coordinates are disabled.
    */
   async coordinate(node: string = this.name): Promise<Coordinate | undefined> {
-    const result = await this.#link.request({ type: 'coordinate', node: textOf(node, 'node') });
+    const result = await this.#state.link.request({
+      type: 'coordinate',
+      node: textOf(node, 'node'),
+    });
     if (result.type !== 'coordinate') throw unexpected(result);
     return result.coordinate;
   }
@@ -414,7 +349,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    * twice is harmless.
    */
   async close(): Promise<void> {
-    const leaving = this.#link.end === undefined ? this.leave() : Promise.resolve();
+    const leaving = this.#state.link.end === undefined ? this.leave() : Promise.resolve();
     await within(
       farewellMs,
       leaving.catch(() => undefined),
@@ -429,7 +364,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
 
   /** Ends the node. Without a `leave` before, the other members report a failure. Calling it twice is harmless. */
   shutdown(): Promise<void> {
-    return this.#link.shutdown();
+    return this.#state.link.shutdown();
   }
 
   /**
@@ -437,89 +372,11 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    * (`dropped_deliveries` in `stats`). Ends with the shutdown, and throws at an abort or when the engine failed.
    */
   events(options: { readonly signal?: AbortSignal } = {}): AsyncIterableIterator<ClusterEvent> {
-    return this.#listeners.stream(options.signal);
+    return this.#state.listeners.stream(options.signal);
   }
 
   [Symbol.asyncIterator](): AsyncIterator<ClusterEvent> {
     return this.events();
-  }
-
-  #handleNotice(notice: ClusterNotice): void {
-    switch (notice.type) {
-      case 'started':
-        this.#bind = notice.bind;
-        this.#memberChanged(notice.local);
-        break;
-      case 'memberChanged':
-        this.#memberChanged(notice.member);
-        break;
-      case 'memberForgotten':
-        this.#members.delete(notice.name);
-        this.#memberList = undefined;
-        void this.#ownership.membersChanged();
-        break;
-      case 'event':
-        this.#handleEvent(notice.event);
-        break;
-      case 'queryStarted':
-      case 'queryAck':
-      case 'queryResponse':
-      case 'queryUndelivered':
-      case 'queryDone':
-        this.#queries.handleNotice(notice);
-        break;
-      case 'conflictLost': {
-        const text = `another member is called '${this.name}', and won the vote of the cluster`;
-        const remedy = 'each member needs a name of its own';
-        this.#link.evict(withRemedy(new ClusterError('NAME_CONFLICT', text), remedy));
-        break;
-      }
-      case 'log':
-        this.#listeners.log(notice.level, notice.text);
-        break;
-      default:
-        notice satisfies never;
-    }
-  }
-
-  #memberChanged(member: SerfMember): void {
-    this.#members.set(member.name, member);
-    this.#memberList = undefined;
-    void this.#ownership.membersChanged();
-  }
-
-  #handleEvent(event: Extract<ClusterNotice, { type: 'event' }>['event']): void {
-    switch (event.type) {
-      case 'user':
-        this.#deliver(new UserEvent(event));
-        break;
-      case 'query': {
-        const respond = async (payload: Payload): Promise<void> => {
-          const answer = payloadOf(payload);
-          await this.#link.expectOk({ type: 'respond', query: event.query, payload: answer });
-        };
-        const query = new QueryEvent({ ...event, respond });
-        if (!query.name.startsWith(programPrefix)) this.#deliver(query);
-        if (query.name.startsWith(requestPrefix)) void this.#requests.answer(query);
-        else void this.#responders.answer(query);
-        break;
-      }
-      default:
-        this.#deliver(event);
-    }
-  }
-
-  #deliver(event: ClusterEvent): void {
-    if (eventChannel.hasSubscribers) eventChannel.publish({ node: this.name, event });
-    this.#listeners.event(event);
-  }
-
-  #ended(end: ClusterError): void {
-    const isDeath = end.code === 'ENGINE_DIED';
-    if (isDeath) this.#listeners.log('ERR', `serf: ${end.message}`);
-    this.#queries.fail(end, isDeath);
-    this.#requests.end();
-    this.#listeners.end(isDeath ? end : undefined);
   }
 
   async #changeKeys(
@@ -527,7 +384,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
     key: Uint8Array | string | undefined,
   ): Promise<KeyReport> {
     const bytes = operation === 'list' ? undefined : keyOf(key);
-    const result = await this.#link.request({
+    const result = await this.#state.link.request({
       type: 'keys',
       operation,
       key: bytes,

@@ -1,9 +1,9 @@
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import type { Cluster } from '../../src/cluster/cluster.js';
 import { KeysError } from '../../src/cluster/cluster-error.js';
 import { QueryResponse } from '../../src/cluster/cluster-events.js';
 import type { EngineResult } from '../../src/engine/protocol.js';
-import { asked, bytes, deployed, freshEngines, hosts, told, turn } from './fake-engine.js';
+import { asked, bytes, deployed, hosts, told, turn, useFakeEngines } from './fake-engine.js';
 import { logInto } from './log-lines.js';
 import { start } from './started-handle.js';
 
@@ -11,12 +11,7 @@ vi.mock(
   '../../src/engine/thread/host.js',
   async () => (await import('./fake-engine.js')).fakeHosts,
 );
-
-beforeEach(freshEngines);
-afterEach(() => {
-  for (const host of hosts) host.answers = true;
-  vi.useRealTimers();
-});
+useFakeEngines();
 
 test('user events and queries reach listeners of their type and listeners of all events', async () => {
   const { cluster, host } = await start();

@@ -1,9 +1,8 @@
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { Cluster } from '../../src/cluster/cluster.js';
 import { ClusterError, JoinError } from '../../src/cluster/cluster-error.js';
 import {
   deployed,
-  freshEngines,
   hosts,
   joined,
   member,
@@ -11,6 +10,7 @@ import {
   startWith,
   told,
   turn,
+  useFakeEngines,
 } from './fake-engine.js';
 import { logInto } from './log-lines.js';
 import { start } from './started-handle.js';
@@ -19,12 +19,7 @@ vi.mock(
   '../../src/engine/thread/host.js',
   async () => (await import('./fake-engine.js')).fakeHosts,
 );
-
-beforeEach(freshEngines);
-afterEach(() => {
-  for (const host of hosts) host.answers = true;
-  vi.useRealTimers();
-});
+useFakeEngines();
 
 test('onEvent and the logger are called from the start on, with a handle that is ready for use', async () => {
   const received: unknown[] = [];

@@ -1,3 +1,4 @@
+import { afterEach, beforeEach, vi } from 'vitest';
 import type {
   EngineCommand,
   EngineNotice,
@@ -65,10 +66,16 @@ export function startWith(...notices: EngineNotice[]): void {
   startNotices = notices;
 }
 
-/** For `beforeEach`: forgets earlier engines, and lets new ones start successfully. */
-export function freshEngines(): void {
-  hosts.length = 0;
-  startWith({ type: 'started', local: member('me'), bind: { host: '127.0.0.1', port: 7 } });
+/** Each test of the calling file begins without engines, and new ones start successfully. */
+export function useFakeEngines(): void {
+  beforeEach(() => {
+    hosts.length = 0;
+    startWith({ type: 'started', local: member('me'), bind: { host: '127.0.0.1', port: 7 } });
+  });
+  afterEach(() => {
+    for (const host of hosts) host.answers = true;
+    vi.useRealTimers();
+  });
 }
 
 const make = (listener: HostListener): FakeHost => {

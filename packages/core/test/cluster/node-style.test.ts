@@ -1,7 +1,7 @@
 import { on, once } from 'node:events';
-import { afterEach, beforeEach, expect, expectTypeOf, test, vi } from 'vitest';
+import { expect, expectTypeOf, test, vi } from 'vitest';
 import type { ClusterEvent, UserEvent } from '../../src/cluster/cluster-events.js';
-import { deployed, freshEngines, hosts, joined, told, turn } from './fake-engine.js';
+import { deployed, joined, told, turn, useFakeEngines } from './fake-engine.js';
 import { start } from './started-handle.js';
 
 // What Node.js programmers expect of every library.
@@ -10,12 +10,7 @@ vi.mock(
   '../../src/engine/thread/host.js',
   async () => (await import('./fake-engine.js')).fakeHosts,
 );
-
-beforeEach(freshEngines);
-afterEach(() => {
-  for (const host of hosts) host.answers = true;
-  vi.useRealTimers();
-});
+useFakeEngines();
 
 test('`once` and `on` of node:events work with a cluster', async () => {
   const { cluster, host } = await start();

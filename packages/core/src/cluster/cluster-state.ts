@@ -1,0 +1,186 @@
+import { channel } from 'node:diagnostics_channel';
+import { withRemedy } from '../common/remedy.js';
+import { abortable } from '../common/timer.js';
+import type { SerfMember } from '../serf/member.js';
+import { programPrefix } from '../serf/queries/query-names.js';
+import { Metrics } from '../swim/metrics.js';
+import { nodeMetrics } from '../swim/node-metrics.js';
+import { payloadOf } from './arguments.js';
+import { ClusterError } from './cluster-error.js';
+import {
+  type ClusterEvent,
+  type Json,
+  type Payload,
+  QueryEvent,
+  UserEvent,
+} from './cluster-events.js';
+import { type ClusterNotice, EngineLink } from './engine-link.js';
+import type { Listeners } from './listeners.js';
+import { Ownership } from './ownership.js';
+import {
+  type Query,
+  type QueryOptions,
+  queryRequest,
+  RunningQueries,
+  RunningQuery,
+  type UndeliveredListener,
+} from './query.js';
+import { Requests, requestPrefix } from './requests.js';
+import { Responders } from './responders.js';
+
+/** Every event of every cluster in this process, as `{ node, event }`, for tools such as OpenTelemetry. */
+const eventChannel = channel('tserf:event');
+
+/** The state behind a `Cluster`. It applies the engine's notices to the member list, and routes them to listeners, queries and responders. */
+export class ClusterState {
+  readonly link: EngineLink;
+  readonly listeners: Listeners;
+  readonly responders = new Responders((level, text) => this.listeners.log(level, text));
+  readonly #queries = new RunningQueries();
+  readonly requests = new Requests({
+    member: (name) => this.member(name),
+    query: (...args) => this.query(...args),
+    log: (level, text) => this.listeners.log(level, text),
+  });
+  readonly ownership = new Ownership(
+    () => this.members,
+    (error) => this.listeners.failed('watchOwners', error),
+  );
+  readonly metrics = new Metrics(nodeMetrics);
+  readonly #members = new Map<string, SerfMember>();
+  /** The same members as an array, until one changes. */
+  #memberList: readonly SerfMember[] | undefined;
+  #bind: { readonly host: string; readonly port: number } | undefined;
+  readonly #name: string;
+
+  /** @param thread Whether the engine runs in a thread of its own. */
+  constructor(name: string, listeners: Listeners, thread: boolean) {
+    this.#name = name;
+    this.listeners = listeners;
+    this.link = new EngineLink(thread, {
+      notice: (notice) => this.#handleNotice(notice),
+      ended: (end) => this.#ended(end),
+    });
+    const dropped = () => this.listeners.dropped + this.#queries.dropped;
+    this.metrics.observe('dropped_deliveries', dropped);
+    this.metrics.observe('unanswered_queries', () => this.responders.unanswered);
+  }
+
+  /** Undefined until the node has started. */
+  get bind(): { readonly host: string; readonly port: number } | undefined {
+    return this.#bind;
+  }
+
+  get members(): readonly SerfMember[] {
+    this.#memberList ??= Object.freeze([...this.#members.values()]);
+    return this.#memberList;
+  }
+
+  member(name: string): SerfMember | undefined {
+    return this.#members.get(name);
+  }
+
+  /** Sends a query, and routes its answers to the result. */
+  async query(
+    name: string,
+    payload: Payload | Json,
+    options: QueryOptions,
+    onUndelivered?: UndeliveredListener,
+  ): Promise<Query> {
+    const asked = queryRequest(name, payload, options);
+    const request = this.link.nextRequest();
+    const query = new RunningQuery(name, () => {
+      this.#queries.remove(request);
+      // Fails only when the node has ended, and its queries with it.
+      this.link.expectOk({ type: 'endQuery', query: request }).catch(() => undefined);
+    });
+    this.#queries.add(request, query, onUndelivered);
+    const { signal } = options;
+    try {
+      await abortable(signal, () => this.link.request({ type: 'query', query: asked }, request));
+      query.endOnAbort(signal);
+      return query;
+    } catch (error) {
+      this.#queries.remove(request);
+      throw error;
+    }
+  }
+
+  #handleNotice(notice: ClusterNotice): void {
+    switch (notice.type) {
+      case 'started':
+        this.#bind = notice.bind;
+        this.#memberChanged(notice.local);
+        break;
+      case 'memberChanged':
+        this.#memberChanged(notice.member);
+        break;
+      case 'memberForgotten':
+        this.#members.delete(notice.name);
+        this.#memberList = undefined;
+        void this.ownership.membersChanged();
+        break;
+      case 'event':
+        this.#handleEvent(notice.event);
+        break;
+      case 'queryStarted':
+      case 'queryAck':
+      case 'queryResponse':
+      case 'queryUndelivered':
+      case 'queryDone':
+        this.#queries.handleNotice(notice);
+        break;
+      case 'conflictLost': {
+        const text = `another member is called '${this.#name}', and won the vote of the cluster`;
+        const remedy = 'each member needs a name of its own';
+        this.link.evict(withRemedy(new ClusterError('NAME_CONFLICT', text), remedy));
+        break;
+      }
+      case 'log':
+        this.listeners.log(notice.level, notice.text);
+        break;
+      default:
+        notice satisfies never;
+    }
+  }
+
+  #memberChanged(member: SerfMember): void {
+    this.#members.set(member.name, member);
+    this.#memberList = undefined;
+    void this.ownership.membersChanged();
+  }
+
+  #handleEvent(event: Extract<ClusterNotice, { type: 'event' }>['event']): void {
+    switch (event.type) {
+      case 'user':
+        this.#deliver(new UserEvent(event));
+        break;
+      case 'query': {
+        const respond = async (payload: Payload): Promise<void> => {
+          const answer = payloadOf(payload);
+          await this.link.expectOk({ type: 'respond', query: event.query, payload: answer });
+        };
+        const query = new QueryEvent({ ...event, respond });
+        if (!query.name.startsWith(programPrefix)) this.#deliver(query);
+        if (query.name.startsWith(requestPrefix)) void this.requests.answer(query);
+        else void this.responders.answer(query);
+        break;
+      }
+      default:
+        this.#deliver(event);
+    }
+  }
+
+  #deliver(event: ClusterEvent): void {
+    if (eventChannel.hasSubscribers) eventChannel.publish({ node: this.#name, event });
+    this.listeners.event(event);
+  }
+
+  #ended(end: ClusterError): void {
+    const isDeath = end.code === 'ENGINE_DIED';
+    if (isDeath) this.listeners.log('ERR', `serf: ${end.message}`);
+    this.#queries.fail(end, isDeath);
+    this.requests.end();
+    this.listeners.end(isDeath ? end : undefined);
+  }
+}
