@@ -3,7 +3,8 @@
 export { type LeaseHost, LeaseTable } from '../leases/lease-table.js';
 export type { SentQuery } from './sent-queries.js';
 export { TestCluster, type TestClusterOptions, type TestNodeOptions } from './test-cluster.js';
-export { TestHandler, type TestHandlerOptions } from './test-handler.js';
+export { TestHandler } from './test-handler.js';
+export type { TestHandlerOptions } from './test-handler-options.js';
 export { testMember } from './test-member.js';
 export type { TestNode } from './test-node.js';
 export { type CommandFields, type Signing, TestOperator } from './test-operator.js';

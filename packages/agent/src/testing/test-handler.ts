@@ -28,9 +28,7 @@ import {
   type MemberEventType,
   type MemberStatus,
   type Payload,
-  type Query,
   QueryEvent,
-  type QueryOptions,
   type QueryResponse,
   type SerfMember,
   type Tags,
@@ -38,52 +36,24 @@ import {
 } from '@tserf/core';
 import { queryForEvent } from '@tserf/core/internal';
 import type { AuditRecord } from '@tserf/signing';
-import { signatureProblems } from '../handlers/check-settings.js';
-import { handlerConfig } from '../handlers/handler-config.js';
 import { NodeServices } from '../health/node-services.js';
 import type { ServiceStatus, Warning } from '../health/protocol.js';
 import { nodeLeases } from '../leases/node-leases.js';
 import { leaseProtocol } from '../leases/protocol.js';
 import { Timeline, type TimelineEntry } from '../node/timeline.js';
-import { answerQuery, builtInTarget, type QueryTarget } from '../plugins/answer-query.js';
+import { builtInTarget } from '../plugins/answer-query.js';
 import type { HandlerDefinition } from '../plugins/define-handler.js';
 import { checkOptions } from '../plugins/load-plugin.js';
 import { type PluginHost, PluginRunner } from '../plugins/plugin-runner.js';
-import { defaultEvents, definitionProblem, isOfPattern, shapeOf } from '../plugins/plugin-shape.js';
+import { defaultEvents, isOfPattern, shapeOf } from '../plugins/plugin-shape.js';
 import { forbidExit } from '../plugins/process-guard.js';
 import { type HandlerOperators, openHandlerOperators } from './handler-operators.js';
-import { refuseUnknownKeys } from './option-keys.js';
-import { answeredQuery, encodeReplies, readSentQuery, type SentQuery } from './sent-queries.js';
+import { checkTestOptions, type TestHandlerOptions } from './test-handler-options.js';
 import { testMember } from './test-member.js';
-import { type Signing, signedCommandOf, type TestOperator } from './test-operator.js';
-import { type SentRequest, TestPeers, type TestResponders } from './test-peers.js';
+import { type Signing, signedCommandOf } from './test-operator.js';
+import { type SentRequest, TestPeers } from './test-peers.js';
+import { TestQueries } from './test-queries.js';
 import { TestTags } from './test-tags.js';
-
-export interface TestHandlerOptions<Input> {
-  /** The `with:` of the configuration. */
-  readonly options?: Input;
-  /** The `on:` of the configuration: the events that the handler gets. Default: those of the plugin. */
-  readonly on?: readonly string[];
-  /** The name of this node. Default: `self`. */
-  readonly node?: string;
-  /** The tags of this node. */
-  readonly tags?: Tags;
-  /** The other members. */
-  readonly members?: readonly SerfMember[];
-  /** The operators whom this node trusts. Without this option, it has no setting `operators`. */
-  readonly operators?: readonly TestOperator[];
-  /**
-   * Returns the outputs for a declared query that the plugin sends, by member. A `CallError` becomes an error reply. The plugin replies
-   * to its own queries itself, if they include this node. So does this node to those of `leaseProtocol`.
-   */
-  readonly reply?: (query: SentQuery) => Readonly<Record<string, unknown>>;
-  /** Answers the ordinary queries that the handler sends: by member, as the cluster would. */
-  readonly answer?: (name: string, payload: Payload) => Readonly<Record<string, Payload>>;
-  /** Answers the plugin's requests to other members, by name: `{ get: ({ text }, member) => … }`. Other names get `NO_RESPONDER`. */
-  readonly responders?: TestResponders;
-  /** The handler's directory. Default: a new directory, which `stop` removes. */
-  readonly dir?: string;
-}
 
 /** How a declared query arrives at the plugin. */
 interface ArrivalOptions extends Signing {
@@ -107,10 +77,6 @@ interface ArrivalOptions extends Signing {
 export class TestHandler {
   /** The events that the handler sent. Only those for some members have `to`. */
   readonly events: { readonly name: string; readonly payload: Payload; readonly to?: Tags }[] = [];
-  /** The declared queries that the handler sent. */
-  readonly asked: SentQuery[] = [];
-  /** The ordinary queries that the handler sent. */
-  readonly queries: { readonly name: string; readonly payload: Payload }[] = [];
   /** Log lines, as `WARN text`. */
   readonly log: string[] = [];
   readonly #definition: HandlerDefinition;
@@ -119,10 +85,8 @@ export class TestHandler {
   readonly #peers: TestPeers;
   readonly #members = new Map<string, SerfMember>();
   readonly #tags: TestTags;
-  /** Answers `leaseProtocol`, as the agent does. */
-  readonly #leaseTarget: QueryTarget;
+  readonly #queries: TestQueries;
   readonly #node: string;
-  readonly #given: TestHandlerOptions<unknown>;
   readonly #timeline = new Timeline();
   #operators: HandlerOperators | undefined;
   /** Created on first use. */
@@ -136,22 +100,7 @@ export class TestHandler {
     definition: HandlerDefinition<Schema>,
     options: TestHandlerOptions<StandardSchemaV1.InferInput<Schema>> = {},
   ): Promise<TestHandler> {
-    const problem = definitionProblem(definition as HandlerDefinition);
-    if (problem !== undefined) throw new Error(`mistake in the plugin: ${problem}`);
-    refuseUnknownKeys(options, [
-      'options',
-      'on',
-      'node',
-      'tags',
-      'members',
-      'operators',
-      'reply',
-      'answer',
-      'responders',
-      'dir',
-    ]);
-    const checked = await checkOptions(definition as HandlerDefinition, options.options);
-    checkSignatureSettings(definition as HandlerDefinition, options);
+    const checked = await checkTestOptions(definition as HandlerDefinition, options);
     const handler = new TestHandler(definition as HandlerDefinition, options, checked);
     try {
       if (options.operators !== undefined) {
@@ -173,7 +122,6 @@ export class TestHandler {
   ) {
     const { node = 'self', tags = {}, members = [], dir } = given;
     this.#node = node;
-    this.#given = given;
     for (const member of [testMember({ name: node, tags, address: '127.0.0.1' }), ...members])
       this.#members.set(member.name, member);
     this.#definition = definition;
@@ -191,7 +139,12 @@ export class TestHandler {
       this.#peers.tagsChanged();
     });
     const leases = nodeLeases(services, { savePeers: () => {} });
-    this.#leaseTarget = builtInTarget(leaseProtocol, leases);
+    this.#queries = new TestQueries(node, given, (plugin) => {
+      if (plugin === leaseProtocol.plugin) return builtInTarget(leaseProtocol, leases);
+      if (plugin !== name) return undefined;
+      const runner = this.#runner;
+      return { protocol: runner.shape.protocol, answer: (call) => runner.answer(call) };
+    });
     this.#runner = new PluginRunner({ file: '', definition, options }, name, {
       self: () => this.member(node),
       members: allMembers,
@@ -201,7 +154,7 @@ export class TestHandler {
         if (to !== undefined) await queryForEvent(name, to, allMembers());
         this.events.push({ name, payload, ...(to && { to }) });
       },
-      query: (name, payload, options) => this.#send(name, payload, options),
+      query: (name, payload, options) => this.#queries.send(name, payload, options),
       operators: () => this.#operators?.verifier,
       timeline: (entry) => this.#timeline.add(entry),
       setTag,
@@ -213,6 +166,16 @@ export class TestHandler {
       },
       dir: () => dir ?? join(this.#dir, 'handler'),
     });
+  }
+
+  /** The declared queries that the handler sent. */
+  get asked(): TestQueries['declared'] {
+    return this.#queries.declared;
+  }
+
+  /** The ordinary queries that the handler sent. */
+  get queries(): TestQueries['ordinary'] {
+    return this.#queries.ordinary;
   }
 
   /** The requests that the handler sent to members. */
@@ -414,40 +377,7 @@ export class TestHandler {
   ): Promise<Uint8Array | undefined> {
     const signedCommand = await signedCommandOf(query, input, options);
     const payload = encodeQuery(callBody(input, { ...options, signedCommand }), false);
-    return this.#reply(wireName(query), payload, options.from ?? 'asker');
-  }
-
-  /** Resolves to the encoded reply of this node to a declared query. */
-  async #reply(name: string, payload: Payload, from: string): Promise<Uint8Array | undefined> {
-    const runner = this.#runner;
-    let reply: Uint8Array | undefined;
-    // A copy, because the agent frees a large reply once it has been sent.
-    const respond = async (bytes: Payload) => {
-      reply = Buffer.from(bytes ?? '');
-    };
-    await answerQuery(new QueryEvent({ name, payload, from, respond }), (plugin) => {
-      if (plugin === leaseProtocol.plugin) return this.#leaseTarget;
-      if (plugin !== this.#definition.name) return undefined;
-      return { protocol: runner.shape.protocol, answer: (call) => runner.answer(call) };
-    });
-    return reply;
-  }
-
-  /** The plugin sends a query. */
-  async #send(name: string, payload: Payload, options: QueryOptions): Promise<Query> {
-    const sent = readSentQuery(name, payload, options);
-    if (sent === undefined) {
-      this.queries.push({ name, payload });
-      return answeredQuery(name, this.#given.answer?.(name, payload) ?? {});
-    }
-    this.asked.push(sent);
-    const replies = encodeReplies(this.#given.reply?.(sent) ?? {});
-    const from = this.#node;
-    const isLeaseQuery = sent.plugin === leaseProtocol.plugin && sent.name in leaseProtocol.queries;
-    const isOwn = sent.plugin === this.#definition.name || isLeaseQuery;
-    if (!isOwn || sent.nodes?.includes(from) === false) return answeredQuery(name, replies);
-    const own = { from, reply: this.#reply(name, payload, from), timeoutMs: options.timeoutMs };
-    return answeredQuery(name, replies, own);
+    return this.#queries.reply(wireName(query), payload, options.from ?? 'asker');
   }
 
   async #change(
@@ -466,16 +396,4 @@ export class TestHandler {
 
 function textOf(payload: Payload): string | undefined {
   return payload instanceof Uint8Array ? new TextDecoder().decode(payload) : payload;
-}
-
-/** Refuses what an agent would: a plugin that needs operators without any, and one that would ignore them. */
-function checkSignatureSettings(
-  definition: HandlerDefinition,
-  { options, operators }: TestHandlerOptions<unknown>,
-): void {
-  const entry = handlerConfig({ use: definition.name, with: options });
-  const [problem] = signatureProblems(shapeOf(definition), entry, operators !== undefined);
-  if (problem === undefined) return;
-  const remedy = operators ? '' : ". In a test, pass operators: [new TestOperator('ada')]";
-  throw new Error(`${problem.reason}${remedy}`);
 }

@@ -1,0 +1,56 @@
+import { type Payload, type Query, QueryEvent, type QueryOptions } from '@tserf/core';
+import { leaseProtocol } from '../leases/protocol.js';
+import { answerQuery, type QueryTarget } from '../plugins/answer-query.js';
+import { answeredQuery, encodeReplies, readSentQuery, type SentQuery } from './sent-queries.js';
+import type { TestHandlerOptions } from './test-handler-options.js';
+
+/** How the test answers for the other members. */
+type Answers = Pick<TestHandlerOptions<unknown>, 'answer' | 'reply'>;
+
+type FindTarget = (plugin: string) => QueryTarget | undefined;
+
+/** Records the queries of a `TestHandler`, and gets their replies from the test and from the node itself. */
+export class TestQueries {
+  readonly declared: SentQuery[] = [];
+  readonly ordinary: { readonly name: string; readonly payload: Payload }[] = [];
+  readonly #node: string;
+  readonly #answers: Answers;
+  readonly #findTarget: FindTarget;
+
+  /** @param findTarget What answers the declared queries of a plugin on this node. */
+  constructor(node: string, answers: Answers, findTarget: FindTarget) {
+    this.#node = node;
+    this.#answers = answers;
+    this.#findTarget = findTarget;
+  }
+
+  /** The plugin sends a query. */
+  async send(name: string, payload: Payload, options: QueryOptions): Promise<Query> {
+    const sent = readSentQuery(name, payload, options);
+    if (sent === undefined) {
+      this.ordinary.push({ name, payload });
+      return answeredQuery(name, this.#answers.answer?.(name, payload) ?? {});
+    }
+    this.declared.push(sent);
+    const replies = encodeReplies(this.#answers.reply?.(sent) ?? {});
+    const from = this.#node;
+    const isOwn =
+      sent.plugin === leaseProtocol.plugin
+        ? sent.name in leaseProtocol.queries
+        : this.#findTarget(sent.plugin) !== undefined;
+    if (!isOwn || sent.nodes?.includes(from) === false) return answeredQuery(name, replies);
+    const own = { from, reply: this.reply(name, payload, from), timeoutMs: options.timeoutMs };
+    return answeredQuery(name, replies, own);
+  }
+
+  /** Resolves to the encoded reply of this node to a declared query. */
+  async reply(name: string, payload: Payload, from: string): Promise<Uint8Array | undefined> {
+    let reply: Uint8Array | undefined;
+    // A copy, because the agent frees a large reply once it has been sent.
+    const respond = async (bytes: Payload) => {
+      reply = Buffer.from(bytes ?? '');
+    };
+    await answerQuery(new QueryEvent({ name, payload, from, respond }), this.#findTarget);
+    return reply;
+  }
+}
