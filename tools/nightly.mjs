@@ -5,10 +5,10 @@ import { delimiter, dirname, join } from 'node:path';
 import { newestNodeIsMissing, newestNodePath } from './components.mjs';
 import { prepare, root } from './setup.mjs';
 
-/** .github/workflows/nightly.yml has a job for each step. */
 /** What `npm test` runs. Naming them includes the tests tagged `slow`. */
 const basicSuites = ['unit', 'quick', 'answers'];
 
+/** .github/workflows/nightly.yml has a job for each step. */
 const steps = {
   suites: () => npmRun(['test', 'all'], { NIGHTLY: 'yes' }),
   'newest-node': unitTestsOnNewestNode,

@@ -80,7 +80,7 @@ jobs:
       - uses: actions/setup-node@v5
         with: { node-version: 22 }
       - run: npm ci
-      - run: npm test
+      - run: npm test -- unit quick answers
       - run: npm run example observability
       - run: npm run example service-discovery
       - run: npm run example feature-flags
