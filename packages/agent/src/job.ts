@@ -4,5 +4,6 @@
  */
 
 export { freeBytes } from '@tserf/core/free-bytes';
-export { errorCode, errorText } from '@tserf/core/internal';
+export { errorCode, errorText, systemErrorText } from '@tserf/core/internal';
 export { isDiskFull, writingTo } from './system/disk-full.js';
+export { syncDirSync } from './system/durable.js';

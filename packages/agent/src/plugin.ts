@@ -99,6 +99,7 @@ export { freeBytes } from '@tserf/core/free-bytes';
 export { createDir } from './system/create-dir.js';
 export { diskUsage, fromDisk, removeDir } from './system/disk.js';
 export { isDiskFull, writingTo } from './system/disk-full.js';
+export { createPublicDir, syncDir, syncTree } from './system/durable.js';
 export {
   type CommandOptions,
   runCommand,

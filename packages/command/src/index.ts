@@ -42,6 +42,7 @@ export {
 } from './definition/flags.js';
 export { type FormatContext, formatFlag, printResult, printText } from './definition/format.js';
 export { didYouMean, formatCommandRows, isHelpFlag } from './definition/help.js';
+export { showBytes, showCount } from './output/amounts.js';
 export {
   alignColumns,
   formatTable,

@@ -37,7 +37,7 @@ export async function replaceFile(path: string, content: string, mode: number): 
   } catch (error) {
     await rm(draft, { force: true }).catch(() => undefined);
     if (existing === undefined || !isDirRefusal(error)) throw error;
-    await writeFile(target, content);
+    await writeFile(target, content, { flush: true });
   }
 }
 

@@ -1,4 +1,5 @@
 // Piscina loads this module into each thread of `runJob`.
+import { errorCode, errorText } from '@tserf/core/internal';
 import { shareInstallation } from '../installation.js';
 
 export interface JobTask {
@@ -8,12 +9,21 @@ export interface JobTask {
   readonly input: unknown;
 }
 
+/** Cloning an error would drop its `code`. */
+export type JobOutcome =
+  | { readonly result: unknown }
+  | { readonly error: { readonly message: string; readonly code: string | undefined } };
+
 const modules = new Map<string, Readonly<Record<string, unknown>>>();
 
-export async function run({ url, name, input }: JobTask): Promise<unknown> {
+export async function run({ url, name, input }: JobTask): Promise<JobOutcome> {
   const exported = (modules.get(url) ?? (await load(url)))[name];
   if (typeof exported !== 'function') throw new Error(`${url} exports no function '${name}'`);
-  return exported(input);
+  try {
+    return { result: await exported(input) };
+  } catch (error) {
+    return { error: { message: errorText(error), code: errorCode(error) } };
+  }
 }
 
 async function load(url: string): Promise<Readonly<Record<string, unknown>>> {

@@ -1,6 +1,6 @@
 import { formatGoDuration, isTimeout, withSignal } from '@tserf/core/internal';
 import type { Piscina } from 'piscina';
-import type { JobTask } from './job-thread.js';
+import type { JobOutcome, JobTask } from './job-thread.js';
 
 export interface JobOptions {
   /** When aborted, the thread of the job is ended. Pass the `signal` of the plugin's context. */
@@ -16,7 +16,7 @@ const maxQueue = 1_000;
 const idleMs = 10_000;
 /** What JavaScript may keep in the memory of one thread. */
 const memoryLimitMb = 512;
-/** For short-lived objects. With more, V8 keeps the buffers of an archive that is being unpacked for longer, and is not faster. */
+/** For short-lived objects. With more, V8 keeps the buffers of files that are being copied for longer, and is not faster. */
 const youngMb = 3;
 
 let pool: Promise<Piscina> | undefined;
@@ -25,7 +25,7 @@ let idle: NodeJS.Timeout | undefined;
 
 /**
  * Runs a function of a module in another thread, so that a long computation does not block the agent. All plugins share a few threads.
- * Input and result are cloned, and of an error only the message is left. Each thread loads its own copy of what the module imports, so
+ * Input and result are cloned, and of an error only the message and the `code` are left. Each thread loads its own copy of what the module imports, so
  * prefer `@tserf/agent/job` to `@tserf/agent/plugin` there.
  *
  * ```ts
@@ -46,13 +46,16 @@ export async function runJob<Job extends (input: never) => unknown = (input: unk
   openJobs += 1;
   pool ??= openPool();
   const opening = pool;
-  return withSignal([signal], timeoutMs, async (limited) => {
+  return await withSignal([signal], timeoutMs, async (limited) => {
     try {
       const threads = await opening;
       // Piscina replaces the thread of an aborted job only up to the minimum. With a lower one, waiting jobs could wait for ever.
       threads.options.minThreads = Math.min(openJobs, maxThreads);
       const task: JobTask = { url: module.href, name, input };
-      return await threads.run(task, { signal: limited });
+      const outcome: JobOutcome = await threads.run(task, { signal: limited });
+      if ('result' in outcome) return outcome.result as Awaited<ReturnType<Job>>;
+      const { message, code } = outcome.error;
+      throw Object.assign(new Error(message), code === undefined ? {} : { code });
     } catch (error) {
       if (isTimeout(limited)) throw new Error(`timed out after ${formatGoDuration(timeoutMs)}`);
       signal.throwIfAborted();

@@ -1,0 +1,95 @@
+// Making writes survive a power cut. `replaceFile` does it for a single file.
+
+import { execFile } from 'node:child_process';
+import { closeSync, fsyncSync, openSync } from 'node:fs';
+import { chmod, mkdir, open, readdir, stat } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
+import { errorCode } from '@tserf/core/internal';
+
+/** Windows and some network file systems cannot sync a directory, and a drop box cannot be opened. */
+const unsupportedCodes = ['EINVAL', 'ENOTSUP', 'EPERM', 'EISDIR', 'EACCES', 'EBADF'];
+
+/** Makes new, renamed and deleted names in a directory survive a power cut. Rejects if the disk reports an error. */
+export async function syncDir(path: string): Promise<void> {
+  try {
+    const dir = await open(path, 'r');
+    await dir.sync().finally(() => dir.close());
+  } catch (error) {
+    if (!unsupportedCodes.includes(errorCode(error) ?? '')) throw error;
+  }
+}
+
+/** Like `syncDir`, for jobs. */
+export function syncDirSync(path: string): void {
+  let dir: number | undefined;
+  try {
+    dir = openSync(path, 'r');
+    fsyncSync(dir);
+  } catch (error) {
+    if (!unsupportedCodes.includes(errorCode(error) ?? '')) throw error;
+  } finally {
+    if (dir !== undefined) closeSync(dir);
+  }
+}
+
+/**
+ * Makes everything below a directory survive a power cut. On Linux it syncs the whole file system, because one commit of the journal is
+ * many times faster than one for each file.
+ */
+export async function syncTree(dir: string, signal: AbortSignal): Promise<void> {
+  if (process.platform === 'linux' && (await syncFileSystem(dir, signal))) return;
+  await syncEach(dir, signal);
+}
+
+/**
+ * Creates a directory and its missing parents with mode 755, whatever the umask, and syncs their names. Use it for directories that other
+ * users must be able to read. Resolves to the directories that it has created, outermost first.
+ */
+export async function createPublicDir(path: string): Promise<string[]> {
+  const dir = resolve(path);
+  const parents = (await isMissing(dirname(dir))) ? await createPublicDir(dirname(dir)) : [];
+  try {
+    await mkdir(dir);
+  } catch (error) {
+    if (errorCode(error) === 'EEXIST') return parents;
+    throw error;
+  }
+  // Keeps a setgid bit that the directory has inherited.
+  await chmod(dir, ((await stat(dir)).mode & 0o2000) | 0o755);
+  await syncDir(dir);
+  await syncDir(dirname(dir));
+  return [...parents, dir];
+}
+
+function isMissing(path: string): Promise<boolean> {
+  return stat(path).then(
+    () => false,
+    (error) => errorCode(error) === 'ENOENT',
+  );
+}
+
+/** Resolves to false if there is no `sync` that knows `-f`. */
+function syncFileSystem(dir: string, signal: AbortSignal): Promise<boolean> {
+  return new Promise((resolve, reject) => {
+    const options = { signal, env: { ...process.env, LC_ALL: 'C' } };
+    execFile('sync', ['-f', '--', dir], options, (error, _output, problem) => {
+      // The kernel reports a failed write only once, so syncing each file now would hide it.
+      if (/Input\/output error|I\/O error|No space|quota/i.test(problem))
+        reject(new Error(problem.trim()));
+      else resolve(error === null);
+    });
+  });
+}
+
+async function syncEach(dir: string, signal: AbortSignal): Promise<void> {
+  for (const entry of await readdir(dir, { withFileTypes: true })) {
+    signal.throwIfAborted();
+    const path = join(dir, entry.name);
+    if (entry.isDirectory()) await syncEach(path, signal);
+    else if (entry.isFile()) {
+      const file = await open(path, process.platform === 'win32' ? 'r+' : 'r');
+      await file.sync().finally(() => file.close());
+    }
+  }
+  await syncDir(dir);
+}
