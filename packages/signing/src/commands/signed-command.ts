@@ -35,6 +35,13 @@ export function roleFor({ action, resource }: Subject): string {
   return hasResource && action !== 'admin' ? `${action}.${resource}@tserf` : `${action}@tserf`;
 }
 
+/** A resource may list several paths as a shell would: `/etc/tls/{a.crt,a.key}`. The signer then needs the role for each of them. */
+export function expandRole(role: string): string[] {
+  const [, start, names] =
+    /^((?!event\.|query\.)[a-z-]+\.\/[^{}]*)\{([^{}]+)\}@tserf$/.exec(role) ?? [];
+  return names?.split(',').map((name) => `${start}${name}@tserf`) ?? [role];
+}
+
 /** A signed command is a text of two lines: the command as JSON, and the signature of exactly this line in base64. */
 export function joinSignedText(json: string, signature: Buffer): string {
   return `${json}\n${signature.toString('base64')}`;

@@ -1,4 +1,5 @@
 import {
+  expandRole,
   parseCommand,
   roleFor,
   type SignedCommand,
@@ -42,8 +43,14 @@ export interface SignerExpiry {
 /**
  * Checks that an operator has signed a command, and had the role for it at the time that the command names. The text may be anything. The
  * result does not depend on the node or its clock: `Operators` checks the rest.
+ *
+ * @param alsoFor Further resources for which the signer needs the role of the command's action.
  */
-export function verifyCommand(text: string, trust: Trust): Verdict {
+export function verifyCommand(
+  text: string,
+  trust: Trust,
+  alsoFor: readonly string[] = [],
+): Verdict {
   if (text.length > signedTextLimit) return { refusal: 'the command is too long' };
   const { json, signature: bytes } = splitSignedText(text);
   if (bytes.length === 0) return { refusal: 'the command is not signed' };
@@ -63,7 +70,9 @@ export function verifyCommand(text: string, trust: Trust): Verdict {
       };
     if (!signature.isFor(json, roleFor(command)))
       return { key, refusal: 'the signature does not match the command' };
-    return { command, ...checkKey(signature.key, roleFor(command), command.atMs, trust) };
+    const others = alsoFor.map((resource) => roleFor({ action: command.action, resource }));
+    const roles = [...expandRole(roleFor(command)), ...others];
+    return { command, ...checkRoles(signature.key, roles, command.atMs, trust) };
   } catch (error) {
     if (!(error instanceof SshFormatError)) throw error;
     return { refusal: `invalid signature: ${error.message}` };
@@ -72,6 +81,20 @@ export function verifyCommand(text: string, trust: Trust): Verdict {
 
 /** Whether a key has a role at a time, in milliseconds since the epoch. */
 export function checkKey(sshKey: SshKey, role: string, atMs: number, trust: Trust): Verdict {
+  return checkRoles(sshKey, expandRole(role), atMs, trust);
+}
+
+/** The first refusal, or else the verdict on the role that expires first. */
+function checkRoles(sshKey: SshKey, roles: readonly string[], atMs: number, trust: Trust): Verdict {
+  const verdicts = roles.map((role) => checkRole(sshKey, role, atMs, trust));
+  const endMs = ({ signerExpiry }: Verdict) => signerExpiry?.atMs ?? Number.POSITIVE_INFINITY;
+  return (
+    verdicts.find(({ refusal }) => refusal !== undefined) ??
+    verdicts.reduce((first, each) => (endMs(each) < endMs(first) ? each : first))
+  );
+}
+
+function checkRole(sshKey: SshKey, role: string, atMs: number, trust: Trust): Verdict {
   const { certificate } = sshKey;
   const key = fingerprintOf(sshKey);
   const lines = linesFor(sshKey, trust);

@@ -27,6 +27,8 @@ export interface SigningPolicy {
 export interface Expected extends Subject {
   /** Checks the further fields of a command whose signature is valid. Returns the reason to refuse it. */
   check?(command: SignedCommand): string | undefined | Promise<string | undefined>;
+  /** Further resources that the command affects. The signer needs the role for them, too. */
+  readonly alsoFor?: readonly string[];
   /** Needs a valid signature with `signatures: log`, too. */
   readonly isStrict?: boolean;
 }
@@ -62,7 +64,7 @@ export class Operators {
   async verify(text: string, expected: Expected): Promise<Verdict> {
     const trust = await (this.#host.trust?.() ?? this.#readTrust()).catch(errorText);
     if (typeof trust === 'string') return { refusal: trust };
-    const verdict = verifyCommand(text, trust);
+    const verdict = verifyCommand(text, trust, expected.alsoFor);
     const { command, refusal } = verdict;
     if (command === undefined || refusal !== undefined) return verdict;
     const aheadMs = command.atMs - this.#clockMs();
