@@ -7,3 +7,15 @@ export type {
   UpdateContext,
   UpdateSession,
 } from './commands/definition.js';
+export {
+  chunkBytes,
+  type Entry,
+  type FileEntry,
+  ManifestError,
+  type ManifestLimits,
+  manifestMode,
+  sha256Of,
+} from './manifest/manifest.js';
+export { Budget } from './manifest/validate.js';
+export { type ChunkSource, FileSet } from './source/file-set.js';
+export { readDirectory } from './source/read-directory.js';

@@ -1,27 +1,31 @@
 /** The entry point `@tserf/rollout`: the plugin of a rollout kind. */
 
-export type { FetchOptions } from './content/fetch.js';
+export type { FileChange } from './manifest/changes.js';
+export type { ExternalLink } from './manifest/links.js';
+export { type Entry, type ManifestLimits, sha256Of } from './manifest/manifest.js';
 export {
   defineRolloutPlugin,
   type RolloutPlugin,
   type RolloutPluginDefinition,
 } from './plugin/define-plugin.js';
 export type {
-  FileSettings,
   ProposedUpdate,
   RolloutContext,
-  RolloutFiles,
   RolloutFunctions,
   Rollouts,
 } from './plugin/definition.js';
-export { type FileRef, fileRefSchema, sha256Of } from './protocol/file-ref.js';
+export { sha256Schema } from './protocol/content.js';
 export { type Content, defineRolloutKind, type RolloutKind } from './protocol/kind.js';
-export { type Spec, signedText, type Version, versionSha256 } from './protocol/spec.js';
+export { manifestOf, type Spec, signedText, type Version } from './protocol/spec.js';
+export type { FetchOptions, Files, InstallOptions, RepairOptions } from './resource/files.js';
 export {
   type AcceptedSpec,
+  type Preview,
   type Resource,
   type ResourceHealth,
   type StepContext,
   StepError,
 } from './resource/resource.js';
 export { healthOf, serviceLog, serviceShape, stepError } from './resource/service.js';
+export type { StoredEntry } from './store/jobs.js';
+export type { Difference } from './store/tree-reader.js';

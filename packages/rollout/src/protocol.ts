@@ -14,8 +14,9 @@ export {
   distinctLogs,
   fetchEntries,
 } from './history/fetch-entries.js';
+export { sha256Schema } from './protocol/content.js';
 export type { ControlVerb } from './protocol/control.js';
-export { type FileRef, fileRefSchema, sha256Schema } from './protocol/file-ref.js';
+export type { DryRun } from './protocol/dry-run.js';
 export { type HistoryEntry, historyEntrySchema } from './protocol/history.js';
 export {
   type Content,

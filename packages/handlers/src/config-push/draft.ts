@@ -16,6 +16,7 @@ import {
   type HandlerContext,
   isDirRefusal,
   runCommand,
+  syncDir,
   writingTo,
 } from '@tserf/agent/plugin';
 import { sha256Of } from '@tserf/rollout';
@@ -23,18 +24,23 @@ import { unlessMissing } from '../shared/unless-missing.js';
 
 export interface NewContent {
   readonly content: Uint8Array;
-  /** Undefined: as before. A new file gets 644. */
+  /** Undefined: as before. */
   readonly mode?: number | undefined;
+  /** The mode of a new file if there is no `mode`. Default: 644. */
+  readonly newFileMode?: number | undefined;
   /** `haproxy`, `haproxy:adm`, `:adm`, or numbers. Undefined: as before. A new file gets the user of this agent. */
   readonly owner?: string | undefined;
   /** The content is never in a file that others could have opened before. Needs `mode`. */
   readonly isSecret?: boolean | undefined;
 }
 
-/** `directory` belongs to this agent alone. It is for drafts where the agent may not create files. */
-export type DraftHost = Pick<HandlerContext, 'dir' | 'signal'>;
-
-const newFileMode = 0o644;
+/** `dir` belongs to this agent alone. It is for drafts where the agent may not create files. */
+export interface DraftHost extends Pick<HandlerContext, 'dir' | 'signal'> {
+  /** Drafts of the same file with different purposes can exist at the same time. */
+  readonly purpose?: string;
+  /** Whether the directory of the target may still be missing. */
+  readonly createsDirs?: boolean;
+}
 
 /** For commands that only set attributes. */
 const commandLimitMs = 30_000;
@@ -57,8 +63,10 @@ export class Draft {
     const file = await realpath(target).catch(() => refuseBrokenLink(target));
     if (content.isSecret) for (const path of [target, file]) await refusePublicDir(dirname(path));
     // Several agents may share a directory. An agent never reads `.tmp-ID.NAME` as configuration (docs/agent-options.md).
-    const name = `.tmp-${sha256Of(host.dir).slice(0, 8)}.${basename(file)}`;
+    const id = sha256Of(JSON.stringify([host.dir, host.purpose ?? '', file])).slice(0, 8);
+    const name = `.tmp-${id}.${basename(file)}`;
     const writeIn = (dir: string) => new Draft(join(dir, name), file, content, host).#write();
+    if (host.createsDirs && (await statOf(dirname(file))) === undefined) return writeIn(host.dir);
     return writeIn(dirname(file)).catch((error) => {
       if (!isDirRefusal(error)) throw error;
       return writeIn(host.dir);
@@ -84,7 +92,10 @@ export class Draft {
     const isOwned = existing === undefined || owner !== undefined || hasSameOwner;
     try {
       // Only root may give files away.
-      if (isOwned) return await rename(this.path, this.#target);
+      if (isOwned) {
+        await rename(this.path, this.#target);
+        return await syncDir(dirname(this.#target));
+      }
     } catch (cause) {
       if (!isDirRefusal(cause)) throw cause;
       if (existing === undefined)
@@ -138,7 +149,12 @@ export class Draft {
   }
 
   async #setAttributes(file: FileHandle, existing: Stats | undefined): Promise<void> {
-    const { mode = existing?.mode ?? newFileMode, owner, isSecret } = this.#new;
+    const {
+      newFileMode = 0o644,
+      mode = existing?.mode ?? newFileMode,
+      owner,
+      isSecret,
+    } = this.#new;
     if (existing !== undefined) {
       // Only GNU's `cp` can copy the access control list. Without it, the file loses the list.
       const copy = 'cp --attributes-only --preserve=mode,ownership "$TARGET" {}';

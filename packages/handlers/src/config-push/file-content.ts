@@ -1,21 +1,22 @@
-import { normalize } from 'node:path';
 import { z } from '@tserf/agent/plugin';
-import { fileRefSchema } from '@tserf/rollout/protocol';
+import { sha256Schema } from '@tserf/rollout/protocol';
 
-export const fileLimitBytes = 16 * 1_024 ** 2;
+/** A node holds all files of a push in memory. */
+export const pushLimits = { maxEntries: 1_000, maxBytes: 16 * 1_024 ** 2 };
 
 const command = z.string().min(1).max(1_024);
 
 const user = String.raw`([A-Za-z_][\w.-]*|\d+)`;
 
-/** What a spec says about a file: its content, attributes and commands. */
+/** What a spec says about its files: their contents, attributes and commands. */
 export const fileContentSchema = z.strictObject({
-  file: fileRefSchema,
+  /** Its paths are relative to the directory of the resource. */
+  manifest: sha256Schema,
   /** Liquid, rendered on each node from the list of members. */
   isTemplate: z.boolean(),
-  /** Present if the file is encrypted: hints at the keys of its recipients. */
+  /** Present if the files are encrypted: hints at the keys of their recipients. */
   secretFor: z.string().optional(),
-  /** Octal digits. Default: 600 for a secret, else the mode of the existing file, or 644. */
+  /** Octal digits. Default: 600 for a secret, else the mode of the existing file, or that in the manifest. */
   mode: z
     .string()
     .regex(/^0?[0-7]{3}$/, 'must be three octal digits, such as 644')
@@ -37,13 +38,4 @@ export type FileContent = Readonly<z.output<typeof fileContentSchema>>;
 /** Describes in one line how a value differs from its schema. */
 export function problemsOf({ issues }: z.ZodError): string {
   return issues.map(({ path, message }) => `${path.join('.')} ${message}`.trim()).join('; ');
-}
-
-/** Other characters could change the meaning of a command that contains the path. */
-const safePath = /^\/[\w./@%+=:,-]{0,1023}[\w@%+=:,-]$/;
-
-/** Why this is no path for a pushed file; undefined if it is one. */
-export function pathProblem(path: string): string | undefined {
-  if (safePath.test(path) && normalize(path) === path) return undefined;
-  return `'${path}' is not an absolute path of letters, digits and the characters . _ - @ % + = : ,`;
 }

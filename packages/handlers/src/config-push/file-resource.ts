@@ -1,245 +1,286 @@
-import { readFile } from 'node:fs/promises';
-import { basename, join } from 'node:path';
-import { fromDisk, type HandlerContext, runCommand, type Services } from '@tserf/agent/plugin';
-import type { Resource, ResourceHealth, RolloutFiles, Spec, StepContext } from '@tserf/rollout';
-import { healthOf, StepError, serviceLog, sha256Of } from '@tserf/rollout';
-import { type FileContent, fileContentSchema, pathProblem, problemsOf } from './file-content.js';
-import { ManagedFile } from './managed-file.js';
-import { type Options, type Rule, ruleFor, ruleSchema } from './options.js';
-import { hideOutput, withoutOutput } from './secret/hide-output.js';
+import { posix } from 'node:path';
+import { fromDisk, type HandlerContext, type Services } from '@tserf/agent/plugin';
+import {
+  type Preview,
+  type Resource,
+  type ResourceHealth,
+  type Rollouts,
+  type Spec,
+  type StepContext,
+  StepError,
+  sha256Of,
+  stepError,
+} from '@tserf/rollout';
+import { type Accepted, accept, commandRefusal, requireRoles } from './acceptance.js';
+import { type FileContent, fileContentSchema, problemsOf } from './file-content.js';
+import { FileService } from './file-service.js';
+import { type FileWrite, ManagedFiles } from './managed-files.js';
+import type { Options, Rule } from './options.js';
+import { previewChanges } from './preview.js';
+import type { PushStates } from './push-states.js';
 import { decryptSecret, hasHint } from './secret/index.js';
 import type { NodeKey } from './secret/node-key.js';
 import { renderTemplate } from './template.js';
 import type { TemplateMembers } from './template-members.js';
 import { checkTrustFile, stampTrustFile, trustFileAt } from './trust-file.js';
 
-export interface FileResourceHost {
+export interface FileResourceHost extends Pick<Rollouts, 'files' | 'specs'> {
   readonly context: Pick<
     HandlerContext<Options>,
     'dir' | 'operators' | 'options' | 'self' | 'signal'
   > & { readonly services: Pick<Services, 'check'> };
-  readonly files: Pick<RolloutFiles, 'fetch'>;
+  readonly states: PushStates;
   readonly members: Pick<TemplateMembers, 'current' | 'ready'>;
   key(): Promise<NodeKey>;
-  /** All specs that this node knows, including those that it tries. */
-  specs(): readonly Spec[];
 }
 
-/** The file at this path, or the reason why this node does not accept it. */
-export function fileResource(path: string, host: FileResourceHost): FileResource | string {
-  const { options } = host.context;
-  if (trustFileAt(path, host.context))
-    return options.unsigned
-      ? `${path} needs a signed command, and this node has the option 'unsigned'`
-      : (pathProblem(path) ?? new FileResource(path, ruleSchema.parse({ path }), host));
-  const rule = ruleFor(path, options);
-  if (rule !== undefined) return pathProblem(path) ?? new FileResource(path, rule, host);
-  const allowed = options.files.map((each) => each.path).join(', ') || 'none';
-  const operators = host.context.operators?.policy.files.operators;
-  const hint =
-    operators && basename(operators) === basename(path)
-      ? `; its operators are in ${operators}`
-      : '';
-  return `this node does not accept ${path} (its option 'files' allows: ${allowed}${hint})`;
+type Step = Pick<StepContext, 'fetchFiles' | 'signal' | 'enter'>;
+
+/** The file, the files or the directory with this name, or the reason why this node does not accept it. */
+export function fileResource(resource: string, host: FileResourceHost): FileResource | string {
+  const accepted = accept(resource, host.context);
+  return typeof accepted === 'string' ? accepted : new FileResource(resource, accepted, host);
 }
 
 /**
- * A pushed file. It is validated, replaced atomically, and put back when its service does not accept it. All its state is on the disk, so
- * there can be several objects for one file.
+ * The files of one push. All are validated, then all are replaced before one reload, and all are put back if their service does not accept
+ * them. The state is in `PushStates`, so there can be several objects for one resource.
  */
 class FileResource implements Resource {
   readonly service: Resource['service'];
   readonly drainMs: Resource['drainMs'];
-  readonly #rule: Rule;
+  readonly #name: string;
+  readonly #accepted: Accepted;
   readonly #host: FileResourceHost;
-  readonly #file: ManagedFile;
-  /** Whether the last `start` has found no check for the service, so that there is nothing to wait for. */
-  #isUnchecked = false;
+  readonly #files: ManagedFiles;
+  readonly #service: FileService;
+  readonly #isTrustFile: boolean;
 
-  constructor(path: string, rule: Rule, host: FileResourceHost) {
-    const { context } = host;
-    this.#rule = rule;
+  constructor(name: string, accepted: Accepted, host: FileResourceHost) {
+    const { context, states } = host;
+    const { dir, signal, options } = context;
+    const createsDirs = accepted.destination.type === 'directory';
+    const drains = accepted.rules.flatMap(({ drain }) => drain ?? []);
+    this.service = accepted.service;
+    this.drainMs = drains.length > 0 ? Math.max(...drains) : undefined;
+    this.#name = name;
+    this.#accepted = accepted;
     this.#host = host;
-    this.#file = new ManagedFile(join(context.options.root, path), context);
-    this.service = rule.service;
-    this.drainMs = rule.drain;
+    this.#files = new ManagedFiles(name, { dir, signal, states, root: options.root, createsDirs });
+    this.#service = new FileService(accepted, host);
+    this.#isTrustFile = trustFileAt(name, context) !== undefined;
   }
 
   get health(): ResourceHealth | undefined {
-    const health =
-      healthOf(this.#rule, async () => ({ file: this.#file.path })) ?? this.#serviceHealth;
-    return health && hideOutput(health, () => this.#seesSecrets);
+    return this.#service.healthFor(this.#paths);
   }
 
-  async refuses({ resource, content }: Spec): Promise<string | undefined> {
-    const rule = this.#rule;
+  async refuses({ content }: Spec): Promise<string | undefined> {
     const { data, error } = fileContentSchema.safeParse(content);
     if (error !== undefined) return `this node cannot read the spec: ${problemsOf(error)}`;
-    if (data.isTemplate && trustFileAt(resource, this.#host.context))
-      return `${resource} cannot be a template, because members choose their own tags`;
-    for (const name of ['validate', 'reload'] as const) {
-      const command = data[name];
-      if (command === undefined || command === rule[name] || rule.allow_commands) continue;
-      const remedy = `add it as '${name}' to ${rule.path} in the option 'files', or set 'allow_commands'`;
-      return `this node does not accept the command '${command}' (${remedy})`;
-    }
-    await fromDisk(this.#file.path);
-    return this.#refusesSecret(resource, data);
+    if (data.isTemplate && this.#isTrustFile)
+      return `${this.#name} cannot be a template, because members choose their own tags`;
+    const { destination, rules } = this.#accepted;
+    // Which rules apply to a directory depends on its files, so `prepare` checks those.
+    const refusals = rules.map((rule) => commandRefusal(data, rule));
+    const isRefused =
+      destination.type === 'files' ? refusals.some(Boolean) : refusals.every(Boolean);
+    if (isRefused) return refusals.find(Boolean);
+    await fromDisk(this.#files.locate(destination.dir));
+    return this.#refusesSecret(data);
   }
 
-  async prepare(spec: Spec, context: StepContext): Promise<void> {
-    await this.#protect(spec, context);
-    const change = await this.#change(spec, context);
-    await this.#file.check(change);
+  async prepare(spec: Spec, step: StepContext): Promise<void> {
+    const writes = await this.#writes(spec, step);
+    await this.#authorize(spec, writes);
+    await this.#protect(spec, writes, step);
+    await this.#files.check(writes);
   }
 
-  async activate(spec: Spec | undefined, context: StepContext): Promise<void> {
-    const { before, spec: current } = this.#file.memory;
-    // Any member can make a rollout fail, and would so bring back the keys that it removes.
-    const wouldChange = spec === undefined ? before !== undefined : current !== keyOf(spec);
-    if (context.isRollingBack && wouldChange && trustFileAt(this.#rule.path, this.#host.context))
-      throw new Error('this file is never rolled back automatically (push the one that you want)');
-    if (context.isRollingBack && context.isReconciling) await this.#protect(spec, context);
-    if (spec === undefined) return this.#file.putBack();
-    if (context.isRollingBack) {
-      // A template may have another result by now.
-      if (before?.spec === keyOf(spec)) return this.#file.putBack();
-      if (current === keyOf(spec)) return;
+  async preview(spec: Spec, step: StepContext): Promise<Preview> {
+    const writes = await this.#writes(spec, step);
+    await this.#authorize(spec, writes);
+    const changes = await previewChanges(this.#files, writes, step.signal);
+    try {
+      await this.#protect(spec, writes, step);
+      await this.#files.check(writes, 'dry run');
+      return { changes, isValidated: writes.some(({ validate }) => validate !== undefined) };
+    } catch (problem) {
+      return { changes, problem };
     }
-    await this.#file.begin();
-    await this.#protect(spec, context);
-    await this.#file.replace(await this.#change(spec, context));
+  }
+
+  async activate(spec: Spec | undefined, step: StepContext): Promise<void> {
+    const files = this.#files;
+    const { applied, journal } = files.state;
+    const key = spec && keyOf(spec);
+    if (step.isRollingBack) {
+      const hasChanged = Object.keys(journal?.backups ?? {}).length > 0;
+      const wouldChange = spec === undefined ? hasChanged : applied?.key !== key;
+      // Any member can make a rollout fail, and would so bring back the keys that it removes.
+      if (wouldChange && this.#isTrustFile)
+        throw new Error(
+          'this file is never rolled back automatically (push the one that you want)',
+        );
+      if (step.isReconciling) await this.#protect(undefined, [], step);
+      // The backups are preferred, because a template may have another result by now.
+      if (spec === undefined || (journal && journal.previous?.key === key)) return files.putBack();
+      if (applied?.key === key && journal?.isComplete !== false) return;
+    }
+    if (spec === undefined || key === undefined) return files.putBack();
+    if (!step.isResuming) await files.begin();
+    const writes = await this.#writes(spec, step);
+    await this.#protect(spec, writes, step);
+    await files.replace({ key, writes, reload: contentOf(spec).reload });
   }
 
   async start(spec: Spec | undefined, { enter, isRollingBack }: StepContext): Promise<void> {
-    const { service, health } = this.#rule;
-    if (service !== undefined && health === undefined)
-      this.#isUnchecked = (await this.#host.context.services.check(service)) === undefined;
-    const { before } = this.#file.memory;
+    await this.#service.findChecks();
+    const { journal } = this.#files.state;
+    const changed = Object.keys(journal?.backups ?? {});
     // Nothing was put back.
-    if ((spec === undefined || isRollingBack) && before === undefined) return;
-    const { reload } = spec === undefined ? (before ?? {}) : this.#commandsOf(spec);
-    if (reload === undefined) return;
-    enter('reloading');
-    await this.#run(reload, this.#file.path, { name: "the hook 'reload'", leavesGroup: true });
+    if ((spec === undefined || isRollingBack) && changed.length === 0) return;
+    const override = spec === undefined ? journal?.reload : contentOf(spec).reload;
+    await this.#service.reload(changed.length > 0 ? changed : this.#paths, override, enter);
   }
 
   async prune(specs: readonly Spec[]): Promise<void> {
-    if (specs.every(({ content }) => content === undefined)) await this.#file.forget();
+    if (specs.length > 0 && specs.every(({ content }) => content === undefined))
+      await this.#files.forget();
   }
 
   async difference(): Promise<string | undefined> {
-    return this.#file.memory.isReplacing
-      ? 'the last change is incomplete: push the file again'
-      : this.#file.difference();
+    if (this.#files.state.journal?.isComplete === false)
+      return 'the last change is incomplete: push again';
+    const changes = (await this.#files.handChanges()).map(({ path, isDeleted }) => {
+      const name = path === this.#name ? '' : `${this.#relative(path)} `;
+      return `${name}${isDeleted ? 'deleted' : 'changed'} by hand`;
+    });
+    return changes.join(', ') || undefined;
   }
 
   async isStale(spec: Spec): Promise<boolean> {
-    if (!contentOf(spec).isTemplate || (await this.#file.difference()) !== undefined) return false;
-    const step = { signal: this.#host.context.signal, sources: [], enter: () => undefined };
-    return this.#file.isNew(await this.#read(spec, step));
+    const { isTemplate, manifest } = contentOf(spec);
+    if (!isTemplate || (await this.#files.handChanges()).length > 0) return false;
+    const { signal } = this.#host.context;
+    const fetchFiles = async () => {
+      const files = this.#host.files(manifest);
+      await files.fetch({ from: [], signal });
+      return files;
+    };
+    return this.#files.isNew(await this.#writes(spec, { signal, fetchFiles, enter: () => {} }));
   }
 
-  async #refusesSecret(path: string, { secretFor, isTemplate, mode }: FileContent) {
+  /** The files that are managed now. */
+  get #paths(): readonly string[] {
+    const { destination } = this.#accepted;
+    if (destination.type === 'files') return destination.paths;
+    return Object.keys(this.#files.state.applied?.files ?? {});
+  }
+
+  #relative(path: string): string {
+    return posix.relative(this.#accepted.destination.dir, path);
+  }
+
+  async #refusesSecret({ secretFor, isTemplate, mode }: FileContent) {
     if (secretFor === undefined) return undefined;
     const { context, key } = this.#host;
     // Otherwise, any member could roll out the same secret with another owner, or other commands.
     if (context.options.unsigned || context.operators?.policy.signatures !== 'require')
       return "this node takes no secrets, because it accepts unsigned commands (set 'signatures: require')";
     if (isTemplate) return 'a secret cannot be a template';
-    if (trustFileAt(path, context)) return `${path} cannot be a secret`;
+    if (this.#isTrustFile) return `${this.#name} cannot be a secret`;
     if (mode?.endsWith('0') === false)
       return `the mode ${mode} opens the secret to all users (use 600 or 640)`;
     if (hasHint(secretFor, (await key()).publicKey)) return undefined;
     return 'the secret is not encrypted for this node (push it again with -secret, and confirm its key)';
   }
 
-  /** Whether the commands may read a secret. All files of a rule have the same commands. */
-  get #seesSecrets(): boolean {
-    const { context, specs } = this.#host;
-    return specs().some(
-      ({ resource, content }) =>
-        content?.['secretFor'] !== undefined && ruleFor(resource, context.options) === this.#rule,
-    );
+  /** The engine has checked the role for the resource. A directory also needs that for each file that is written or removed. */
+  async #authorize(spec: Spec, writes: readonly FileWrite[]): Promise<void> {
+    this.#files.refuseForeign(writes);
+    if (this.#accepted.destination.type === 'files') return;
+    const paths = [...writes.map(({ path }) => path), ...this.#files.removals(writes)];
+    await requireRoles(spec, paths, this.#host.context);
   }
 
-  /** The checks that other rules and plugins have for the service. Their owners watch them, so there is no `watch`. */
-  get #serviceHealth(): ResourceHealth | undefined {
-    const { service, health_timeout, healthy_for } = this.#rule;
-    if (service === undefined || this.#isUnchecked) return undefined;
-    return {
-      timeoutMs: health_timeout,
-      healthyForMs: healthy_for,
-      check: async () => {
-        const { problem } = (await this.#host.context.services.check(service)) ?? {};
-        if (problem !== undefined) throw new StepError(`${service}: ${problem}`);
-      },
-      output: (signal) => serviceLog(this.#rule, { file: this.#file.path, signal }),
-    };
+  /** Rejects if changes by hand would be lost. `-overwrite` covers only those that exist during its rollout. */
+  async #protect(spec: Spec | undefined, writes: readonly FileWrite[], step: StepContext) {
+    if (spec !== undefined && contentOf(spec).overwrites && !step.isReconciling) return;
+    const removals = this.#files.removals(writes);
+    for (const { path, isDeleted } of await this.#files.handChanges()) {
+      const write = writes.find((each) => each.path === path);
+      const isTouched = spec === undefined || write !== undefined || removals.includes(path);
+      if (isDeleted || !isTouched) continue;
+      // The change has found its way into the pushed version.
+      if (write && (await this.#files.read(path))?.content.equals(write.content)) continue;
+      const name = path === this.#name ? 'the file' : path;
+      throw new Error(`${name} was changed by hand (to replace it, push with -overwrite)`);
+    }
   }
 
-  /** Rejects if the file has changes that would be lost. `-overwrite` covers only those that exist during its rollout. */
-  async #protect(spec: Spec | undefined, { isReconciling }: StepContext): Promise<void> {
-    const mayOverwrite = spec !== undefined && contentOf(spec).overwrites && !isReconciling;
-    if (mayOverwrite || (await this.#file.difference()) !== 'changed by hand') return;
-    throw new Error('the file was changed by hand (to replace it, push with -overwrite)');
+  /** Fetches the files of a spec, checks that this node accepts each, and works out their contents. */
+  async #writes(spec: Spec, step: Step): Promise<FileWrite[]> {
+    const content = contentOf(spec);
+    const { destination } = this.#accepted;
+    const isSecret = content.secretFor !== undefined;
+    const { mode = isSecret ? '600' : undefined, owner } = content;
+    const writes: FileWrite[] = [];
+    for (const entry of await (await step.fetchFiles()).read()) {
+      if (entry.type === 'directory') continue;
+      const path = posix.join(destination.dir, entry.path);
+      if (entry.type === 'link') throw new Error(`${path} is a link, and only files can be pushed`);
+      if (destination.type === 'files' && !destination.paths.includes(path))
+        throw new Error(`${path} is not part of ${this.#name}`);
+      const rule = this.#accepted.ruleOf(path);
+      if (typeof rule === 'string') throw new Error(rule);
+      const refusal = commandRefusal(content, rule);
+      if (refusal !== undefined) throw new Error(refusal);
+      writes.push({
+        path,
+        content: await this.#contentAt(path, Buffer.from(entry.bytes), spec, step.signal),
+        mode: mode === undefined ? undefined : Number.parseInt(mode, 8),
+        newFileMode: entry.mode,
+        owner,
+        isSecret,
+        validate: this.#validator(path, rule, spec, step),
+      });
+    }
+    if (destination.type === 'files' && writes.length < destination.paths.length)
+      throw new Error(`the spec lacks some files of ${this.#name}`);
+    return writes;
   }
 
-  async #change(spec: Spec, context: StepContext) {
-    const isSecret = contentOf(spec).secretFor !== undefined;
-    const { mode = isSecret ? '600' : undefined, owner } = contentOf(spec);
-    const { validate, reload } = this.#commandsOf(spec);
-    return {
-      content: await this.#read(spec, context),
-      mode: mode === undefined ? undefined : Number.parseInt(mode, 8),
-      owner,
-      isSecret,
-      spec: keyOf(spec),
-      reload,
-      validate: async (path: string) => {
-        await checkTrustFile(spec, path, this.#host.context);
-        if (validate === undefined) return;
-        context.enter('validating');
-        await this.#run(validate, path, { name: "the hook 'validate'" });
-      },
-    };
-  }
-
-  /** Fetches the file, and decrypts a secret or renders a template. */
-  async #read(
-    spec: Spec,
-    { sources, signal, enter }: Pick<StepContext, 'sources' | 'signal' | 'enter'>,
-  ): Promise<Uint8Array> {
-    const { files, members, context, key } = this.#host;
-    const { file, isTemplate, secretFor } = contentOf(spec);
-    const onProgress = (bytes: number) =>
-      enter(`fetching ${Math.floor((100 * bytes) / Math.max(1, file.sizeBytes))} %`);
-    const content = await readFile(await files.fetch(file, { from: sources, signal, onProgress }));
-    if (secretFor !== undefined)
-      return decryptSecret(spec.resource, content, (await key()).identity);
-    if (trustFileAt(spec.resource, context))
-      return stampTrustFile(this.#file.path, content, spec, context);
-    if (!isTemplate) return content;
+  /** Decrypts a secret, or renders a template. */
+  async #contentAt(path: string, bytes: Buffer, spec: Spec, signal: AbortSignal) {
+    const { members, context, key } = this.#host;
+    const { isTemplate, secretFor } = contentOf(spec);
+    if (secretFor !== undefined) return decryptSecret(path, bytes, (await key()).identity);
+    if (this.#isTrustFile) return stampTrustFile(this.#files.locate(path), bytes, spec, context);
+    if (!isTemplate) return bytes;
     await members.ready(signal);
     const cluster = { self: context.self, members: () => members.current(), signal };
-    return Buffer.from(await renderTemplate(new TextDecoder().decode(content), cluster));
+    return Buffer.from(await renderTemplate(path, bytes, cluster));
   }
 
-  #commandsOf(spec: Spec): Pick<FileContent, 'validate' | 'reload'> {
-    const { validate = this.#rule.validate, reload = this.#rule.reload } = contentOf(spec);
-    return { validate, reload };
-  }
-
-  async #run(command: string, file: string, options = {}): Promise<void> {
-    const { signal } = this.#host.context;
-    const { command_timeout: timeoutMs } = this.#rule;
-    await runCommand(command, { signal, timeoutMs, file, ...options }).catch((error) => {
-      throw this.#seesSecrets ? withoutOutput(error) : error;
-    });
+  #validator(path: string, rule: Rule, spec: Spec, { enter }: Step): FileWrite['validate'] {
+    const { validate = rule.validate } = contentOf(spec);
+    if (this.#isTrustFile) return (draft) => checkTrustFile(spec, draft, this.#host.context);
+    if (validate === undefined) return undefined;
+    return async (draft) => {
+      enter('validating');
+      const isSecret = contentOf(spec).secretFor !== undefined;
+      await this.#service
+        .run('validate', validate, { rule, file: draft, isSecret })
+        .catch((error) => {
+          const { message, output } = stepError(error);
+          throw path === this.#name ? error : new StepError(`${path}: ${message}`, output);
+        });
+    };
   }
 }
 
-/** The same for all specs that lead to the same file. */
+/** The same for all specs that lead to the same files. */
 function keyOf(spec: Spec): string {
   return sha256Of(JSON.stringify(contentOf(spec)));
 }

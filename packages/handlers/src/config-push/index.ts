@@ -1,15 +1,23 @@
 import { reasonOf } from '@tserf/agent/plugin';
 import { defineRolloutPlugin, type ProposedUpdate, type Rollouts } from '@tserf/rollout';
-import { fileContentSchema, fileLimitBytes, pathProblem, problemsOf } from './file-content.js';
+import { accept } from './acceptance.js';
+import { parseDestination } from './destination.js';
+import { fileContentSchema, problemsOf, pushLimits } from './file-content.js';
 import { fileResource } from './file-resource.js';
-import { options, ruleFor } from './options.js';
+import { options } from './options.js';
 import { adminAction, kind, protocol } from './protocol.js';
+import { PushStates } from './push-states.js';
 import { askForKeys } from './secret/claimed-keys.js';
 import { hostProofIn, keyStatement } from './secret/host-proof.js';
 import { makeNodeKey, nodeKeyIn } from './secret/node-key.js';
 import { renderTemplate } from './template.js';
 import { TemplateMembers } from './template-members.js';
-import { isSensitivePath, recordInitialFiles, trustFileAt } from './trust-file.js';
+import {
+  isSensitiveDirectory,
+  isSensitivePath,
+  recordInitialFiles,
+  trustFileAt,
+} from './trust-file.js';
 
 /** Writes the files that `tserf push` sends, and keeps templates current when members change. */
 export default defineRolloutPlugin({
@@ -18,7 +26,7 @@ export default defineRolloutPlugin({
   // Files are named by POSIX paths, and their modes and owners protect secrets.
   platforms: ['!win32'],
   options,
-  files: { limitBytes: fileLimitBytes },
+  files: pushLimits,
   async setup(context, rollouts) {
     // With a full disk, the first use tries again and reports the error.
     await makeNodeKey(context.dir).catch(() => {});
@@ -26,15 +34,23 @@ export default defineRolloutPlugin({
     const key = nodeKeyIn(context.dir);
     const proofOf = hostProofIn(context.dir);
     const members = new TemplateMembers(context, rollouts.refresh);
-    const host = { context, members, key, files: rollouts.files, specs: rollouts.specs };
+    const states = await PushStates.open(context.dir);
+    const host = { context, states, members, key, files: rollouts.files, specs: rollouts.specs };
 
     return {
       resource: (path) => fileResource(path, host),
       action: (path) => (trustFileAt(path, context) ? adminAction : undefined),
-      isSensitive: ({ resource }) => isSensitivePath(resource, context),
+      isSensitive({ resource }) {
+        const destination = parseDestination(resource);
+        if (typeof destination === 'string') return false;
+        return destination.type === 'directory'
+          ? isSensitiveDirectory(destination.dir, context)
+          : destination.paths.some((path) => isSensitivePath(path, context));
+      },
       async admit(update) {
         const { isTemplate } = checkedSettings(update, rollouts);
-        if (isTemplate) await renderTemplate(new TextDecoder().decode(update.bytes), context);
+        for (const { type, path, bytes } of (isTemplate && (await update.files?.read())) || [])
+          if (type === 'file') await renderTemplate(path, bytes, context);
       },
       onMembers: () => members.changed(),
       stop: () => members.stop(),
@@ -44,7 +60,7 @@ export default defineRolloutPlugin({
       },
       queries: {
         async claim({ path }) {
-          if (pathProblem(path) !== undefined || !ruleFor(path, context.options)) return null;
+          if (typeof accept(path, context) === 'string') return null;
           const { publicKey } = await key();
           const cluster = context.operators?.policy.trustDomain ?? '';
           const statement = keyStatement({ cluster, node: context.self.name, key: publicKey });
@@ -56,10 +72,9 @@ export default defineRolloutPlugin({
 });
 
 /** @throws {Error} If the update is invalid, or would replace a secret with a plain file by accident. */
-function checkedSettings({ resource, content, bytes, params }: ProposedUpdate, rollouts: Rollouts) {
-  const { data, error } = fileContentSchema.omit({ file: true }).safeParse(content);
+function checkedSettings({ resource, content, params }: ProposedUpdate, rollouts: Rollouts) {
+  const { data, error } = fileContentSchema.safeParse(content);
   if (error !== undefined) throw new Error(problemsOf(error));
-  if (bytes === undefined) throw new Error('the request has no file');
   const wasSecret = rollouts
     .specs()
     .some((spec) => spec.resource === resource && spec.content?.['secretFor'] !== undefined);

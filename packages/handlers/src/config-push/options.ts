@@ -3,7 +3,7 @@ import { serviceShape } from '@tserf/rollout';
 
 export const ruleSchema = z
   .strictObject({
-    /** An absolute path. `*` stands for any characters except a slash. */
+    /** An absolute path. `*` stands for any characters except a slash, and `**` for any characters. */
     path: z.string().startsWith('/', 'must be an absolute path'),
     /** Must succeed before the file is replaced. `{}` is the path of the new file. */
     validate: z.string().min(1).optional(),
@@ -45,17 +45,37 @@ export function ruleFor(
   path: string,
   { files }: { readonly files: readonly Rule[] },
 ): Rule | undefined {
-  return files.find((rule) => {
-    const parts = rule.path.split('*').map((part) => part.replace(/[\\^$.|?+()[\]{}]/g, '\\$&'));
-    return new RegExp(`^${parts.join('[^/]*')}$`).test(path);
+  return files.find((rule) => matches(rule.path, path));
+}
+
+/** The rules that could apply to some file inside a directory. */
+export function rulesBelow(dir: string, { files }: { readonly files: readonly Rule[] }): Rule[] {
+  const names = dir.split('/');
+  return files.filter(({ path }) => {
+    const [fixed = '', ...deep] = path.split('**');
+    const patterns = (deep.length > 0 ? `${fixed}*` : fixed).split('/');
+    if (deep.length === 0 && patterns.length <= names.length) return false;
+    return names.every((name, index) => matches(patterns[index] ?? '*', name));
   });
+}
+
+function matches(pattern: string, path: string): boolean {
+  const wildcards: Readonly<Record<string, string>> = { '**/': '(.*/)?', '**': '.*', '*': '[^/]*' };
+  const source = pattern.replace(
+    /(?<=\/)\*\*\/|\*\*?|[\\^$.|?+()[\]{}]/g,
+    (token) => wildcards[token] ?? `\\${token}`,
+  );
+  return new RegExp(`^${source}$`).test(path);
 }
 
 /** The lists of several configuration files are concatenated, so a wildcard in one could silently disable the `validate` of another. */
 function reportShadowed(files: Rule[], { addIssue }: z.RefinementCtx): void {
   for (const [index, { path }] of files.entries()) {
-    // Only a wildcard matches the character `*`, so a rule that matches this text matches every path that it stands for.
-    const earlier = ruleFor(path, { files: files.slice(0, index) });
+    // Only a wildcard matches the character `*`, so a rule that matches these texts matches every path that it stands for.
+    const samples = [path.replaceAll('**', '*'), path.replaceAll('**', '*/*')];
+    const earlier = files
+      .slice(0, index)
+      .find((rule) => samples.every((sample) => matches(rule.path, sample)));
     if (earlier === undefined) continue;
     const remedy = 'put this one first; configuration files are read in the order of their names';
     const message = `never applies, because the earlier entry '${earlier.path}' matches first (${remedy})`;

@@ -1,7 +1,7 @@
 import { defineProtocol, z } from '@tserf/agent/plugin';
 import { defineRolloutKind, specSchema } from '@tserf/rollout/protocol';
 
-/** The resource is the path of a file on the nodes. */
+/** The resource is the path of a file, of several files, or of a directory: see `Destination`. */
 export const kind = defineRolloutKind({ plugin: 'config-push', command: 'push', noun: 'file' });
 
 /** The action for the files that say who the operators are. */

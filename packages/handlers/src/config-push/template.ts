@@ -1,4 +1,5 @@
-import { type HandlerContext, runJob } from '@tserf/agent/plugin';
+import { isUtf8 } from 'node:buffer';
+import { errorText, type HandlerContext, runJob } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import type { render } from './render.js';
 
@@ -12,18 +13,33 @@ const syntax = /[\p{Cc}\u2028\u2029"'`;{}<>$&|#\\]/u;
  * Renders a Liquid template in another thread. `members` are the live members by name, `self` is this node; both have `name`, `host`
  * and `tags`.
  *
- * @throws {Error} with line and column of a mistake
+ * @throws {Error} Naming the file, with the line and column of a mistake.
  */
-export function renderTemplate(
-  text: string,
+export async function renderTemplate(
+  path: string,
+  source: Uint8Array,
   { self, members, signal }: Pick<HandlerContext, 'members' | 'self' | 'signal'>,
 ): Promise<string> {
-  const living = members()
+  if (!isUtf8(source)) throw new Error(`${path} is not UTF-8, so it cannot be a template`);
+  const text = Buffer.from(source).toString();
+  const live = members()
     .filter(({ name, status }) => status === 'alive' && !syntax.test(name))
     .sort((one, other) => (one.name < other.name ? -1 : 1));
-  const variables = { self: viewOf(self), members: living.map(withPlainTags).map(viewOf) };
+  const variables = {
+    self: viewOf(withPlainTags(self)),
+    members: live.map(withPlainTags).map(viewOf),
+  };
   const module = new URL('./render.js', import.meta.url);
-  return runJob<typeof render>(module, 'render', { text, variables }, { signal, timeoutMs });
+  try {
+    return await runJob<typeof render>(
+      module,
+      'render',
+      { text, variables },
+      { signal, timeoutMs },
+    );
+  } catch (error) {
+    throw new Error(`${path}: ${errorText(error)}`);
+  }
 }
 
 function withPlainTags(member: SerfMember): SerfMember {

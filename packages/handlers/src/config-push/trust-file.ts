@@ -31,11 +31,23 @@ export function trustFileAt(path: string, context: Context): keyof TrustFiles | 
  * in a `-config-dir`. Symbolic links are followed.
  */
 export function isSensitivePath(path: string, context: Context): boolean {
-  const { files, configPaths = [] } = context.operators?.policy ?? {};
-  const own = [files?.operators, files?.revokedKeys, ...configPaths].flatMap((each) => each || []);
   const file = join(context.options.root, path);
   const places = [file, dirname(file), dirname(resolved(file))].map(resolved);
-  return own.some((each) => places.includes(resolved(each)));
+  return accessPaths(context).some((each) => places.includes(each));
+}
+
+/** Whether a file below this directory could decide who has access. */
+export function isSensitiveDirectory(dir: string, context: Context): boolean {
+  const place = join(resolved(join(context.options.root, dir)), '/');
+  return accessPaths(context).some((each) => join(each, '/').startsWith(place));
+}
+
+function accessPaths({ operators }: Context): string[] {
+  const { files, configPaths = [] } = operators?.policy ?? {};
+  const paths = [files?.operators, files?.revokedKeys, ...configPaths].flatMap(
+    (each) => each || [],
+  );
+  return paths.map(resolved);
 }
 
 /** Rejects if the spec replaces such a file by `draft`, and this has a mistake or would lock its sender out. */

@@ -78,7 +78,7 @@ export class ContainerResource implements Resource {
 
   async refuses({ version, content }: Spec): Promise<string | undefined> {
     if (!contentSchema.safeParse(content).success)
-      return `${this.#app} runs in a container, and the spec is for an archive`;
+      return `${this.#app} runs in a container, and the spec has files`;
     return versionProblem(version);
   }
 

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import { duration, serviceNamePattern, z } from '@tserf/agent/plugin';
+import { serviceNamePattern, z } from '@tserf/agent/plugin';
 import { serviceShape } from '@tserf/rollout';
 
 /** Names of apps and versions are names of directories, too. */
@@ -42,7 +42,7 @@ const settingsSchema = z.strictObject({
   after: z.string().min(1).optional(),
   /** Files and directories outside of a release to which its links may lead, such as `shared/uploads` in the directory of the app. */
   links: z.array(z.string().min(1)).default([]),
-  /** How many releases are kept, with their archives. The current one and the one before always stay. */
+  /** How many releases are kept. The current one and the one before always stay. */
   keep: z.int().min(2).default(5),
 });
 
@@ -61,13 +61,13 @@ const appSchema = settingsSchema
     command: z.string().min(1).optional(),
   })
   .refine(({ dir, image }) => (dir === undefined) !== (image === undefined), {
-    error: "needs either 'dir', for releases from archives, or 'image', for containers",
+    error: "needs either 'dir', for releases from files, or 'image', for containers",
   })
   .refine(({ image, run, command }) => image !== undefined || (run ?? command) === undefined, {
     error: "'run' and 'command' need 'image'",
   });
 
-/** An app that is installed from archives. */
+/** An app that is installed from files. */
 export type AppOptions = Readonly<z.output<typeof settingsSchema> & { dir: string }>;
 
 export type ContainerOptions = Readonly<z.output<typeof appSchema> & { image: string }>;
@@ -75,14 +75,13 @@ export type ContainerOptions = Readonly<z.output<typeof appSchema> & { image: st
 /** Without any app, the agent can only start deploys. */
 export const optionsSchema = z
   .strictObject({
-    /** Limits for archives, which are checked and unpacked in a thread of their own. */
-    unpack: z
+    /** How large a release may be. */
+    limits: z
       .strictObject({
         /** The size of all files together. */
         max_mib: z.int().positive().default(4_096),
-        /** The number of files and directories. */
+        /** The number of files, directories and links. */
         max_files: z.int().positive().default(250_000),
-        timeout: duration('5m'),
       })
       .prefault({}),
     /** The apps that may be deployed to this node. */
@@ -97,6 +96,3 @@ export const optionsSchema = z
     },
     { path: ['apps'], error: 'each app needs its own directory' },
   );
-
-/** What an archive may contain, and how long it may take. */
-export type ArchiveLimits = Readonly<z.output<typeof optionsSchema>['unpack']>;

@@ -1,161 +1,130 @@
-import { randomUUID } from 'node:crypto';
-import { access, mkdir, readdir, readlink, rename, rm, symlink } from 'node:fs/promises';
-import { basename, join, resolve } from 'node:path';
-import { createDir, errorCode, fromDisk, removeDir, runCommand, z } from '@tserf/agent/plugin';
-import type { Spec, Version } from '@tserf/rollout';
+import { join, resolve } from 'node:path';
+import { type HandlerLog, runCommand, syncTree, z } from '@tserf/agent/plugin';
 import {
-  fileRefSchema,
+  type Files,
   healthOf,
+  manifestOf,
+  type Preview,
   type Resource,
   type ResourceHealth,
+  type Spec,
   type StepContext,
   StepError,
-  versionSha256,
+  sha256Schema,
+  type Version,
 } from '@tserf/rollout';
 import { type AppOptions, versionProblem } from './options.js';
+import { ReleaseDirs, type Running } from './release-dirs.js';
+import {
+  acceptDifferences,
+  describeDrift,
+  findDrift,
+  type InstalledRelease,
+} from './release-drift.js';
+import { checkLinks } from './release-links.js';
 import { ReleaseList } from './release-list.js';
 
-/** What a spec for an app contains: the archive of the release. */
-const contentSchema = z.strictObject({ file: fileRefSchema });
+/** What a spec for an app contains: the files of the release. */
+const contentSchema = z.strictObject({ manifest: sha256Schema });
 
-/** Begins the names of directories that are being filled or deleted. Releases cannot have such names. */
-const draftPrefix = '.tserf-';
-
-/** Unpacks an archive into a new directory. Its links may point to `links` outside of that directory. */
-export type Unpack = (
-  archive: string,
-  dir: string,
-  options: { readonly links: readonly string[]; readonly signal: AbortSignal },
-) => Promise<void>;
-
-/** The release to which `current` leads. It may be one that other tools have installed. */
-interface Running {
-  readonly version: string;
-  readonly releaseDir: string;
-}
-
-/**
- * The releases of an app on this node. Its directory contains `releases/VERSION` for each release, `current`, a link to the one that runs, and
- * `releases.json`, which lists the releases. Directories that are not in the list are never deleted.
- */
+/** The releases of an app on this node. `releases.json` lists them; directories that are not in the list are never deleted. */
 export class ReleaseResource implements Resource {
   readonly service: string;
-  readonly #app: string;
   readonly #options: AppOptions;
-  readonly #unpack: Unpack;
-  readonly #releasesDir: string;
-  readonly #current: string;
+  readonly #log: HandlerLog;
+  readonly #dirs: ReleaseDirs;
   readonly #list: ReleaseList;
   /** The output of the last command. A service that does not become healthy often says why. */
   #printed = '';
-  /** The version that was unpacked last since the agent started. */
-  #unpacked: string | undefined;
+  /** The ID of the spec whose release was last installed or verified, and has not run since. `prepare` runs twice for each. */
+  #prepared: string | undefined;
   /** Whether the first release has failed, so that none runs. */
   #isGone = false;
 
-  constructor(app: string, options: AppOptions, unpack: Unpack) {
+  constructor(app: string, options: AppOptions, log: HandlerLog) {
     this.service = app;
-    this.#app = app;
     this.#options = options;
-    this.#unpack = unpack;
-    this.#releasesDir = join(options.dir, 'releases');
-    this.#current = join(options.dir, 'current');
+    this.#log = log;
+    this.#dirs = new ReleaseDirs(options.dir);
     this.#list = new ReleaseList({
       path: join(options.dir, 'releases.json'),
       keep: options.keep,
       keyOf: ({ version }) => version,
-      remove: ({ version }) => this.#remove(version),
+      remove: ({ version }) => this.#dirs.remove(version),
     });
   }
 
-  async refuses({ version, content }: Spec): Promise<string | undefined> {
-    const { data, success } = contentSchema.safeParse(content);
-    if (!success) return `${this.#app} is installed from archives, and the spec has none`;
+  async refuses(spec: Spec): Promise<string | undefined> {
+    const { version, content } = spec;
+    const dirs = this.#dirs;
+    if (!contentSchema.safeParse(content).success)
+      return `${this.service} is installed from files, and the spec has none`;
     const problem = versionProblem(version);
     if (problem !== undefined) return problem;
-    const current = this.#current;
-    if ((await this.#exists(current)) && (await this.#target()) === undefined)
+    const { current } = dirs;
+    if ((await dirs.exists(current)) && (await dirs.target()) === undefined)
       return `${current} must be a link: move it away (mv ${current} ${current}.old), and try again`;
-    const releaseDir = this.#pathOf(version);
-    if (!(await this.#exists(releaseDir))) return undefined;
+    const releaseDir = dirs.pathOf(version);
+    if (!(await dirs.exists(releaseDir))) return undefined;
     const known = await this.#list.find(version);
     if (known === undefined)
       return `${releaseDir} is from no deploy: move it away, or choose a new version`;
-    const mayGo = known.state !== 'good' && (await this.#running())?.version !== version;
-    return mayGo || versionSha256(known) === data.file.sha256
+    const mayGo = known.state !== 'good' && (await dirs.running())?.version !== version;
+    return mayGo || manifestOf(known) === manifestOf(spec)
       ? undefined
       : `${version} is here with other content: choose a new version`;
   }
 
-  async prepare({ version, content }: Spec, context: StepContext): Promise<void> {
-    const { enter, signal } = context;
-    const { file } = contentSchema.parse(content);
-    const releaseDir = this.#pathOf(version);
-    const known = await this.#list.find(version);
-    const running = (await this.#running())?.version;
-    // A power cut may have left empty files in a release that was unpacked just before.
-    const isTrusted = known?.state !== 'prepared' || [this.#unpacked, running].includes(version);
-    if (isTrusted && versionSha256(known) === file.sha256 && (await this.#exists(releaseDir)))
-      return;
-    await this.#createDir();
-    await this.#deleteDrafts();
-    // The running release was deleted. Unpacking it again must not put it into service without its commands.
-    if (running === version && !(await this.#exists(releaseDir))) await this.#link(null);
-    // Before the directory exists: one that is not in the list would not be ours.
-    await this.#list.add({ version, content }, running);
-    enter('fetching');
-    const archive = await context.fetchFile();
-    enter('unpacking');
-    const draft = this.#newDraft();
-    const links = this.#options.links.map((link) => resolve(this.#options.dir, link));
-    await this.#unpack(archive, draft, { links, signal });
-    await rename(draft, releaseDir);
-    this.#unpacked = version;
+  async prepare(spec: Spec, step: StepContext): Promise<void> {
+    const isInstalled = await this.#isInstalled(spec);
+    if (isInstalled && this.#prepared === spec.id) return;
+    if (!isInstalled) await this.#install(spec, step);
+    // The release that is in use is repaired by `activate`, when the node is drained.
+    else if ((await this.#dirs.running())?.version === spec.version) await step.fetchFiles();
+    else await this.#repair(spec, step);
+    this.#prepared = spec.id;
   }
 
-  async activate(spec: Spec | undefined, context: StepContext): Promise<void> {
-    const running = (await this.#running())?.version;
-    if (context.isRollingBack && running !== spec?.version) await this.#list.markFailed(running);
+  async activate(spec: Spec | undefined, step: StepContext): Promise<void> {
+    const dirs = this.#dirs;
+    const running = (await dirs.running())?.version;
+    this.#prepared = undefined;
+    if (step.isRollingBack && running !== spec?.version) await this.#list.markFailed(running);
     if (spec === undefined) {
       const { before } = await this.#list.read();
       // Undefined if no release has been tried yet, so there is nothing to restore.
-      if (before !== undefined) await this.#link(before);
+      if (before !== undefined) await dirs.link(before);
       return;
     }
     const { version } = spec;
-    const releaseDir = this.#pathOf(version);
-    if (!(await this.#exists(releaseDir))) throw new StepError(`${releaseDir} is missing`);
+    const releaseDir = dirs.pathOf(version);
+    if (!(await dirs.exists(releaseDir))) throw new StepError(`${releaseDir} is missing`);
+    if (running === version && !step.isRollingBack) await this.#repair(spec, step);
     if ((await this.#list.find(version))?.state === 'prepared') {
-      await this.#run('before', { version, releaseDir }, context);
-      await this.#list.mark(version, 'tried', (await this.#target()) ?? null);
+      await this.#runBefore({ version, releaseDir }, step);
+      await this.#list.mark(version, 'tried', (await dirs.target()) ?? null);
     }
-    await this.#link(join('releases', version));
+    await dirs.link(join('releases', version));
   }
 
-  async start(_spec: Spec | undefined, context: StepContext): Promise<void> {
-    const running = await this.#running();
+  async start(_spec: Spec | undefined, step: StepContext): Promise<void> {
+    const running = await this.#dirs.running();
     this.#isGone = running === undefined;
-    if (running !== undefined) await this.#run('after', running, context);
+    if (running !== undefined) await this.#run('after', running, step);
   }
 
   get health(): ResourceHealth | undefined {
     if (this.#isGone) return undefined;
     const where = async () => {
-      const running = await this.#running();
+      const running = await this.#dirs.running();
       return running === undefined ? {} : this.#runOptions(running);
     };
     return healthOf(this.#options, where, this.#printed);
   }
 
-  /** `current` is missing, or leads nowhere. What other tools have installed there counts as a release. */
-  async isEmpty(): Promise<boolean> {
-    try {
-      await fromDisk(this.#options.dir, () => access(this.#current));
-      return false;
-    } catch (error) {
-      if (['ENOENT', 'ENOTDIR'].includes(errorCode(error) ?? '')) return true;
-      throw error;
-    }
+  /** What other tools have installed at `current` counts as a release. */
+  isEmpty(): Promise<boolean> {
+    return this.#dirs.isEmpty();
   }
 
   get drainMs(): number | undefined {
@@ -163,15 +132,12 @@ export class ReleaseResource implements Resource {
   }
 
   async prune(specs: readonly Spec[]): Promise<void> {
-    await this.#list.prune((await this.#running())?.version, specs);
+    await this.#list.prune((await this.#dirs.running())?.version, specs);
   }
 
-  async find(wanted: string): Promise<Version['content']> {
-    const release = await this.#list.find(wanted);
-    const isHere =
-      release?.state === 'good' &&
-      contentSchema.safeParse(release.content).success &&
-      (await this.#exists(this.#pathOf(wanted)));
+  async find(version: string): Promise<Version['content']> {
+    const release = await this.#list.find(version);
+    const isHere = release?.state === 'good' && (await this.#isInstalled(release));
     return isHere ? release.content : undefined;
   }
 
@@ -181,66 +147,122 @@ export class ReleaseResource implements Resource {
   }
 
   async difference({ version }: Spec): Promise<string | undefined> {
-    const target = (await this.#target()) ?? 'nothing';
-    return target === join('releases', version) && (await this.#exists(this.#current))
+    const dirs = this.#dirs;
+    const target = (await dirs.target()) ?? 'nothing';
+    return target === join('releases', version) && (await dirs.exists(dirs.current))
       ? undefined
-      : `${this.#current} leads to ${target}`;
+      : `${dirs.current} leads to ${target}`;
   }
 
-  async #createDir(): Promise<void> {
-    try {
-      // `createDir` blocks the agent, but has the better errors.
-      await mkdir(this.#releasesDir, { recursive: true }).catch(() => createDir(this.#releasesDir));
-    } catch (cause) {
-      if (errorCode(cause) !== 'EACCES') throw cause;
-      const { dir } = this.#options;
-      throw new Error(`${dir} must belong to the user of the agent`, { cause });
+  async verify(spec: Spec, step: StepContext): Promise<string | undefined> {
+    if (!(await this.#isInstalled(spec))) return `${this.#dirs.pathOf(spec.version)} is missing`;
+    const files = await step.fetchFiles({ isListOnly: true });
+    return describeDrift(await findDrift(this.#release(spec, files), step.signal));
+  }
+
+  warning(): Promise<string | undefined> {
+    return this.#dirs.leftovers();
+  }
+
+  async preview(spec: Spec, step: StepContext): Promise<Preview> {
+    const files = await step.fetchFiles({ isListOnly: true });
+    const running = await this.#runningRelease();
+    if (running?.version === spec.version) {
+      const drift = await findDrift(this.#release(spec, files), step.signal);
+      const changes = drift.map(({ path, kind }) => {
+        const type = kind === 'missing' ? 'added' : 'changed';
+        return { path, type, note: 'repair' } as const;
+      });
+      return { changes };
     }
-  }
-
-  #pathOf(version: string): string {
-    return join(this.#releasesDir, version);
-  }
-
-  #exists(path: string): Promise<boolean> {
-    return fromDisk(this.#options.dir, () =>
-      access(path).then(
-        () => true,
-        () => false,
-      ),
+    const changes =
+      (await files.changesSince(running?.manifest)) ?? (await files.changesSince(undefined)) ?? [];
+    return this.#checkLinks(spec, files).then(
+      () => ({ changes }),
+      (problem) => ({ changes, problem }),
     );
   }
 
-  /** Where `current` leads. Undefined if it is missing, or not a link. */
-  async #target(): Promise<string | undefined> {
-    try {
-      return await fromDisk(this.#options.dir, () => readlink(this.#current));
-    } catch (error) {
-      if (['ENOENT', 'ENOTDIR', 'EINVAL'].includes(errorCode(error) ?? '')) return undefined;
-      throw error;
-    }
+  async #install(spec: Spec, step: StepContext): Promise<void> {
+    const { version, content, atMs } = spec;
+    const { enter, signal } = step;
+    const dirs = this.#dirs;
+    await this.#checkLinks(spec, await step.fetchFiles({ isListOnly: true }));
+    await dirs.create();
+    await dirs.sweep();
+    const running = (await dirs.running())?.version;
+    // The running release was deleted. Installing it again must not put it into service without its commands.
+    if (running === version && !(await dirs.exists(dirs.pathOf(version)))) await dirs.link(null);
+    const previous = await this.#runningRelease();
+    // Before the directory exists: one that is not in the list would not be ours.
+    await this.#list.add({ version, content }, running);
+    const files = await step.fetchFiles();
+    enter('installing');
+    const onProgress = (fraction: number) => enter(`installing ${Math.floor(100 * fraction)} %`);
+    await dirs.add(version, (draft) =>
+      files.install(draft, { previous, modifiedMs: atMs, signal, onProgress }),
+    );
   }
 
-  async #running(): Promise<Running | undefined> {
-    const target = await this.#target();
-    return target === undefined
-      ? undefined
-      : { version: basename(target), releaseDir: resolve(this.#options.dir, target) };
+  async #repair(spec: Spec, step: StepContext): Promise<void> {
+    const { enter, signal } = step;
+    const release = this.#release(spec, await step.fetchFiles());
+    enter('verifying');
+    const drift = await findDrift(release, signal);
+    if (drift.length === 0) return;
+    enter('repairing');
+    const time = new Date().toISOString().replaceAll(':', '');
+    const asideDir = join(release.notesDir, `replaced-${time}`);
+    await release.files.repair(release.releaseDir, drift, {
+      asideDir,
+      modifiedMs: spec.atMs,
+      signal,
+    });
+    this.#log.warn(
+      `${this.service} ${spec.version}: repaired, because ${describeDrift(drift)}; replaced files are kept in ${asideDir}`,
+    );
   }
 
-  /** Replaces the link atomically: at any time, `current` is a complete release. */
-  async #link(target: string | null): Promise<void> {
-    if (target === null) return rm(this.#current, { force: true });
-    const next = this.#newDraft();
-    await symlink(target, next);
-    await rename(next, this.#current);
+  async #checkLinks({ version }: Spec, files: Files): Promise<void> {
+    const { links, dir } = this.#options;
+    const allowed = links.map((link) => resolve(dir, link));
+    await checkLinks((await files.summary()).externalLinks, this.#dirs.pathOf(version), allowed);
   }
 
-  async #run(hook: 'before' | 'after', release: Running, context: StepContext): Promise<void> {
+  async #isInstalled(wanted: Version): Promise<boolean> {
+    const known = await this.#list.find(wanted.version);
+    if (known === undefined || manifestOf(known) !== manifestOf(wanted)) return false;
+    return this.#dirs.exists(this.#dirs.pathOf(wanted.version));
+  }
+
+  /** Undefined unless `current` leads to a release from a deploy. */
+  async #runningRelease() {
+    const running = await this.#dirs.running();
+    const known = await this.#list.find(running?.version);
+    const manifest = manifestOf(known);
+    if (known === undefined || manifest === undefined || !(await this.#isInstalled(known)))
+      return undefined;
+    return { version: known.version, dir: this.#dirs.pathOf(known.version), manifest };
+  }
+
+  #release({ version }: Pick<Spec, 'version'>, files: Files): InstalledRelease {
+    return { files, releaseDir: this.#dirs.pathOf(version), notesDir: this.#dirs.notesOf(version) };
+  }
+
+  /** What the command has written is part of the release: it must survive a power cut, and it is not drift. */
+  async #runBefore(release: Running, step: StepContext): Promise<void> {
+    if (this.#options.before === undefined) return;
+    await this.#run('before', release, step);
+    const files = await step.fetchFiles({ isListOnly: true });
+    await acceptDifferences(this.#release(release, files), step.signal);
+    await syncTree(release.releaseDir, step.signal);
+  }
+
+  async #run(hook: 'before' | 'after', release: Running, step: StepContext): Promise<void> {
     const command = this.#options[hook];
     if (command === undefined) return;
-    context.enter(`running '${hook}'`);
-    const { signal } = context;
+    step.enter(`running '${hook}'`);
+    const { signal } = step;
     const timeoutMs = this.#options.command_timeout;
     this.#printed = await runCommand(command, {
       ...this.#runOptions(release),
@@ -252,23 +274,6 @@ export class ReleaseResource implements Resource {
   }
 
   #runOptions({ version, releaseDir }: Running) {
-    return { dir: releaseDir, environment: { DEPLOY_APP: this.#app, DEPLOY_VERSION: version } };
-  }
-
-  /** The directory loses its name first: after a crash, no half of a release has it. */
-  async #remove(version: string): Promise<void> {
-    if (await this.#exists(this.#pathOf(version)))
-      await rename(this.#pathOf(version), this.#newDraft());
-    await this.#deleteDrafts();
-  }
-
-  #newDraft(): string {
-    return join(this.#releasesDir, `${draftPrefix}${randomUUID()}`);
-  }
-
-  /** Deletes also what a crash left behind. A thread that was ended may still write there for a moment. */
-  async #deleteDrafts(): Promise<void> {
-    for (const name of await fromDisk(this.#options.dir, () => readdir(this.#releasesDir)))
-      if (name.startsWith(draftPrefix)) await removeDir(join(this.#releasesDir, name));
+    return { dir: releaseDir, environment: { DEPLOY_APP: this.service, DEPLOY_VERSION: version } };
   }
 }

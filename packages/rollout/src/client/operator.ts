@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { formatGoDuration, type LeaseHolder, pause } from '@tserf/agent/plugin';
 import { commandLifetimeMs, splitSignedText } from '@tserf/signing';
 import type { ControlVerb } from '../protocol/control.js';
+import type { DryRun } from '../protocol/dry-run.js';
 import { envelopeLimitBytes, jsonBytes } from '../protocol/limits.js';
 import type { Change, Draft, EngineRequests } from '../protocol/requests.js';
 import { RolloutKey } from '../protocol/rollout-key.js';
@@ -115,6 +116,26 @@ export class Operator {
       }
     }
     throw new OperatorError(`${change.resource} keeps changing: repeat the command`);
+  }
+
+  /** Finds out what an update would change. The signature is for the same role as that of the update, but cannot start a rollout. */
+  async dryRun(change: Extract<Change, { type: 'update' }>, plan: Plan): Promise<DryRun> {
+    const { requests, by } = this.#options;
+    const { resource, version, content, to } = change;
+    const key = this.#newKey();
+    const fields: SpecFields = {
+      resource,
+      version,
+      content,
+      to,
+      by,
+      plan,
+      isDryRun: true,
+      atMs: Math.floor(this.#environment.clockMs()),
+      rolloutKey: key.publicKey,
+    };
+    const envelope = { spec: await this.#sign(fields) };
+    return requests.dryRun({ envelope, privateKey: key.privateKey });
   }
 
   /** Sends `promote`, `cancel` or `unlock` for a rollout. Rejects if no member has applied it. */

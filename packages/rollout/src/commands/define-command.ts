@@ -1,4 +1,5 @@
 import {
+  bool,
   type Command,
   commandTable,
   defineAgentCommand,
@@ -14,11 +15,13 @@ import type { Content, RolloutKind } from '../protocol/kind.js';
 import { rollbackPlan } from '../protocol/requests.js';
 import { type Plan, planSchema } from '../protocol/spec.js';
 import { controlTexts, findRollout, rolloutFlag, unlockResult } from './control.js';
-import type { RolloutCommandDefinition, Update, UpdateContext } from './definition.js';
+import type { RolloutCommandDefinition, UpdateContext } from './definition.js';
+import { dryRunResult } from './dry-run.js';
 import { defaultPauseMs, paceFlags, updateFlags } from './flags.js';
 import { followRollout } from './follow.js';
-import { askPauses, askStatus, statusResult } from './status.js';
-import { Submitter } from './submit.js';
+import { stageUpdate } from './stage-update.js';
+import { askPauses, askStatus, statusResult, verifyAll } from './status.js';
+import { requestsVia, Submitter } from './submit.js';
 
 type Definition = RolloutCommandDefinition<FlagTable, Content>;
 
@@ -78,14 +81,15 @@ function updateCommand(kind: RolloutKind, definition: Definition): Command {
     async run(context, client) {
       const { args, flags } = context;
       const own = context as UpdateContext<FlagTable>;
-      const resource = definition.resource?.(own) ?? args[0] ?? '';
+      const resource = (await definition.resource?.(own)) ?? args[0] ?? '';
       const submitter = await openSubmitter(kind, definition, { context, client, resource });
-      const { signedAction } = submitter;
-      const update = (await definition.update?.(own, { client, signedAction })) ?? {};
-      refuseUnknownKeys(update);
-      const target = { version: update.version ?? args[1] ?? '', to: flags.to };
-      const pace = { plan: planOf(own), waits: !flags['no-wait'] };
-      const rollout = await submitter.update(update, target, pace);
+      const staged = await stageUpdate(kind, definition, own, { client, resource, submitter });
+      if (flags['dry-run'])
+        return dryRunResult(resource, staged.version, await submitter.dryRun(staged, planOf(own)));
+      const rollout = await submitter.update(staged, {
+        plan: planOf(own),
+        waits: !flags['no-wait'],
+      });
       return followRollout(context, rollout, { client, kind, resource, review });
     },
   });
@@ -123,24 +127,6 @@ function planProblem(plan: Plan): string | undefined {
   return issue && `-${flagNames[issue.path[0] as keyof typeof flagNames]} ${issue.message}`;
 }
 
-const updateKeys: readonly string[] = [
-  'version',
-  'content',
-  'file',
-  'sha256',
-  'params',
-  'signedContent',
-] satisfies (keyof Update)[];
-
-/** In JavaScript, content that is not under `content` would be dropped, and an empty version rolled out. */
-function refuseUnknownKeys(update: Update): void {
-  const unknown = Object.keys(update).find((key) => !updateKeys.includes(key));
-  if (unknown !== undefined)
-    throw new TypeError(
-      `update returned the unknown key '${unknown}' (for content, return { content: { ${unknown} } })`,
-    );
-}
-
 function rollbackCommand(kind: RolloutKind, definition: Definition): Command {
   return defineAgentCommand({
     usage: `${kind.command} rollback [options] ${kind.noun} [version]`,
@@ -168,9 +154,13 @@ function statusCommand(kind: RolloutKind, definition: Definition): Command {
     usage: `${kind.command} status [options] [${kind.noun}]`,
     description:
       'Shows which version each node has, and which one it should have. Exits with 1 when they differ anywhere. Any agent with the plugin can answer.',
+    flags: {
+      verify: bool('First have each node compare all its files with what was rolled out.', false),
+    },
     examples: example(kind, definition, 'status', `Show one ${kind.noun}.`),
     failure: 'Error asking for the status',
-    async run({ args: [resource] }, client) {
+    async run({ args: [resource], flags, io }, client) {
+      if (flags.verify) await verifyAll(requestsVia(client, kind), resource, io);
       const status = await askStatus(client, kind, resource);
       return statusResult(status, resource, await askPauses(client, kind, status));
     },

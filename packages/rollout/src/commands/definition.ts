@@ -6,8 +6,11 @@ import type {
   FlagTable,
   RpcClient,
 } from '@tserf/command';
+import type { ProgressBar } from '@tserf/command/terminal';
+import type { ManifestLimits } from '../manifest/manifest.js';
 import type { Content } from '../protocol/kind.js';
 import type { Progress } from '../protocol/progress.js';
+import type { FileSet } from '../source/file-set.js';
 import type { updateFlags } from './flags.js';
 
 /** The parsed command line: the kind's own flags, plus those that all rollouts have. */
@@ -18,15 +21,10 @@ export type UpdateContext<Flags extends FlagTable> = AgentContext<Flags> &
 export interface Update<C extends Content = Content> {
   /** Up to 64 characters. Default: the second argument. */
   readonly version?: string;
-  /** The content of the spec, without `file`. Default: `{}`. */
-  readonly content?: Omit<C, 'file'>;
-  /**
-   * A file that is sent to the targets, and referenced by `content.file`: either a path, which is streamed to the agent, or up to 16 MiB
-   * of bytes. The plugin must declare `files`.
-   */
-  readonly file?: { readonly path: string } | Uint8Array | undefined;
-  /** The SHA-256 that the content must have, in hexadecimal. It is computed from `file` if a signature needs it. */
-  readonly sha256?: string | undefined;
+  /** The content of the spec, without `manifest`. Default: `{}`. */
+  readonly content?: Omit<C, 'manifest'>;
+  /** Files for the targets. Those that the agent lacks are uploaded, and `content.manifest` identifies them. The plugin must declare `files`. */
+  readonly files?: FileSet | undefined;
   /** For the plugin's `admit` and `resolveContent`. They are neither signed nor stored. */
   readonly params?: Readonly<Record<string, unknown>>;
   /**
@@ -34,13 +32,18 @@ export interface Update<C extends Content = Content> {
    * harmless parts of it. Return undefined to sign it as it is; targets then accept it only if an operator has signed the same content
    * before.
    */
-  signedContent?(offered: Content, sha256: string | undefined): Content | undefined;
+  signedContent?(offered: Content): Content | undefined;
 }
 
 export interface UpdateSession {
   readonly client: RpcClient;
+  readonly resource: string;
   /** The action that will be signed. Undefined if the spec will not be signed. */
   readonly signedAction: string | undefined;
+  /** How many files the agent accepts. Pass it to `readDirectory` or `FileSet`. */
+  readonly limits: ManifestLimits;
+  /** For work that takes a while. It is erased when `update` returns. */
+  readonly progress: ProgressBar;
 }
 
 /** Everything is optional. The default is `tserf COMMAND RESOURCE VERSION` with empty content. */
@@ -63,7 +66,7 @@ export interface RolloutCommandDefinition<Flags extends FlagTable, C extends Con
   /** Returns what is wrong with the command line, if anything. Runs before the agent is contacted. */
   check?(context: UpdateContext<NoInfer<Flags>>): string | undefined;
   /** The name of the resource. Default: the first argument. */
-  resource?(context: UpdateContext<Flags>): string;
+  resource?(context: UpdateContext<Flags>): string | Promise<string>;
   /** Builds the update. Runs after a signing key was found. Throw a `CommandError` to stop with a message. */
   update?(context: UpdateContext<Flags>, session: UpdateSession): Update<C> | Promise<Update<C>>;
   /** Amends a finished rollout or rollback before it is printed. A node that is `rejected` or `unreachable` makes the command exit with 1. */

@@ -13,6 +13,10 @@ export const defaultPauseMs = 30 * 60_000;
 /** The flags of every command that rolls out a version. */
 export const updateFlags = {
   ...toFlag,
+  'dry-run': bool(
+    'Show the targets, the batches and what would change, and change nothing.',
+    false,
+  ),
   canary: integer('N', 'How many nodes go first. If one of them fails, no other node changes.', 1),
   'pause-after-canary': bool(
     'Hold the rollout after the canaries, until promote or cancel.',

@@ -42,6 +42,7 @@ export function statusJson(status: Status): JsonValue {
       rollout: node.leasedTo?.rollout ?? null,
       coordinator: node.leasedTo?.coordinator ?? null,
       problem: node.problem ?? null,
+      warning: node.warning ?? null,
       output: node.output ?? null,
     })),
   }));

@@ -1,14 +1,19 @@
-import { errorCode } from '@tserf/agent/plugin';
+import { randomUUID } from 'node:crypto';
+import { errorCode, pause } from '@tserf/agent/plugin';
 import {
   alignColumns,
+  CommandError,
   countNodes,
+  type Io,
   type Result,
   type RpcClient,
   showText,
   showValue,
 } from '@tserf/command';
+import { progressBar } from '@tserf/command/terminal';
 import { readStatus } from '../client/requests.js';
 import type { RolloutKind } from '../protocol/kind.js';
+import type { EngineRequests } from '../protocol/requests.js';
 import type { Status } from '../protocol/status.js';
 import { statusJson } from './json.js';
 import { pauseText, shortId } from './progress-text.js';
@@ -27,6 +32,35 @@ export function askStatus(
     if (errorCode(error) !== 'REFUSED') throw error;
     return readStatus(requests.status, resource);
   });
+}
+
+/** How often members that do not answer are asked to verify. */
+const verifyTries = 3;
+
+/**
+ * Resolves when all members have verified what they have.
+ *
+ * @throws {CommandError} If one does not answer, because its status would look verified.
+ */
+export async function verifyAll(
+  requests: EngineRequests,
+  resource: string | undefined,
+  { stderr }: Io,
+): Promise<void> {
+  const progress = progressBar(stderr);
+  const id = randomUUID();
+  try {
+    for (let misses = 0; ; await pause(100)) {
+      const { running, silent } = await requests.verify({ resource, id });
+      if (running.count + silent.count === 0) return;
+      progress.show(`Verifying on ${countNodes(running.count + silent.count)}`);
+      if (running.count === 0) misses += 1;
+      if (misses === verifyTries)
+        throw new CommandError(`no answer from ${silent.names.map(showValue).join(', ')}`);
+    }
+  } finally {
+    progress.clear();
+  }
 }
 
 /** What to do about each paused rollout, by resource. */
@@ -73,9 +107,10 @@ function resourceText({ resource, nodes }: Status[number], pause: string | undef
       ? `in sync on ${nodes.filter(isInSync).length} of ${countNodes(nodes.length)}`
       : `${rollout.coordinator} coordinates the rollout ${shortId(rollout.rollout)}`;
   const rows = nodes.map(
-    ({ name, version = '-', desired, isCurrent, phase, problem, leasedTo }) => {
-      const drift = isCurrent || leasedTo !== undefined ? undefined : `desired: ${desired}`;
-      const notes = [drift, phase ?? problem].filter((note) => note !== undefined);
+    ({ name, version = '-', desired, isCurrent, phase, problem, warning, leasedTo }) => {
+      const isBehind = !isCurrent && leasedTo === undefined && desired !== version;
+      const drift = isBehind ? `desired: ${desired}` : undefined;
+      const notes = [drift, phase ?? problem, warning].filter((note) => note !== undefined);
       return [`  ${name}`, version, notes.join('; ')].map(showValue);
     },
   );

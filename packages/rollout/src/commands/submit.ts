@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto';
 import { hostname, userInfo } from 'node:os';
 import type { LeaseHolder } from '@tserf/agent/plugin';
 import {
@@ -10,15 +9,17 @@ import {
   showText,
 } from '@tserf/command';
 import { findSigner, NoKeyError } from '@tserf/command/signing';
+import { progressBar } from '@tserf/command/terminal';
 import { BusyError, Operator, OperatorError, type OperatorOptions } from '../client/operator.js';
 import { requestsOf } from '../client/requests.js';
 import type { ControlVerb } from '../protocol/control.js';
-import type { Content, RolloutKind } from '../protocol/kind.js';
-import type { Change, Draft, EngineRequests, StageRequest } from '../protocol/requests.js';
+import type { DryRun } from '../protocol/dry-run.js';
+import type { RolloutKind } from '../protocol/kind.js';
+import type { Change, Draft, EngineRequests } from '../protocol/requests.js';
 import type { Plan, Spec } from '../protocol/spec.js';
 import type { RolloutRef } from '../protocol/status.js';
 import type { Update } from './definition.js';
-import { upload } from './upload.js';
+import { upload, uploadSummary } from './upload.js';
 
 interface SubmitterOptions {
   readonly context: SignerContext;
@@ -32,6 +33,9 @@ interface Signer {
   readonly action: string;
   readonly sign: NonNullable<OperatorOptions['sign']>;
 }
+
+/** An update whose files the agent has. */
+type Staged = Extract<Change, { type: 'update' }>;
 
 /** How a change is rolled out. */
 export interface Pace {
@@ -75,23 +79,29 @@ export class Submitter {
     this.#operator = new Operator({ requests, by: whoami(), sign: signer?.sign });
   }
 
-  /** Sends the content of a version, and starts its rollout. */
-  async update(
-    update: Update,
-    { version, to }: Pick<Spec, 'version' | 'to'>,
-    pace: Pace,
-  ): Promise<RolloutRef> {
-    const { client, kind, resource } = this.#options;
-    const { content, params } = update;
-    const { file, bytes, sha256 } = await this.#attach(update);
-    const request = { resource, version, content, file, sha256, params };
-    const offered = await client.call(kind.protocol.requests.stage, request, { bytes });
-    const known = this.signedAction === undefined ? offered : knownContent(update, offered, sha256);
-    const isKept = known === undefined;
-    return this.#submit(
-      { type: 'update', resource, version, to, content: known ?? offered, isKept },
-      pace,
-    );
+  /** Uploads the files of a version, and has the agent check and complete its content. */
+  async stage(update: Update, { version, to }: Pick<Spec, 'version' | 'to'>): Promise<Staged> {
+    const { context, client, kind, resource } = this.#options;
+    const { files, params, signedContent } = update;
+    const sentBytes = files && (await upload(client, kind, files, progressBar(context.io.stderr)));
+    const content = { ...update.content, ...(files && { manifest: files.manifest }) };
+    const request = { resource, version, content, params };
+    const { content: offered, changes } = await client.call(kind.protocol.requests.stage, request);
+    if (files !== undefined) this.#tell(uploadSummary(files, changes, sentBytes ?? 0));
+    // The agent's offer is not trusted, so the user signs only what the command knows.
+    const known = signedContent === undefined ? content : signedContent(offered);
+    const signed = this.signedAction === undefined ? offered : known;
+    const isKept = signed === undefined;
+    return { type: 'update', resource, version, to, content: signed ?? offered, isKept };
+  }
+
+  /** Starts the rollout of a version. */
+  update(staged: Staged, pace: Pace): Promise<RolloutRef> {
+    return this.#submit(staged, pace);
+  }
+
+  dryRun(staged: Staged, plan: Plan): Promise<DryRun> {
+    return this.#operator.dryRun(staged, plan).catch(asCommandError);
   }
 
   /** Starts a rollback. With a `version`, only to that one. */
@@ -130,37 +140,9 @@ export class Submitter {
     return rollout;
   }
 
-  async #attach({ file, sha256 }: Update): Promise<Attachment> {
-    if (file === undefined) return { sha256 };
-    // The agent hashes the file too, but a signer must not rely on that.
-    const hash = this.signedAction && sha256 === undefined ? createHash('sha256') : undefined;
-    if (file instanceof Uint8Array) {
-      const digest = sha256 ?? hash?.update(file).digest('hex');
-      return { file: { type: 'inline' }, bytes: file, sha256: digest };
-    }
-    const id = await upload(this.#options.client, this.#options.kind, file.path, hash);
-    return { file: { type: 'upload', id }, sha256: sha256 ?? hash?.digest('hex') };
-  }
-
   #tell(text: string): void {
     tell(this.#options.context, text);
   }
-}
-
-interface Attachment extends Pick<StageRequest, 'file' | 'sha256'> {
-  readonly bytes?: Uint8Array;
-}
-
-/** The content as the user knows it, because the agent's offer is not trusted. Undefined if the user does not know it. */
-function knownContent(
-  { content = {}, file, signedContent }: Update,
-  offered: Content,
-  sha256: string | undefined,
-): Content | undefined {
-  if (signedContent !== undefined) return signedContent(offered, sha256);
-  return file === undefined
-    ? content
-    : { ...content, file: { ...(offered['file'] as object), sha256 } };
 }
 
 function asCommandError(error: unknown): never {

@@ -1,35 +1,77 @@
-import { type Hash, randomUUID } from 'node:crypto';
-import { open } from 'node:fs/promises';
-import { errorText } from '@tserf/agent/plugin';
-import { CommandError, type RpcClient } from '@tserf/command';
+import { promisify } from 'node:util';
+import { brotliCompress } from 'node:zlib';
+import { freeBytes } from '@tserf/agent/plugin';
+import { CommandError, type RpcClient, showBytes, showCount } from '@tserf/command';
+import type { ProgressBar } from '@tserf/command/terminal';
+import pLimit from 'p-limit';
+import { type Batch, brotliOptions, chunksIn } from '../manifest/batches.js';
+import type { ChangeCounts } from '../manifest/changes.js';
 import type { RolloutKind } from '../protocol/kind.js';
+import type { FileSet } from '../source/file-set.js';
 
-const partBytes = 1_000_000;
+/** Batches that are being read, compressed or sent at the same time. */
+const parallelBatches = 4;
 
-/** Streams a file to the agent, which may run on another machine, and feeds it to `hash`. Resolves to the ID of the upload. */
+/** The agent may lose a chunk to a damaged disk. One that asks for it more often than this is broken, or lying. */
+const repeatsLimit = 3;
+
+const compress = promisify(brotliCompress);
+
+/** Sends the chunks that the agent lacks, first those of the manifest and then those of the files. Resolves to the bytes sent. */
 export async function upload(
   client: RpcClient,
-  { protocol }: RolloutKind,
-  path: string,
-  hash: Hash | undefined,
-): Promise<string> {
-  const file = await open(path).catch((error) => {
-    throw new CommandError(`cannot read the file: ${errorText(error)}`);
-  });
-  try {
-    if (!(await file.stat()).isFile()) throw new CommandError(`${path} is not a file`);
-    const id = randomUUID();
-    const part = new Uint8Array(partBytes);
-    // The last part is shorter, and may be empty.
-    for (let offset = 0, bytesRead = partBytes; bytesRead === partBytes; offset += partBytes) {
-      ({ bytesRead } = await file.read(part, 0, partBytes, offset));
-      const bytes = part.subarray(0, bytesRead);
-      const stored = client.call(protocol.requests.upload, { id, offset }, { bytes });
-      hash?.update(bytes);
-      await stored;
-    }
-    return id;
-  } finally {
-    await file.close();
+  { protocol: { requests } }: RolloutKind,
+  files: FileSet,
+  progress: ProgressBar,
+): Promise<number> {
+  const { manifest } = files;
+  const limit = pLimit(parallelBatches);
+  const timesSent = new Uint8Array(files.chunks.length);
+  let sentBytes = 0;
+  let totalBatches: number | undefined;
+  let sentBatches = 0;
+
+  async function send(batch: Batch): Promise<void> {
+    const chunks = chunksIn(batch, files.chunks);
+    for (const index of batch) timesSent[index] = (timesSent[index] ?? 0) + 1;
+    if (chunks === undefined || batch.some((index) => (timesSent[index] ?? 0) > repeatsLimit))
+      throw new CommandError('the agent does not keep the upload (is its disk damaged?)');
+    const content = Buffer.concat(chunks.map(({ sha256 }) => files.read(sha256)));
+    const bytes = await compress(content, brotliOptions);
+    freeBytes(content);
+    sentBytes += bytes.length;
+    await client.call(requests.upload, { manifest, batch }, { bytes });
+    if (totalBatches === undefined) return;
+    sentBatches += 1;
+    progress.show(`sending, ${showBytes(sentBytes)}`, sentBatches / totalBatches);
   }
+
+  try {
+    for (;;) {
+      const { batches, remaining } = await client.call(requests.missing, { manifest });
+      if (batches.length === 0) return sentBytes;
+      totalBatches ??= remaining;
+      await Promise.all(batches.map((batch) => limit(send, batch)));
+    }
+  } finally {
+    limit.clearQueue();
+    progress.clear();
+  }
+}
+
+/**
+ * Such as `3 of 14,933 files changed, 12 kB sent`.
+ *
+ * @param changes Since the newest version; undefined if there is none, or the agent does not have it.
+ */
+export function uploadSummary(
+  { contents: { fileCount } }: FileSet,
+  changes: ChangeCounts | undefined,
+  sentBytes: number,
+): string {
+  const files = `${showCount(fileCount)} ${fileCount === 1 ? 'file' : 'files'}`;
+  const sent = `${showBytes(sentBytes)} sent`;
+  if (changes === undefined) return `${files}, ${sent}`;
+  const removed = changes.removed > 0 ? `, ${showCount(changes.removed)} removed` : '';
+  return `${showCount(changes.added + changes.changed)} of ${files} changed${removed}, ${sent}`;
 }

@@ -1,117 +1,139 @@
-import type { FileRef } from '../protocol/file-ref.js';
-import type { FetchOptions } from './fetch.js';
-import type { IncomingFile } from './file-store.js';
-import type { FileTransfer } from './file-transfer.js';
+import { after, type HandlerLog, reasonOf, type Timer, writingTo } from '@tserf/agent/plugin';
+import type { BatchRequest } from '../protocol/content.js';
+import type { Files } from '../resource/files.js';
+import type { Missing } from '../store/jobs.js';
+import type { StoreJobs } from './store-jobs.js';
+import { StoredFiles } from './stored-files.js';
+import { Transfer, type TransferHost, type TransferOptions } from './transfer.js';
 
-/** Maximum number of files that are kept while their commands wait for their turn or their signature. */
-const pendingLimit = 20;
+/** Maximum number of uploads that are kept while their commands wait for their turn or their signature. */
+const uploadsLimit = 20;
 
-/** Such a file is deleted when its command has not been heard from for this long. */
-const pendingMs = 600_000;
+/** An upload that no spec needs is deleted when its command has not been heard from for this long. */
+const uploadMs = 600_000;
 
-/** An upload that has been idle for this long is deleted when the next one starts. */
-const abandonedMs = 600_000;
+/** Garbage collection has to wait for a moment in which the store is not in use. It is attempted at this interval. */
+const retryMs = 1_000;
 
-export interface ContentStoreOptions {
-  readonly transfer: FileTransfer;
-  /** Throws if a file with this first part is not accepted. */
-  checkStart(part: Uint8Array): void;
-  /** The SHA-256 of the files that specs and resources need. */
+export interface ContentStoreOptions extends Omit<TransferOptions, 'onDiskFull'> {
+  readonly jobs: StoreJobs;
+  readonly log: HandlerLog;
+  /** The manifests that specs and resources need. */
   needed(): Promise<readonly string[]>;
 }
 
 interface Upload {
-  readonly file: IncomingFile;
-  /** When its last part arrived. */
   usedMs: number;
+  /** Whether the chunks that were here already have been checked for damage, so that the command sends those again. */
+  isScrubbed: boolean;
 }
 
-/** The files of one plugin: it receives new ones on the coordinator, and deletes those that nothing needs. */
+/** The files of one plugin: it receives new ones on the coordinator, fetches others, and deletes those that nothing needs. */
 export class ContentStore {
+  readonly transfer: Transfer;
   readonly #options: ContentStoreOptions;
-  /** By the ID that the client has chosen. */
+  /** By manifest, the most recently used last. */
   readonly #uploads = new Map<string, Upload>();
-  /** New files that no spec references yet: when each was last asked for, by SHA-256. */
-  readonly #pending = new Map<string, number>();
+  /** The manifests of which the store may have chunks. Undefined until the first garbage collection. */
+  #present: Set<string> | undefined;
+  /** Grows whenever a manifest comes into use. */
+  #generation = 0;
+  #retry: Timer | undefined;
 
-  constructor(options: ContentStoreOptions) {
+  constructor(host: TransferHost, options: ContentStoreOptions) {
     this.#options = options;
+    this.transfer = new Transfer(host, { ...options, onDiskFull: (full) => this.prune(full) });
   }
 
-  /** Appends the next part to an upload. Offset 0 starts one. */
-  async upload(id: string, offset: number, bytes: Uint8Array): Promise<void> {
-    if (offset === 0) {
-      this.#options.checkStart(bytes);
-      await this.#discardAbandoned();
-      await this.#uploads.get(id)?.file.discard();
-      this.#uploads.set(id, { file: this.#options.transfer.begin(), usedMs: performance.now() });
-    }
-    const upload = this.#uploads.get(id);
-    if (upload?.file.sizeBytes !== offset)
-      throw new Error(
-        'a part of the upload is missing: the agent has restarted, or the disk is full',
-      );
-    upload.usedMs = performance.now();
-    await upload.file.write(bytes).catch((error) => {
-      this.#uploads.delete(id);
-      throw error;
+  files(manifest: string): Files {
+    return new StoredFiles(manifest, this.#options.jobs, (options) => {
+      this.#use(manifest);
+      return this.transfer.fetch(manifest, options);
     });
   }
 
-  /** Turns a complete upload into a stored file. */
-  async finishUpload(id: string): Promise<FileRef> {
-    const upload = this.#uploads.get(id);
-    if (upload === undefined) throw new Error('the agent has restarted since the upload');
-    this.#uploads.delete(id);
-    return this.#hold(await this.#options.transfer.keep(upload.file));
+  /** Tells a command which batches to upload next. */
+  async missing(manifest: string): Promise<Missing> {
+    const isNew = !this.#uploads.has(manifest);
+    const upload = this.#hold(manifest);
+    if (isNew) await this.prune();
+    const input = { manifest, withFiles: true, scrubs: !upload.isScrubbed };
+    const missing = await this.#options.jobs.run('findMissing', input);
+    upload.isScrubbed = missing.remaining !== undefined && missing.remaining > 0;
+    return missing;
   }
 
-  async add(content: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<FileRef> {
-    return this.#hold(await this.#options.transfer.add(this.#checked(content)));
-  }
-
-  fetch(file: FileRef, options: FetchOptions): Promise<string> {
-    return this.#options.transfer.fetch(file, options);
-  }
-
-  /** Keeps a new file for a command that is still waiting. */
-  keepPending(sha256: string | undefined): void {
-    if (sha256 !== undefined && this.#pending.delete(sha256))
-      this.#pending.set(sha256, performance.now());
-  }
-
-  /** Deletes the files that are no longer needed. */
-  async prune(): Promise<void> {
-    const needed = await this.#options.needed().catch(() => undefined);
-    // The dead disk of one resource must not stop the rollouts of the others.
-    if (needed === undefined) return;
-    for (const [sha256, usedMs] of this.#pending) {
-      const isOver = performance.now() - usedMs > pendingMs || this.#pending.size > pendingLimit;
-      if (isOver || needed.includes(sha256)) this.#pending.delete(sha256);
-    }
-    await this.#options.transfer.keepOnly([...needed, ...this.#pending.keys()]);
-  }
-
-  async #hold(file: FileRef): Promise<FileRef> {
-    this.#pending.set(file.sha256, performance.now());
-    await this.prune();
-    return file;
-  }
-
-  async *#checked(content: Iterable<Uint8Array> | AsyncIterable<Uint8Array>) {
-    let isFirst = true;
-    for await (const part of content) {
-      if (isFirst) this.#options.checkStart(part);
-      isFirst = false;
-      yield part;
+  /** Stores a batch that a command has uploaded. */
+  async receive({ manifest, batch }: BatchRequest, bytes: Uint8Array): Promise<void> {
+    const { jobs } = this.#options;
+    this.#hold(manifest);
+    try {
+      const isStored = await writingTo(
+        jobs.dir,
+        jobs.run('writeBatch', { manifest, batch, bytes }),
+      );
+      if (!isStored) throw new Error('the upload does not match its manifest');
+    } catch (error) {
+      this.#uploads.delete(manifest);
+      await this.prune();
+      throw error;
     }
   }
 
-  async #discardAbandoned(): Promise<void> {
-    for (const [id, { file, usedMs }] of this.#uploads) {
-      if (performance.now() - usedMs < abandonedMs) continue;
-      this.#uploads.delete(id);
-      await file.discard();
+  /** Keeps an upload for a command that is still waiting. */
+  keepUpload(manifest: string | undefined): void {
+    if (manifest !== undefined && this.#uploads.has(manifest)) this.#hold(manifest);
+  }
+
+  /** Deletes the files that are no longer needed, and those that only `abandoned` needs. Never rejects. */
+  async prune(abandoned?: string): Promise<void> {
+    const { jobs, log } = this.#options;
+    this.#retry?.cancel();
+    try {
+      const generation = this.#generation;
+      const needed = await this.#options.needed();
+      const isEmpty = await jobs.isEmpty();
+      this.#expireUploads(needed);
+      const keep = [...needed, ...this.#uploads.keys(), ...this.transfer.fetching].filter(
+        (manifest) => manifest !== abandoned,
+      );
+      const present = this.#present;
+      const isTidy = isEmpty || (present && [...present].every((each) => keep.includes(each)));
+      // A manifest that has come into use meanwhile may be missing from `needed`.
+      if (generation === this.#generation) {
+        this.#present = new Set(keep);
+        if (isTidy || (await jobs.collectGarbage(keep))) return;
+        this.#present = undefined;
+      }
+      this.#retry = after(retryMs, () => void this.prune(abandoned));
+    } catch (error) {
+      // The dead disk of one resource must not stop the rollouts of the others.
+      this.#present = undefined;
+      log.debug(`cannot delete unused files: ${reasonOf(error)}`);
+    }
+  }
+
+  stop(): void {
+    this.#retry?.cancel();
+  }
+
+  #hold(manifest: string): Upload {
+    const upload = this.#uploads.get(manifest) ?? { usedMs: 0, isScrubbed: false };
+    if (!this.#uploads.delete(manifest)) this.#use(manifest);
+    upload.usedMs = performance.now();
+    this.#uploads.set(manifest, upload);
+    return upload;
+  }
+
+  #use(manifest: string): void {
+    this.#generation += 1;
+    this.#present?.add(manifest);
+  }
+
+  #expireUploads(needed: readonly string[]): void {
+    for (const [manifest, { usedMs }] of this.#uploads) {
+      const isOver = performance.now() - usedMs > uploadMs || this.#uploads.size > uploadsLimit;
+      if (isOver || needed.includes(manifest)) this.#uploads.delete(manifest);
     }
   }
 }

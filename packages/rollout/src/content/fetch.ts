@@ -1,138 +1,103 @@
-import { createHash } from 'node:crypto';
-import { type FileHandle, open } from 'node:fs/promises';
-import { freeBytes, type HandlerContext, pause } from '@tserf/agent/plugin';
-import {
-  type Chunk,
-  type ChunkRequest,
-  chunkBytes,
-  type FileRef,
-  isListed,
-  isListOf,
-  listIndex,
-} from '../protocol/file-ref.js';
-import { ContentUnavailableError } from '../resource/resource.js';
-import type { FileStore } from './file-store.js';
-import { findHolders, type LocateHost } from './locate.js';
+// See docs/protocol/content.md, "Transfer".
 
-/** What the transfer needs of its agent. */
-export interface TransferHost extends LocateHost, Pick<HandlerContext, 'count'> {
+import { freeBytes, pause } from '@tserf/agent/plugin';
+import type { Batch } from '../manifest/batches.js';
+import type { BatchReply, BatchRequest } from '../protocol/content.js';
+import type { FetchOptions } from '../resource/files.js';
+import { ContentUnavailableError } from '../resource/resource.js';
+import { findHolders, type LocateHost } from './locate.js';
+import type { StoreJobs } from './store-jobs.js';
+
+/** What a fetch needs of its agent. */
+export interface FetchHost extends LocateHost {
   /** Resolves to undefined if the member does not reply in time. Never rejects. */
-  askChunk(
+  askBatch(
     member: string,
-    request: ChunkRequest,
+    request: BatchRequest,
     options: { readonly timeoutMs: number; readonly signal: AbortSignal },
-  ): Promise<Chunk | undefined>;
+  ): Promise<BatchReply | undefined>;
 }
 
-/** Chunks on their way at the same time. With two, the network is not idle while one is written. Each costs the sender memory. */
-const parallelChunks = 2;
+/** Batches in flight at the same time. With two, the network is not idle while one is written. Each costs the sender memory. */
+const parallelBatches = 2;
 
 /**
- * How long a member has to answer. The list is small, and some members do not have the plugin. By default, the engine closes a connection
- * after ten seconds, so a chunk that takes longer is lost.
+ * How long a member has to answer. The root is small, and some members do not have the plugin. By default, the engine closes a connection
+ * after ten seconds, so a batch that takes longer is lost.
  */
-const answerMs = { list: 5_000, chunk: 15_000 };
+const answerMs = { root: 5_000, batch: 15_000 };
 
-/** How many members get a large file directly from another one. A small one comes from the first member, which is faster. */
+/** How many members get large content directly from another one. A single batch comes from the first member, which is faster. */
 const largeFanOut = 2;
 
-/** Between two questions for a chunk that a member does not have yet. The pause doubles until the chunk is there. */
-const pollMs = { first: 250, longest: 2_000 };
+/** Exponential backoff between requests for a batch that a member does not have yet. */
+const pollMs = { first: 50, longest: 2_000 };
 
-/** How long to wait for a member without the next chunk, before the others are asked. One without the file may be about to fetch it. */
-const waitMs = { withFile: 20_000, withoutFile: 1_000 };
+/** How long to wait for a member without the next batch before asking others. One that has nothing may be about to start its own fetch. */
+const waitMs = { later: 20_000, missing: 1_000 };
 
 /** A fetch fails when nothing has arrived for this long. */
 const patienceMs = 60_000;
 
-export interface FetchOptions {
-  /**
-   * The members that have the file, or are getting it at the moment. If all of them use the same order, they get the file from each other, and
-   * the first one, which should have it, sends it only twice. If none of them delivers, any other member that has the file is used.
-   */
-  readonly from: readonly string[];
-  /** Aborts the fetch. The next one resumes it. */
-  readonly signal: AbortSignal;
-  /** Called whenever a part has arrived, with the number of bytes that are here. */
-  readonly onProgress?: (bytes: number) => void;
-}
-
 interface FetchParts extends FetchOptions {
-  readonly ref: FileRef;
-  readonly store: FileStore;
-  readonly host: TransferHost;
+  readonly manifest: string;
+  readonly jobs: StoreJobs;
+  readonly host: FetchHost;
 }
 
-/** Gets one file, in the order of its chunks, so that others can get the first chunks from here before the last ones have arrived. */
+/** Gets the missing chunks of one manifest in order, so that others can get the first ones from here before the last have arrived. */
 export class Fetch {
   readonly #parts: FetchParts;
-  /** Of the chunks that are here. */
-  #hash = createHash('sha256');
-  #list: Uint8Array = new Uint8Array();
-  /** The chunk that is needed next. All chunks before it are here. */
-  #next = listIndex;
+  /** The batches that are needed next. */
+  #queue: Batch[] = [];
+  /** In batches. Undefined until the manifest itself is here. */
+  #progress: { stored: number; readonly total: number } | undefined;
   #progressAtMs = performance.now();
   /** Members that have sent wrong bytes. They are not asked again. */
   readonly #damaged = new Set<string>();
+  /** Members from `from` that have stopped delivering. They are not waited for again. */
+  readonly #exhausted = new Set<string>();
 
   constructor(parts: FetchParts) {
     this.#parts = parts;
   }
 
-  /** Resolves when the file is complete and verified. */
+  /** Resolves when everything is here, verified and synced to disk. */
   async run(): Promise<void> {
-    const { ref, store } = this.#parts;
-    const { sha256, sizeBytes } = ref;
-    await this.#useEarlierChunks();
-    // A false size or chunk list must not destroy a file that other specs need.
-    if (!this.#isComplete && (await store.isIntact(sha256))) return;
-    const file = await open(store.path(sha256), 'a', 0o600);
-    try {
-      await file.truncate(Math.min(sizeBytes, Math.max(0, this.#next) * chunkBytes));
-      await this.#askAll(file);
-    } finally {
-      await file.close();
-    }
-    if (this.#hash.digest('hex') === sha256) return;
-    await store.delete(sha256);
-    throw new Error(`the content does not match the announced SHA-256 ${sha256}`);
-  }
-
-  get #isComplete(): boolean {
-    return this.#next * chunkBytes >= this.#parts.ref.sizeBytes;
-  }
-
-  get #isStuck(): boolean {
-    return performance.now() - this.#progressAtMs > patienceMs;
-  }
-
-  /** Continues a fetch that was interrupted. A complete file is verified in this way, too. */
-  async #useEarlierChunks(): Promise<void> {
-    const { ref, store } = this.#parts;
-    const list = (await store.readList(ref.sha256)) ?? new Uint8Array();
-    if (!this.#accept(list)) return;
-    while (!this.#isComplete) {
-      const { index, bytes } = this.#request(this.#next);
-      const chunk = await store.read(ref.sha256, index * chunkBytes, bytes);
-      if (chunk === undefined || !this.#accept(chunk)) return;
-      freeBytes(chunk);
+    const { manifest, jobs, isListOnly } = this.#parts;
+    let scrubs = true;
+    let previous: string | undefined;
+    for (;;) {
+      const missing = await jobs.run('findMissing', { manifest, withFiles: !isListOnly, scrubs });
+      const { batches, remaining } = missing;
+      if (batches.length === 0) return;
+      if (batches.join() === previous) throw new Error(`${jobs.dir} loses what is written to it`);
+      previous = batches.join();
+      if (scrubs && remaining !== undefined) {
+        scrubs = false;
+        this.#progress = { stored: 0, total: remaining };
+      }
+      this.#queue = [...batches];
+      this.#progressAtMs = performance.now();
+      await this.#askAll();
     }
   }
 
-  /** Asks one member after another until the file is complete. */
-  async #askAll(file: FileHandle): Promise<void> {
-    const { from, host, ref, signal } = this.#parts;
-    const isSmall = ref.sizeBytes <= chunkBytes;
-    const fanOut = isSmall ? Number.POSITIVE_INFINITY : largeFanOut;
-    const senders = sendersOf(host.self.name, from, fanOut);
-    for (const name of senders) await this.#askOne(name, file, true);
-    while (!this.#isComplete) {
-      const holders = await findHolders(host, ref, { except: this.#damaged });
+  /** Asks one member after another until the queue is empty. */
+  async #askAll(): Promise<void> {
+    const { from, host, manifest, signal } = this.#parts;
+    const fanOut = this.#queue.length === 1 ? Number.POSITIVE_INFINITY : largeFanOut;
+    for (const name of sendersOf(host.self.name, from, fanOut)) {
+      if (!this.#exhausted.has(name)) await this.#askOne(name, { mayWait: true });
+      if (this.#queue.length > 0) this.#exhausted.add(name);
+    }
+    while (this.#queue.length > 0) {
+      const holders = await findHolders(host, manifest, { except: this.#damaged });
       if (holders.length === 0) throw this.#unavailable();
-      for (const name of holders) await this.#askOne(name, file, false);
-      if (this.#isComplete) return;
+      for (const name of holders) await this.#askOne(name, { mayWait: false });
+      if (this.#queue.length === 0) return;
       if (holders.every((name) => this.#damaged.has(name))) continue;
-      if (this.#isStuck)
+      if (performance.now() - this.#progressAtMs > patienceMs)
         throw new ContentUnavailableError(
           `no member has sent the content for ${patienceMs / 1_000} s (asked: ${holders.join(', ')})`,
         );
@@ -150,87 +115,61 @@ export class Fetch {
     );
   }
 
-  /** Gets chunks from a member for as long as it has them. With `mayWait`, also waits while the member gets them itself. */
-  async #askOne(name: string, file: FileHandle, mayWait: boolean): Promise<void> {
-    const { signal, ref, store, host } = this.#parts;
+  /** Gets batches from a member for as long as it has them. With `mayWait`, also waits while the member fetches them itself. */
+  async #askOne(name: string, { mayWait }: { readonly mayWait: boolean }): Promise<void> {
+    const { signal, manifest, jobs, host } = this.#parts;
     if (!host.members().some((each) => each.name === name && each.status === 'alive')) return;
-    let answers: Promise<Chunk | undefined>[] = [];
+    let replies: Promise<BatchReply | undefined>[] = [];
     let pauseMs = pollMs.first;
-    while (!this.#isComplete) {
+    for (let batch = this.#queue[0]; batch !== undefined; batch = this.#queue[0]) {
       signal.throwIfAborted();
-      // One question is enough to find out whether the member has more.
-      const isWaiting = this.#next === listIndex || pauseMs > pollMs.first;
-      const end = Math.min(
-        this.#next + (isWaiting ? 1 : parallelChunks),
-        Math.ceil(ref.sizeBytes / chunkBytes),
-      );
-      for (let index = this.#next + answers.length; index < end; index += 1)
-        answers.push(this.#ask(name, index));
-      const answer = await answers.shift();
-      if (answer === undefined) return;
-      const index = this.#next;
-      if (answer.status === 'sent') {
-        const { bytes } = answer;
-        if (!this.#accept(bytes)) return void this.#damaged.add(name);
-        if (index === listIndex) await store.writeList(ref.sha256, bytes);
-        else await file.appendFile(bytes).finally(() => freeBytes(bytes));
+      // One request is enough to find out whether the member has more.
+      const inFlight = pauseMs > pollMs.first ? 1 : parallelBatches;
+      for (const next of this.#queue.slice(replies.length, inFlight))
+        replies.push(this.#ask(name, next));
+      const reply = await replies.shift();
+      if (reply === undefined) return;
+      if (reply.status === 'sent') {
+        const isStored = await jobs.run('writeBatch', { manifest, batch, bytes: reply.bytes });
+        freeBytes(reply.bytes);
+        if (!isStored) return void this.#damaged.add(name);
+        this.#advance();
         pauseMs = pollMs.first;
         continue;
       }
-      if (!mayWait) return;
-      const limitMs = answer.status === 'later' ? waitMs.withFile : waitMs.withoutFile;
-      if (performance.now() - this.#progressAtMs > limitMs) return;
-      answers = [];
+      if (!mayWait || performance.now() - this.#progressAtMs > waitMs[reply.status]) return;
+      replies = [];
       await pause(pauseMs, signal);
       pauseMs = Math.min(2 * pauseMs, pollMs.longest);
     }
   }
 
-  /** Whether these are the bytes that are needed next. */
-  #accept(bytes: Uint8Array): boolean {
-    const { ref, onProgress } = this.#parts;
-    if (this.#next === listIndex) {
-      if (!isListOf(ref, bytes)) return false;
-      this.#list = bytes;
-    } else {
-      const hash = this.#hash.copy().update(bytes);
-      if (!isListed(this.#list, this.#next, hash)) return false;
-      this.#hash = hash;
-    }
-    this.#next += 1;
+  #advance(): void {
+    this.#queue.shift();
     this.#progressAtMs = performance.now();
-    onProgress?.(Math.min(ref.sizeBytes, this.#next * chunkBytes));
-    return true;
+    if (this.#progress === undefined) return;
+    this.#progress.stored += 1;
+    this.#parts.onProgress?.(Math.min(1, this.#progress.stored / this.#progress.total));
   }
 
-  #request(index: number): ChunkRequest {
-    const { sha256, sizeBytes } = this.#parts.ref;
-    const bytes =
-      index === listIndex
-        ? 32 * Math.ceil(sizeBytes / chunkBytes)
-        : Math.min(chunkBytes, sizeBytes - index * chunkBytes);
-    return { sha256, index, bytes };
-  }
-
-  /** Undefined when the member does not answer. */
-  #ask(name: string, index: number): Promise<Chunk | undefined> {
-    const { host, signal } = this.#parts;
-    const timeoutMs = index === listIndex ? answerMs.list : answerMs.chunk;
-    return host.askChunk(name, this.#request(index), { timeoutMs, signal });
+  #ask(name: string, batch: Batch): Promise<BatchReply | undefined> {
+    const { host, manifest, signal } = this.#parts;
+    const timeoutMs = batch[0] === 0 ? answerMs.root : answerMs.batch;
+    return host.askBatch(name, { manifest, batch }, { timeoutMs, signal });
   }
 }
 
 /**
- * The members that a member waits for, the best one first. `members` has the same order everywhere, and the first one has the file. Each
- * member gets it from one before it, and sends it to `fanOut` members behind it. So no two members wait for each other.
+ * The members that a member waits for, the best one first. `members` has the same order everywhere, and the first one has the content. Each
+ * member gets it from one before it, and sends it to `fanOut` members after it. So no two members wait for each other.
  */
 function sendersOf(self: string, members: readonly string[], fanOut: number): string[] {
   const senders: string[] = [];
-  let place = members.indexOf(self);
-  if (place === -1) place = Math.floor(members.length * (1 + Math.random()));
-  while (place > 0) {
-    place = Math.floor((place - 1) / fanOut);
-    senders.push(members[place] as string);
+  let position = members.indexOf(self);
+  if (position === -1) position = Math.floor(members.length * (1 + Math.random()));
+  while (position > 0) {
+    position = Math.floor((position - 1) / fanOut);
+    senders.push(members[position] as string);
   }
   return senders;
 }

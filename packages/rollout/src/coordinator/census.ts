@@ -1,6 +1,11 @@
 // See docs/protocol/rollouts.md, "Starting a rollout".
 
-import { byCodePoint, type LeaseHolder, memberSelector } from '@tserf/agent/plugin';
+import {
+  byCodePoint,
+  type LeaseHolder,
+  memberSelector,
+  type ServiceReport,
+} from '@tserf/agent/plugin';
 import type { AntiEntropy } from '../desired-state/anti-entropy.js';
 import { type Answer, liveNames, type Member, type RolloutHost } from '../host/host.js';
 import { type LeaseScope, scopeOf } from '../leases/keys.js';
@@ -25,6 +30,8 @@ interface Found {
   readonly service: string | undefined;
   /** Its offer for a lease. */
   readonly offer?: string | undefined;
+  /** What it has said about the services. Undefined if it has not answered. */
+  readonly reports?: readonly ServiceReport[] | undefined;
   /** Why it is absent although it is a live member. */
   readonly silence?: string | undefined;
 }
@@ -103,6 +110,7 @@ export class CensusTaker {
     const unknown: string[] = [];
     for (const { name, status } of host.members()) {
       const survey = surveyed.get(name)?.reply;
+      const surveyFields = { offer: survey?.offer, reports: survey?.services };
       const target = targets.get(name);
       const failure = inspected.get(name)?.failure;
       const isMissing = status === 'failed' || (status === 'alive' && survey === undefined);
@@ -111,7 +119,7 @@ export class CensusTaker {
         (failure === 'incompatible' ||
           (isMissing && (failure === 'silent' || !inspected.has(name))));
       if (target !== undefined)
-        nodes.push({ name, role: 'target', service: target.service, offer: survey?.offer });
+        nodes.push({ name, role: 'target', service: target.service, ...surveyFields });
       else if (mayBeTarget && (isExplicit || peers.has(name) || failure === 'incompatible'))
         nodes.push({
           name,
@@ -120,7 +128,7 @@ export class CensusTaker {
           silence: silenceOf(status, failure),
         });
       else if (survey?.services.length || (isMissing && peers.has(name)))
-        nodes.push({ name, role: 'bystander', service: undefined, offer: survey?.offer });
+        nodes.push({ name, role: 'bystander', service: undefined, ...surveyFields });
       else if (mayBeTarget) unknown.push(name);
     }
 

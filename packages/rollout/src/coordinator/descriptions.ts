@@ -1,6 +1,6 @@
 import type { LeaseHolder } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
-import { sha256Of } from '../protocol/file-ref.js';
+import { sha256Of } from '../manifest/manifest.js';
 import type { Spec } from '../protocol/spec.js';
 import type { Availability, FailureCode } from './plan.js';
 import { RolloutError } from './rollout-error.js';

@@ -197,15 +197,17 @@ export class Participant implements PlanNode {
     this.#wakeup.notify();
   }
 
-  /** Has a target verify the spec, and notes whether it has to change. Resolves to whether it has answered. */
-  async admit(): Promise<boolean> {
+  /** Has a target verify the spec, and notes whether it has to change. */
+  async admit(): Promise<'answered' | 'verifying' | 'silent'> {
     const { host, spec } = this.#context;
-    const input = { envelope: spec.envelope, ...this.#grant('admit') };
+    const verifies = this.state === 'queued';
+    const input = { envelope: spec.envelope, verifies, ...this.#grant('admit') };
     const { reply } = await host.ask(this.name, 'admit', input);
-    if (reply === undefined) return false;
+    if (reply === undefined) return 'silent';
+    if (reply.status === 'verifying') return 'verifying';
     if (reply.status === 'rejected' && reply.code === 'lease-expired') {
       await this.keepLease();
-      return false;
+      return 'silent';
     }
     if (reply.status === 'rejected') this.#reject(reply);
     else if (this.state === 'queued') {
@@ -214,7 +216,7 @@ export class Participant implements PlanNode {
         this.state = 'unchanged';
     } else if (reply.holds === 'other' && (this.state === 'done' || this.state === 'unchanged'))
       this.#leaveOut('skipped', 'it has lost the version');
-    return true;
+    return 'answered';
   }
 
   /** Gives up on a target that has not started to change. It reconciles when it can. */
@@ -346,7 +348,8 @@ export class Participant implements PlanNode {
       // A new lease means that the node has restarted or was cut off, so it may have changed.
       needsAdmission ||= result.status === 'granted';
       const isSettled = this.state === 'done' || this.state === 'unchanged';
-      if (needsAdmission && this.lease.isFresh) needsAdmission = isSettled && !(await this.admit());
+      if (needsAdmission && this.lease.isFresh)
+        needsAdmission = isSettled && (await this.admit()) !== 'answered';
       if (this.isGone && (this.state === 'queued' || this.state === 'waiting')) this.skip();
       changed();
     }

@@ -12,6 +12,9 @@ import {
 } from './participant.js';
 import { LeaseHeldError } from './rollout-error.js';
 
+/** A node that takes longer to verify its version gets all steps. `apply` waits for the result, and changes nothing if it is intact. */
+const verifyLimitMs = 120_000;
+
 /** How often a silent node is asked for its lease, or to admit the spec. */
 const tries = 3;
 
@@ -109,16 +112,24 @@ export class Roster {
     const admissions = this.inState('queued').map(async (node) => {
       while (node.availability(node.service) === 'pending' && host.nowMs() < untilMs)
         await host.pause(retryMs);
-      // Admitting writes to the disk. A node that still renews its lease is only slow, so it gets more time.
-      const giveUpMs = host.nowMs() + leaseTtlMs;
-      const isSlow = () => node.lease.isFresh && host.nowMs() < giveUpMs;
-      for (let count = 0; count < tries || isSlow(); count += 1) {
-        if (count > 0) await host.pause(retryMs);
-        if (node.state !== 'queued' || (await node.admit())) return;
-      }
-      node.skip();
+      await this.#admitOne(node);
     });
     await Promise.all(admissions);
+  }
+
+  async #admitOne(node: Participant): Promise<void> {
+    const host = this.#host;
+    const beganMs = host.nowMs();
+    let heardMs = beganMs;
+    // Admitting writes to the disk. A node that still renews its lease is only slow, so it gets more time.
+    const isSlow = () => node.lease.isFresh && host.nowMs() - heardMs < leaseTtlMs;
+    for (let count = 0; count < tries || isSlow(); count += 1) {
+      if (count > 0) await host.pause(retryMs);
+      const result = node.state === 'queued' ? await node.admit() : 'answered';
+      if (result === 'verifying') heardMs = host.nowMs();
+      if (result === 'answered' || heardMs - beganMs > verifyLimitMs) return;
+    }
+    node.skip();
   }
 
   /** Repeats the last message of the rollout until the targets have acknowledged it. Resolves to whether most of those still there have. */

@@ -1,7 +1,7 @@
 import { type MemberSelector, memberSelector, readJson, z } from '@tserf/agent/plugin';
 import { type Member, type RolloutHost, tryToWrite } from '../host/host.js';
+import { sha256Of } from '../manifest/manifest.js';
 import { authorize, rejected } from '../protocol/authorize.js';
-import { sha256Of } from '../protocol/file-ref.js';
 import type { Acknowledgment, Rejection } from '../protocol/messages.js';
 import {
   compare,

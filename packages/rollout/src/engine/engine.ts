@@ -3,6 +3,8 @@ import { Coordinator } from '../coordinator/coordinator.js';
 import { AntiEntropy } from '../desired-state/anti-entropy.js';
 import { SpecStore } from '../desired-state/spec-store.js';
 import { Verifier } from '../desired-state/verifier.js';
+import { DryRuns } from '../dry-run/dry-runs.js';
+import { Previews } from '../dry-run/previews.js';
 import { Executors } from '../executor/executors.js';
 import { Target } from '../executor/target.js';
 import { HistoryStore } from '../history/history-store.js';
@@ -40,7 +42,14 @@ export class Engine {
       antiEntropy: new AntiEntropy(host, store),
       executors: new Executors(host, store, verifier),
     };
-    this.parts = { ...shared, target: new Target(shared), coordinator: new Coordinator(shared) };
+    const coordinator = new Coordinator(shared);
+    this.parts = {
+      ...shared,
+      coordinator,
+      target: new Target(shared),
+      previews: new Previews(shared),
+      dryRuns: new DryRuns(host, verifier, coordinator.census),
+    };
     this.messages = messageHandlers(this.parts);
     this.requests = requestHandlers(this.parts);
     this.#reconciler = new Reconciler(shared);
@@ -97,9 +106,9 @@ export class Engine {
     this.#reconciler.refresh();
   }
 
-  /** Resolves when no step runs, after the signal of the host was aborted. */
-  async idle(): Promise<void> {
-    await Promise.all(this.parts.executors.all.map((executor) => executor.idle()));
+  /** Call it after the signal of the host was aborted. Resolves when no step runs, and the shutdown is on record as clean. */
+  async stop(): Promise<void> {
+    await Promise.all(this.parts.executors.all.map((executor) => executor.stop()));
     await this.parts.store.presence.stop();
   }
 }

@@ -13,6 +13,7 @@ import { progressPageSize } from '../protocol/progress.js';
 import type { Signed } from '../protocol/spec.js';
 import type { EngineParts } from './parts.js';
 import { localStatus } from './status.js';
+import { verifyLocally } from './verify.js';
 
 export type MessageHandlers = {
   readonly [Name in MessageName]: (
@@ -56,6 +57,8 @@ export function messageHandlers(parts: EngineParts): MessageHandlers {
     poll: (message) => target.poll(message),
     commit: (message) => target.commit(message),
     abort: (message) => target.abort(message),
+    preview: (message) => parts.previews.answer(message),
+    verify: (message) => verifyLocally(parts, message),
 
     progress({ rollout, offset }) {
       const progress = coordinator.progress(rollout);

@@ -9,6 +9,7 @@ import { type Envelope, readSpec, type Signed } from '../protocol/spec.js';
 import type { RolloutRef } from '../protocol/status.js';
 import type { EngineParts } from './parts.js';
 import { clusterStatus } from './status.js';
+import { verifyEverywhere } from './verify.js';
 
 /** Answers the clients of this agent. Errors are meant for the operator. */
 export function requestHandlers(parts: EngineParts): EngineRequests {
@@ -20,6 +21,8 @@ export function requestHandlers(parts: EngineParts): EngineRequests {
     },
     turn: ({ change, by, ticket }) => coordinator.turn(change, by, ticket),
     start: ({ envelope, privateKey, ticket }) => coordinator.start(envelope, privateKey, ticket),
+    dryRun: ({ envelope, privateKey }) => parts.dryRuns.run(envelope, privateKey),
+    verify: (input) => verifyEverywhere(parts, input),
     async progress({ coordinator: member, ...input }) {
       const { reply, failure } = await host.ask(member, 'progress', input);
       if (failure !== undefined) throw noReply(member, failure);

@@ -2,6 +2,7 @@ import { reasonOf, type ServiceAvailability } from '@tserf/agent/plugin';
 import { type LocalService, orTimeout, type RolloutHost } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
 import type { ResourceHealth } from '../resource/resource.js';
+import type { Integrity } from './integrity.js';
 import type { ResourceChanger } from './resource-changer.js';
 
 /** How long a reply to another member waits for a health check. A slower check counts for the next reply. */
@@ -18,14 +19,16 @@ export class Condition {
   readonly #name: string;
   readonly #host: RolloutHost;
   readonly #changer: Pick<ResourceChanger, 'actual' | 'isUnhealthy'>;
+  readonly #integrity: Integrity;
   #checking: Promise<void> | undefined;
   /** The result of the last check that was run here. */
   #problem: string | undefined;
 
-  constructor(name: string, host: RolloutHost, changer: ResourceChanger) {
+  constructor(name: string, host: RolloutHost, changer: ResourceChanger, integrity: Integrity) {
     this.#name = name;
     this.#host = host;
     this.#changer = changer;
+    this.#integrity = integrity;
   }
 
   /** What the agent knows about the service, from all plugins. Undefined if there is no service. */
@@ -83,6 +86,7 @@ export class Condition {
 
   /** Whether the installed version has no drift and passes its check right now. */
   async isIntact(): Promise<boolean> {
+    await this.#integrity.settled();
     if ((await this.#drift()) !== undefined) return false;
     await this.#runCheck();
     return this.#problem === undefined;
@@ -101,7 +105,8 @@ export class Condition {
 
   async #drift(): Promise<string | undefined> {
     const { actual } = this.#changer;
-    return actual && this.#resource?.difference?.(actual).catch(reasonOf);
+    const difference = actual && (await this.#resource?.difference?.(actual).catch(reasonOf));
+    return difference ?? this.#integrity.findingFor(actual)?.damage;
   }
 
   async #check(): Promise<string | undefined> {

@@ -10,6 +10,7 @@ import { stepError } from '../resource/service.js';
 import { Admission } from './admission.js';
 import { afterFailure, type Failure } from './backoff.js';
 import { Condition } from './condition.js';
+import { Integrity } from './integrity.js';
 import {
   type Attempt,
   type ChangeContext,
@@ -51,6 +52,7 @@ interface Task extends TaskOptions {
 export class Executor {
   readonly name: string;
   readonly condition: Condition;
+  readonly integrity: Integrity;
   /** Why the reconciliation has not started yet. */
   waitingFor: string | undefined;
   readonly #parts: ExecutorParts;
@@ -69,11 +71,19 @@ export class Executor {
     this.#host = parts.host;
     this.#changer = new ResourceChanger(name, parts.host);
     this.#admission = Admission.restore(parts.host, name);
-    this.condition = new Condition(name, parts.host, this.#changer);
+    this.integrity = new Integrity(name, parts.host, () =>
+      this.condition.activity === 'idle' ? this.actual : undefined,
+    );
+    this.condition = new Condition(name, parts.host, this.#changer, this.integrity);
   }
 
-  /** Continues a change that a restart of the agent has interrupted. */
-  resume(): void {
+  /** Continues a change that a restart of the agent has interrupted. After an unclean shutdown, it then verifies what is installed. */
+  start(): void {
+    this.#resume();
+    void this.#last.then(() => this.integrity.open());
+  }
+
+  #resume(): void {
     const unfinished = this.#changer.unfinished;
     if (unfinished === undefined) return;
     const { attempt } = unfinished;
@@ -112,9 +122,10 @@ export class Executor {
     return this.#task && (this.#task.phase ?? 'changing');
   }
 
-  /** Whether this node has the version. One whose files were deleted does not count. */
+  /** Whether this node has the version. One whose files were deleted, or damaged by an unclean shutdown, does not count. */
   has(spec: Spec | undefined): boolean {
-    return isSame(this.actual, spec) && !this.condition.isEmpty;
+    const needsRepair = this.integrity.findingFor(this.actual)?.needsRepair ?? false;
+    return isSame(this.actual, spec) && !this.condition.isEmpty && !needsRepair;
   }
 
   /** Why the desired version has failed here, as long as this node lacks it. */
@@ -183,9 +194,10 @@ export class Executor {
     });
   }
 
-  /** Resolves when nothing runs. */
-  async idle(): Promise<void> {
+  /** Resolves when nothing runs, after the signal of the host was aborted. */
+  async stop(): Promise<void> {
     await this.#last;
+    await this.integrity.close();
   }
 
   async #perform(step: StepName, spec: Spec, change: ChangeContext): Promise<void> {
@@ -198,8 +210,10 @@ export class Executor {
         return change.resource.prepare(spec, change);
       case 'apply':
         await refuseUnacceptable(change.resource, spec);
-        if (!this.has(spec) || !(await this.condition.isIntact()))
+        if (!this.has(spec) || !(await this.condition.isIntact())) {
           await this.#changer.apply(spec, change);
+          await this.integrity.markIntact();
+        }
         return verifier.record(spec, 'succeeded');
       case 'check':
         return isFromSpec ? this.#changer.check(change) : undefined;
@@ -268,6 +282,7 @@ export class Executor {
       },
       setSwitching: async (isSwitching) => {
         if (!isSwitching) await this.condition.update();
+        this.integrity.beginChange();
         this.condition.activity = isSwitching ? 'switching' : 'changing';
         await this.#parts.publish();
       },

@@ -48,7 +48,7 @@ export class Executors {
     const executors = [...new Set(saved)].map((resource) => this.open(resource));
     this.openExpected();
     await Promise.all(this.all.map(({ condition }) => condition.update()));
-    for (const executor of executors) executor.resume();
+    for (const executor of executors) executor.start();
     await this.publish();
   }
 
@@ -86,6 +86,7 @@ export class Executors {
     if (isForgotten && holder === undefined && missed === undefined) return undefined;
     const isCurrent = missed === undefined && (desired === undefined || executor.has(desired));
     const problem = missed ? expiredText(missed) : await this.#problemOf(executor, isCurrent);
+    const warning = await resource.warning?.().catch(() => undefined);
     const isRollout = holder !== undefined && !holder.isPreemptible;
     return {
       resource: name,
@@ -95,6 +96,7 @@ export class Executors {
       phase: executor.phase,
       leasedTo: isRollout ? { rollout: holder.id, coordinator: holder.coordinator } : undefined,
       problem: problem && clipReason(problem),
+      warning: warning && clipReason(warning),
       output: clipOutput(executor.failure?.error.output ?? ''),
       peers: resource.service === undefined ? undefined : host.leases.peersOf(resource.service),
     };
@@ -103,7 +105,11 @@ export class Executors {
   /** How the desired version has drifted, or why the node does not have it yet. */
   async #problemOf(executor: Executor, isCurrent: boolean): Promise<string | undefined> {
     if (isCurrent) return executor.condition.damage();
-    return executor.failure?.error.message ?? (await this.refusal(executor)) ?? executor.waitingFor;
+    const { failure, integrity, actual } = executor;
+    const obstacle =
+      failure?.error.message ?? (await this.refusal(executor)) ?? executor.waitingFor;
+    const reasons = [integrity.findingFor(actual)?.damage, obstacle];
+    return reasons.filter((reason) => reason !== undefined).join('; ') || undefined;
   }
 
   /** Why this node does not accept the desired spec, for example because its operator's key has been revoked. */

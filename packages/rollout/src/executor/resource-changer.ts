@@ -158,7 +158,7 @@ export class ResourceChanger {
         'the agent exited twice during the change',
         change,
       );
-    await this.#change(next, change);
+    await this.#change(next, { ...change, isResuming: true });
   }
 
   async #change(begun: PendingChange, change: ChangeContext): Promise<void> {

@@ -2,7 +2,7 @@ import { oneAtATime, reasonOf } from '@tserf/agent/plugin';
 import type { SpecStore } from '../desired-state/spec-store.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import type { HistoryStore } from '../history/history-store.js';
-import type { RolloutHost } from '../host/host.js';
+import { orTimeout, type RolloutHost } from '../host/host.js';
 import { resourceKey, serviceKey } from '../leases/keys.js';
 import { authorize, rejected } from '../protocol/authorize.js';
 import type { Control } from '../protocol/control.js';
@@ -26,6 +26,9 @@ export interface TargetParts {
   readonly history: HistoryStore;
   readonly executors: Executors;
 }
+
+/** How long the reply to `admit` waits for a verification. */
+const verifyWaitMs = 1_000;
 
 const unknownRollout = rejected('unknown-rollout', 'this node has not admitted the rollout');
 
@@ -59,6 +62,11 @@ export class Target {
     if (refusal !== undefined) return rejected('refused', refusal);
 
     const executor = this.#parts.executors.open(spec.resource);
+    if (message.verifies && executor.has(spec) && executor.integrity.isVerifiable) {
+      const verified = executor.integrity.verify(spec.id).then(() => true);
+      if (!(await orTimeout(this.#parts.host, verifyWaitMs, verified)))
+        return { status: 'verifying' };
+    }
     const damage = executor.has(spec) ? await executor.condition.damage() : undefined;
     // A change that is running may be on its way to another version.
     if (!executor.has(spec) || executor.condition.activity !== 'idle')

@@ -1,6 +1,6 @@
 import { readJson, z } from '@tserf/agent/plugin';
 import { type RolloutHost, tryToWrite } from '../host/host.js';
-import { sha256Of } from '../protocol/file-ref.js';
+import { sha256Of } from '../manifest/manifest.js';
 import {
   type HistoryEntry,
   type HistoryLog,

@@ -67,9 +67,9 @@ export interface RolloutHost {
   readonly leases: LocalLeases;
   /** Replaces this plugin's services. Resolves when the tag `drain` has been sent. */
   declare(services: readonly LocalService[]): Promise<void>;
-  /** Some live members that have the file of a version, or just this node if it has it. Undefined if the version has no file. */
+  /** Some live members that have the files of a version, or just this node if it has them. Undefined if the version has no manifest. */
   locate(version: Version): Promise<readonly string[] | undefined>;
-  /** Fetches the file of a version, if it has one and this node lacks it. */
+  /** Fetches the files of a version, if it has a manifest and this node lacks them. */
   prefetch(version: Version): Promise<void>;
   /** Tells the operators how a rollout or a reconciliation has ended. */
   announce(entry: HistoryEntry): void;

@@ -1,8 +1,8 @@
 import type { Spec } from '../protocol/spec.js';
-import type { ResourceHealth, StepContext } from '../resource/resource.js';
+import type { Preview, ResourceHealth, StepContext } from '../resource/resource.js';
 
 /** What the engine passes to a step. */
-export type EngineStep = Omit<StepContext, 'fetchFile'>;
+export type EngineStep = Omit<StepContext, 'fetchFiles'>;
 
 /** A `Resource` as the engine sees it, with the defaults filled in. The steps get only specs that `refuses` has accepted. */
 export interface ManagedResource {
@@ -18,5 +18,8 @@ export interface ManagedResource {
   find(version: string): Promise<Spec['content']>;
   isEmpty?(): Promise<boolean>;
   difference?(spec: Spec): Promise<string | undefined>;
+  verify?(spec: Spec, signal: AbortSignal): Promise<string | undefined>;
+  warning?(): Promise<string | undefined>;
+  preview?(spec: Spec, step: EngineStep): Promise<Preview | undefined>;
   isStale?(spec: Spec): Promise<boolean>;
 }

@@ -1,5 +1,5 @@
 import type { RolloutHost } from '../host/host.js';
-import { sha256Of } from '../protocol/file-ref.js';
+import { sha256Of } from '../manifest/manifest.js';
 
 /** What a lease covers on each node. See docs/protocol/rollouts.md, "Leases". */
 export interface LeaseScope {

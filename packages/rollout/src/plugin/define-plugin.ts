@@ -11,13 +11,12 @@ import {
 import type { MemberEvent, SerfMember } from '@tserf/core';
 import { readStatus } from '../client/requests.js';
 import { ContentStore } from '../content/content-store.js';
-import { FileTransfer } from '../content/file-transfer.js';
+import { StoreJobs } from '../content/store-jobs.js';
 import { Engine } from '../engine/engine.js';
 import type { Content, RolloutKind } from '../protocol/kind.js';
-import { fileOf, type Spec, versionSha256 } from '../protocol/spec.js';
+import { manifestOf, type Spec } from '../protocol/spec.js';
 import { openHost } from './agent-host.js';
 import type {
-  FileSettings,
   RolloutContext,
   RolloutFunctions,
   RolloutPluginSettings,
@@ -104,24 +103,18 @@ export function defineRolloutPlugin<
   });
 }
 
-const noFiles: FileSettings = {
-  limitBytes: 0,
-  checkStart() {
-    throw new Error('this plugin accepts no files');
-  },
-};
-
 async function start(
   definition: RolloutPluginDefinition<object, Content, Protocol>,
   context: RolloutContext,
 ) {
-  const { kind, files: { limitBytes, checkStart = () => {} } = noFiles } = definition;
+  const { kind, files } = definition;
+  const limits = () => (typeof files === 'function' ? files(context.options) : files);
   const network = new Network(context, kind.protocol);
   const host = await openHost(context, kind, network, {
     resource(name) {
       try {
         const resource = functions.resource(name, context);
-        return typeof resource === 'string' ? resource : manageResource(resource, kind, files);
+        return typeof resource === 'string' ? resource : manageResource(resource, kind, content);
       } catch (error) {
         // The engine asks in its bookkeeping too, where an error would stop the steps and the reconciliation of every resource.
         return reasonOf(error);
@@ -138,32 +131,32 @@ async function start(
       }
     },
     async locate(version) {
-      const file = fileOf(version);
-      return file && transfer.locate(file);
+      const manifest = manifestOf(version);
+      return manifest === undefined ? undefined : content.transfer.locate(manifest);
     },
     async prefetch(version) {
-      const file = fileOf(version);
-      if (file === undefined || (await transfer.has(file))) return;
-      await files.fetch(file, { from: [], signal: context.signal });
+      const manifest = manifestOf(version);
+      if (manifest === undefined || (await content.transfer.has(manifest))) return;
+      await content.files(manifest).fetch({ from: [], signal: context.signal });
     },
   });
   const engine = await Engine.open(host);
-  const transfer: FileTransfer = await FileTransfer.open(transferHost(context, kind), {
-    dir: join(context.dir, 'files'),
-    limitBytes,
-    mayRead: (sha256, member) => isTargetOfFile(engine.specs, sha256, member),
-    isAnnounced: (sha256) => filesOf(engine.specs).includes(sha256),
-  });
-  const files: ContentStore = new ContentStore({
-    transfer,
-    checkStart,
+  const content: ContentStore = new ContentStore(transferHost(context, kind), {
+    jobs: await StoreJobs.open({
+      dir: join(context.dir, 'content'),
+      limits: () => limits() ?? { maxEntries: 0, maxBytes: 0 },
+      signal: context.signal,
+    }),
+    log: context.log,
+    mayRead: (manifest, member) => isTargetOf(announcedSpecs(engine), manifest, member),
+    isAnnounced: (manifest) => manifestsOf(announcedSpecs(engine)).includes(manifest),
     needed: async () => [
-      ...((await functions.keptFiles?.()) ?? []),
-      ...filesOf(neededSpecs(engine)),
+      ...((await functions.keptManifests?.()) ?? []),
+      ...manifestsOf(neededSpecs(engine)),
     ],
   });
   const rollouts: Rollouts = {
-    files,
+    files: (manifest) => content.files(manifest),
     specs: () => engine.specs,
     find: (resource, version) => findContent(host, resource, version),
     status: () => readStatus(engine.requests.status),
@@ -176,9 +169,9 @@ async function start(
   return {
     requests: {
       ...functions.requests,
-      ...requestFunctions({ context, kind, engine, files, functions }),
+      ...requestFunctions({ context, kind, engine, content, limits, functions }),
     },
-    queries: { ...functions.queries, ...queryFunctions(kind, engine, transfer) },
+    queries: { ...functions.queries, ...queryFunctions(kind, engine, content.transfer) },
     onMembers(event: MemberEvent) {
       if (event.type === 'member-join') engine.membersJoined(event.members.map(({ name }) => name));
       functions.onMembers?.(event);
@@ -188,7 +181,8 @@ async function start(
       await engine.configured();
     },
     async stop() {
-      await Promise.all([functions.stop?.(), engine.idle()]);
+      await Promise.all([functions.stop?.(), engine.stop()]);
+      content.stop();
     },
   };
 }
@@ -213,20 +207,28 @@ function mergedProtocol({ protocol }: RolloutKind, own: Protocol | undefined): P
 }
 
 /** A coordinator also remembers finished rollouts, but must not keep their files. */
-function neededSpecs({ parts: { store, executors, coordinator } }: Engine): Spec[] {
+function neededSpecs({ parts }: Engine): Spec[] {
+  const { store, executors, coordinator, previews } = parts;
   const running = coordinator.specs.filter(({ id }) => coordinator.running(id) !== undefined);
-  return [...store.all, ...executors.all.flatMap(({ specs }) => specs), ...running];
+  const installed = executors.all.flatMap(({ specs }) => specs);
+  return [...store.all, ...installed, ...running, ...previews.specs];
 }
 
-/** The SHA-256 of the files that these specs, or their rollbacks, need. */
-function filesOf(specs: readonly Spec[]): string[] {
+/** The specs whose targets may fetch files from this node. */
+function announcedSpecs(engine: Engine): Spec[] {
+  return [...engine.specs, ...engine.parts.dryRuns.specs];
+}
+
+/** The manifests that these specs, or their rollbacks, need. */
+function manifestsOf(specs: readonly Spec[]): string[] {
   const versions = specs.flatMap((spec) => [spec, spec.before]);
-  return versions.flatMap((version) => versionSha256(version) ?? []);
+  return versions.flatMap((version) => manifestOf(version) ?? []);
 }
 
-/** A member may read a file only if it is a target of a spec that references the file, as its version or as the previous one. */
-async function isTargetOfFile(specs: readonly Spec[], sha256: string, member: SerfMember) {
+/** A member may read files only if it is a target of a spec that references them, as its version or as the previous one. */
+async function isTargetOf(specs: readonly Spec[], manifest: string, member: SerfMember) {
   for (const spec of specs)
-    if (filesOf([spec]).includes(sha256) && (await memberSelector(spec.to))(member)) return true;
+    if (manifestsOf([spec]).includes(manifest) && (await memberSelector(spec.to))(member))
+      return true;
   return false;
 }

@@ -1,10 +1,10 @@
 import type { HandlerContext, HandlerDefinition, Schema } from '@tserf/agent/plugin';
 import type { MemberEvent } from '@tserf/core';
-import type { FetchOptions } from '../content/fetch.js';
-import type { FileRef } from '../protocol/file-ref.js';
+import type { ManifestLimits } from '../manifest/manifest.js';
 import type { Content, RolloutKind } from '../protocol/kind.js';
 import type { Spec } from '../protocol/spec.js';
 import type { Status } from '../protocol/status.js';
+import type { Files } from '../resource/files.js';
 import type { Resource } from '../resource/resource.js';
 
 type MaybePromise<T> = T | Promise<T>;
@@ -18,34 +18,17 @@ export type RolloutContext<Options = unknown> = HandlerContext<
 export interface ProposedUpdate {
   readonly resource: string;
   readonly version: string;
-  /** As the command sent it. In `resolveContent`, it includes `file` if the command sent a file. */
+  /** As the command sent it. It includes `manifest` if the command sent files. */
   readonly content: Content;
-  /** The file, if the command sent it as bytes. */
-  readonly bytes: Uint8Array | undefined;
-  /** The SHA-256 that the operator expects, in hexadecimal. If the resolved content has a file, it must match. */
-  readonly sha256: string | undefined;
+  /** The files that the command has sent. */
+  readonly files: Files | undefined;
   readonly params: Readonly<Record<string, unknown>>;
 }
 
-/** The files that specs reference in `content.file`. They are deleted when no spec needs them. */
-export interface RolloutFiles {
-  /**
-   * Stores a file on the coordinator.
-   *
-   * @throws {Error} If it exceeds `limitBytes`, or `checkStart` rejects it.
-   */
-  add(content: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<FileRef>;
-  /**
-   * Resolves to the path of the complete, verified file, after fetching it from other members if necessary. Do not modify it.
-   *
-   * @throws {Error} If its content does not match, or no member can send it.
-   */
-  fetch(file: FileRef, options: FetchOptions): Promise<string>;
-}
-
-/** The rollouts of this plugin on this node. Except for `files.fetch`, use it only after `setup` has returned. */
+/** The rollouts of this plugin on this node. Except for `files`, use it only after `setup` has returned. */
 export interface Rollouts {
-  readonly files: RolloutFiles;
+  /** The files of a manifest, for use outside a step. They are deleted when no spec needs them: see `keptManifests`. */
+  files(manifest: string): Files;
   /** All specs that this node knows: those that have succeeded, and those that it is applying or coordinating. */
   specs(): readonly Spec[];
   /** Asks all members for the content of a version that they have kept. See `Resource.find`. */
@@ -72,15 +55,15 @@ export interface RolloutFunctions<Options = unknown, C extends Content = Content
    * expired. The content has not been validated, and is missing for `forget`; an error counts as true. Default: false.
    */
   isSensitive?(spec: Spec): boolean;
-  /** Runs on the coordinator before anything is stored or started. Throw to reject the update with a message for the operator. */
+  /** Runs on the coordinator before anything is started. Throw to reject the update with a message for the operator. */
   admit?(update: ProposedUpdate): MaybePromise<void>;
   /**
-   * Runs on the coordinator, and returns the content of the spec if the command cannot know it, for example after a download. The command
+   * Runs on the coordinator, and returns the content of the spec if the command cannot know it, such as that of a kept version. The command
    * needs a matching `signedContent`.
    */
   resolveContent?(update: ProposedUpdate): MaybePromise<Content>;
-  /** The SHA-256 of files to keep besides those that specs need. If it rejects, no file is deleted. */
-  keptFiles?(): Promise<readonly string[]>;
+  /** The manifests whose files are kept, besides those that specs need. If it rejects, no file is deleted. */
+  keptManifests?(): Promise<readonly string[]>;
   /** Members joined, left, failed or changed their tags. */
   onMembers?(event: MemberEvent): void;
   /** A reload has changed `context.options`. The plugin is not restarted, so that running rollouts continue. */
@@ -89,21 +72,13 @@ export interface RolloutFunctions<Options = unknown, C extends Content = Content
   stop?(): MaybePromise<void>;
 }
 
-/** How the plugin accepts the files that commands send. */
-export interface FileSettings {
-  /** Larger files are rejected. */
-  readonly limitBytes: number;
-  /** Gets the first part of a new file. Throw to reject the file before the rest is sent. */
-  checkStart?(part: Uint8Array): void;
-}
-
 /** What all definitions have. */
 export interface RolloutPluginSettings<Options, C extends Content> {
   readonly kind: RolloutKind<C>;
   /** Validates `with:`, apart from `unsigned`. It must accept an object. Default: no other options. */
   readonly options?: Schema<unknown, Options>;
-  /** Without it, the plugin accepts no files. */
-  readonly files?: FileSettings;
+  /** How many files one version may have. Without it, the plugin accepts none. */
+  readonly files?: ManifestLimits | ((options: NoInfer<Options>) => ManifestLimits);
   /** Where the plugin runs, as in `defineHandler`. Default: everywhere. */
   readonly platforms?: HandlerDefinition['platforms'];
 }

@@ -1,7 +1,7 @@
 import type { ContentStore } from '../content/content-store.js';
 import type { EngineStep, ManagedResource } from '../host/managed-resource.js';
 import type { RolloutKind } from '../protocol/kind.js';
-import { fileOf, type Spec } from '../protocol/spec.js';
+import { manifestOf, type Spec } from '../protocol/spec.js';
 import type { AcceptedSpec, Resource, StepContext } from '../resource/resource.js';
 import { problemWith } from './validate.js';
 
@@ -9,21 +9,29 @@ import { problemWith } from './validate.js';
 export function manageResource(
   resource: Resource,
   kind: RolloutKind,
-  files: Pick<ContentStore, 'fetch' | 'prune'>,
-): Required<Omit<ManagedResource, 'isEmpty'>> & Pick<ManagedResource, 'isEmpty'> {
+  content: Pick<ContentStore, 'files' | 'prune'>,
+): ManagedResource {
   // Specs without content only stop the management, and reach no step.
   const accepted = (spec: Spec) => spec as AcceptedSpec;
 
   function stepFor(spec: Spec | undefined, step: EngineStep): StepContext {
     const { signal, sources, enter } = step;
-    async function fetchFile(): Promise<string> {
-      const file = fileOf(spec);
-      if (file === undefined) throw new Error('the spec has no file');
-      const onProgress = (bytes: number) =>
-        enter(`fetching ${Math.floor((100 * bytes) / Math.max(1, file.sizeBytes))} %`);
-      return files.fetch(file, { from: sources, signal, onProgress });
-    }
-    return { ...step, fetchFile };
+    return {
+      ...step,
+      async fetchFiles({ isListOnly } = {}) {
+        const manifest = manifestOf(spec);
+        if (manifest === undefined) throw new Error('the spec has no manifest');
+        const files = content.files(manifest);
+        const onProgress = (fraction: number) => enter(`fetching ${Math.floor(100 * fraction)} %`);
+        await files.fetch({ from: sources, signal, isListOnly, onProgress });
+        return files;
+      },
+    };
+  }
+
+  async function verify(spec: Spec, signal: AbortSignal): Promise<string | undefined> {
+    const step = stepFor(spec, { signal, sources: [], enter: () => {} });
+    return resource.verify?.(accepted(spec), step);
   }
 
   return {
@@ -36,7 +44,7 @@ export function manageResource(
     async prepare(spec, engineStep) {
       const step = stepFor(spec, engineStep);
       if (resource.prepare !== undefined) await resource.prepare(accepted(spec), step);
-      else if (fileOf(spec) !== undefined) await step.fetchFile();
+      else if (manifestOf(spec) !== undefined) await step.fetchFiles();
     },
     activate: async (spec, step) => resource.activate(spec && accepted(spec), stepFor(spec, step)),
     start: async (spec, step) => resource.start?.(spec && accepted(spec), stepFor(spec, step)),
@@ -50,12 +58,18 @@ export function manageResource(
       return resource.drainMs;
     },
     async prune(specs) {
-      await resource.prune?.(specs);
-      await files.prune();
+      try {
+        await resource.prune?.(specs);
+      } finally {
+        await content.prune();
+      }
     },
     find: async (version) => resource.find?.(version),
     ...(resource.isEmpty && { isEmpty: async () => (await resource.isEmpty?.()) ?? false }),
     difference: async (spec) => resource.difference?.(accepted(spec)),
+    ...(resource.verify && { verify }),
+    warning: async () => resource.warning?.(),
+    preview: async (spec, step) => resource.preview?.(accepted(spec), stepFor(spec, step)),
     isStale: async (spec) => (await resource.isStale?.(accepted(spec))) ?? false,
   };
 }

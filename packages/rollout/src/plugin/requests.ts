@@ -3,9 +3,11 @@ import type { ContentStore } from '../content/content-store.js';
 import type { Engine } from '../engine/engine.js';
 import { collectHistory } from '../history/collect-history.js';
 import { askAll, type RolloutHost } from '../host/host.js';
-import type { Content, RolloutKind, RolloutProtocol } from '../protocol/kind.js';
+import { countChanges } from '../manifest/changes.js';
+import type { ManifestLimits } from '../manifest/manifest.js';
+import type { RolloutKind, RolloutProtocol } from '../protocol/kind.js';
 import type { StageRequest } from '../protocol/requests.js';
-import { versionSha256 } from '../protocol/spec.js';
+import { manifestOf } from '../protocol/spec.js';
 import { startMs } from '../reconciliation/reconciler.js';
 import type { ProposedUpdate, RolloutFunctions } from './definition.js';
 import { problemWith } from './validate.js';
@@ -14,26 +16,34 @@ interface Parts {
   readonly context: HandlerContext;
   readonly kind: RolloutKind;
   readonly engine: Engine;
-  readonly files: ContentStore;
+  readonly content: ContentStore;
+  /** Undefined if the plugin accepts no files. */
+  limits(): ManifestLimits | undefined;
   readonly functions: Pick<RolloutFunctions, 'admit' | 'resolveContent'>;
 }
 
 /** Answers the clients of this agent. Errors have messages for the operator. */
 export function requestFunctions(parts: Parts): CallFunctions<RolloutProtocol['requests']> {
-  const { context, kind, engine, files } = parts;
+  const { context, kind, engine, content } = parts;
   const { requests } = engine;
   const joinedByMs = performance.now() + startMs;
 
   return {
     ...requests,
-    async upload({ id, offset }, { bytes }) {
-      await files.upload(id, offset, bytes);
+    limits: () => parts.limits() ?? null,
+    async missing({ manifest }) {
+      if (parts.limits() === undefined) throw new Error('this plugin accepts no files');
+      return content.missing(manifest);
+    },
+    async upload(request, { bytes }) {
+      if (parts.limits() === undefined) throw new Error('this plugin accepts no files');
+      await content.receive(request, bytes);
       freeBytes(bytes);
       return null;
     },
-    stage: (request, { bytes }) => stage(parts, request, bytes),
+    stage: (request) => stage(parts, request),
     turn(input) {
-      if (input.change.type === 'update') files.keepPending(versionSha256(input.change));
+      if (input.change.type === 'update') content.keepUpload(manifestOf(input.change));
       return requests.turn(input);
     },
     async status(input) {
@@ -57,28 +67,18 @@ export async function findContent(host: RolloutHost, resource: string, version: 
   return [...replies.values()].find(({ content }) => content !== undefined)?.content;
 }
 
-/** Lets the plugin check an update, stores its file, and resolves its content. That may take minutes. */
-async function stage(
-  { kind, files, functions }: Parts,
-  request: StageRequest,
-  attached: Uint8Array,
-): Promise<Content> {
-  const { resource, version, sha256, content = {}, params = {} } = request;
-  const bytes = request.file?.type === 'inline' ? attached : undefined;
-  const update: ProposedUpdate = { resource, version, content, bytes, sha256, params };
+/** Lets the plugin check an update, and resolves its content. That may take minutes. */
+async function stage({ kind, engine, content, functions }: Parts, request: StageRequest) {
+  const manifest = manifestOf(request);
+  const files = manifest === undefined ? undefined : content.files(manifest);
+  const update: ProposedUpdate = { ...request, files, params: request.params ?? {} };
   await functions.admit?.(update);
-  const file =
-    request.file?.type === 'upload'
-      ? await files.finishUpload(request.file.id)
-      : bytes && (await files.add([bytes]));
-  const sent = file === undefined ? content : { ...content, file };
-  const resolved = (await functions.resolveContent?.({ ...update, content: sent })) ?? sent;
-  const actual = versionSha256({ version, content: resolved });
-  if (sha256 !== undefined && actual !== undefined && actual !== sha256)
-    throw new Error(`${version} has the checksum sha256:${actual}, not sha256:${sha256}`);
+  const resolved = (await functions.resolveContent?.(update)) ?? request.content;
   const problem = await problemWith(kind.content, resolved);
   if (problem !== undefined) throw new Error(`invalid content: ${problem}`);
-  return resolved;
+  const newest = manifestOf(engine.parts.store.newest(request.resource));
+  const changes = newest === undefined ? undefined : await files?.changesSince(newest);
+  return { content: resolved, changes: changes && countChanges(changes) };
 }
 
 /** An agent that has just started is alone, or takes the members of its snapshot for failed ones. */

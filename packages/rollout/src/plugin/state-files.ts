@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { createDir, oneAtATime, readJson, replaceFile, z } from '@tserf/agent/plugin';
+import { createDir, oneAtATime, readJson, replaceFile, syncDir, z } from '@tserf/agent/plugin';
 
 const entrySchema = z.object({ name: z.string(), text: z.string() });
 
@@ -29,10 +29,10 @@ export class StateFiles {
   /** Resolves when the text would survive a power cut. Without a text, deletes it. */
   write(name: string, text: string | undefined): Promise<void> {
     const path = join(this.#dir, `${createHash('sha256').update(name).digest('hex')}.json`);
-    return this.#inTurn(() =>
-      text === undefined
-        ? rm(path, { force: true })
-        : replaceFile(path, JSON.stringify({ name, text }), 0o600),
-    );
+    return this.#inTurn(async () => {
+      if (text !== undefined) return replaceFile(path, JSON.stringify({ name, text }), 0o600);
+      await rm(path, { force: true });
+      await syncDir(this.#dir);
+    });
   }
 }

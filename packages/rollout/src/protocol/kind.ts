@@ -18,7 +18,7 @@ export function rolloutProtocol(plugin: string): RolloutProtocol {
 
 export type RolloutProtocol = Protocol<typeof rolloutRequests, typeof rolloutQueries>;
 
-/** What a version consists of, as JSON. It is part of the signed spec, so keep it to a few kilobytes and put the rest into a file. */
+/** What a version consists of, as JSON. It is part of the signed spec, so keep it to a few kilobytes and put the rest into files: see `manifestOf`. */
 export type Content = Readonly<Record<string, unknown>>;
 
 /** A kind of rollout, shared by its plugin and its command. */

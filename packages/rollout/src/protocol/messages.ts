@@ -14,11 +14,12 @@
 
 import { serviceNamePattern, z } from '@tserf/agent/plugin';
 import {
-  chunkReplySchema,
-  chunkRequestSchema,
-  fileRefSchema,
-  fileStateSchema,
-} from './file-ref.js';
+  batchReplySchema,
+  batchRequestSchema,
+  contentStateSchema,
+  sha256Schema,
+} from './content.js';
+import { previewSchema } from './dry-run.js';
 import { historyDigestsSchema, historyEntrySchema, historyLogSchema } from './history.js';
 import {
   idSchema,
@@ -100,6 +101,9 @@ const rolloutShape = { resource: resourceSchema, rollout: idSchema };
 
 const stepShape = { ...rolloutShape, step: z.enum(stepNames) };
 
+/** Members that have the content or are fetching it. It is only a hint. */
+const sourcesSchema = z.array(nameSchema).max(sourcesLimit);
+
 const only = <Status extends string>(status: Status) => z.object({ status: z.literal(status) });
 
 const acknowledgmentSchema = z.discriminatedUnion('status', [only('ok'), rejectionSchema]);
@@ -134,13 +138,20 @@ export const engineMessages = {
   ),
   /** Has a leased target verify and remember the spec. */
   admit: message(
-    { envelope: envelopeSchema, ...grantShape },
+    {
+      envelope: envelopeSchema,
+      ...grantShape,
+      /** A node that has the version first verifies it, once for each rollout. */
+      verifies: z.boolean().optional(),
+    },
     z.discriminatedUnion('status', [
       z.object({
         status: z.literal('admitted'),
         /** `intact`: it has the version. `damaged`: it has the version, but with drift or a failing check. */
         holds: z.enum(['intact', 'damaged', 'other']),
       }),
+      /** It has admitted the spec, and does not know yet what it holds. Ask again. */
+      only('verifying'),
       rejectionSchema,
     ]),
   ),
@@ -149,8 +160,7 @@ export const engineMessages = {
     {
       ...stepShape,
       ...grantShape,
-      /** Members that have the content or are fetching it. It is only a hint. */
-      sources: z.array(nameSchema).max(sourcesLimit),
+      sources: sourcesSchema,
     },
     z.discriminatedUnion('status', [only('started'), only('busy'), rejectionSchema]),
   ),
@@ -172,6 +182,20 @@ export const engineMessages = {
   abort: message(
     { ...rolloutShape, proof: proofSchema, entry: historyEntrySchema },
     acknowledgmentSchema,
+  ),
+
+  /** Asks a target what the spec of a dry run would change. Repeat it until it is done. */
+  preview: message(
+    { envelope: envelopeSchema, proof: proofSchema, sources: sourcesSchema },
+    z.discriminatedUnion('status', [
+      only('running'),
+      z.object({ status: z.literal('done'), preview: previewSchema }),
+    ]),
+  ),
+  /** Has a member verify what it has of one resource, or of all, once for each ID. `status` then shows the result. */
+  verify: message(
+    { resource: resourceSchema.optional(), id: idSchema },
+    z.discriminatedUnion('status', [only('running'), only('done')]),
   ),
 
   /** Asks a coordinator for a page of a rollout's progress. Null if it does not know the rollout. */
@@ -225,10 +249,10 @@ export const engineMessages = {
 /** What the rollout plugins of members, and dashboards, ask each other. */
 export const rolloutQueries = {
   ...engineMessages,
-  /** Asks whether a member has a file. */
-  locate: message({ file: fileRefSchema }, fileStateSchema),
-  /** Fetches a chunk of a file. The chunk travels as the bytes of the reply. */
-  chunk: message(chunkRequestSchema.shape, chunkReplySchema),
+  /** Asks whether a member has all files of a manifest. */
+  locate: message({ manifest: sha256Schema }, contentStateSchema),
+  /** Fetches some chunks of a manifest. They travel compressed, as the bytes of the reply. */
+  batch: message(batchRequestSchema.shape, batchReplySchema),
   /** Not for readers: it has the output of failed steps. */
   view: message({}, viewSchema),
 } as const;

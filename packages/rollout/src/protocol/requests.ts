@@ -1,5 +1,12 @@
 import { leaseHolderSchema, z } from '@tserf/agent/plugin';
-import { sha256Schema } from './file-ref.js';
+import {
+  batchRequestSchema,
+  batchSchema,
+  changeCountsSchema,
+  manifestLimitsSchema,
+  sha256Schema,
+} from './content.js';
+import { dryRunSchema } from './dry-run.js';
 import { historyEntrySchema } from './history.js';
 import { idSchema, nodeSampleSchema, reasonSchema } from './limits.js';
 import { progressSchema } from './progress.js';
@@ -21,17 +28,8 @@ const content = versionSchema.shape.content.unwrap();
 const stageSchema = z.object({
   resource,
   version,
-  /** The content of the spec, without its `file`. */
-  content: content.optional(),
-  /** Becomes `content.file`: either the bytes of this request, or an earlier upload. */
-  file: z
-    .discriminatedUnion('type', [
-      z.object({ type: z.literal('inline') }),
-      z.object({ type: z.literal('upload'), id: z.uuid() }),
-    ])
-    .optional(),
-  /** The SHA-256 that the operator expects of the content. */
-  sha256: sha256Schema.optional(),
+  /** The content of the spec. If it has a `manifest`, its files must have been uploaded. */
+  content,
   /** For the plugin's `admit` and `resolveContent`. They are neither signed nor stored. */
   params: z.record(z.string(), z.unknown()).optional(),
 });
@@ -93,6 +91,9 @@ const startReplySchema = z.discriminatedUnion('status', [
 
 export type StartReply = Readonly<z.output<typeof startReplySchema>>;
 
+/** The private half of a spec's `rolloutKey`. */
+const privateKeySchema = z.string().regex(/^[\w-]{43}$/);
+
 /** How the commands for a resource are signed. */
 const signingRuleSchema = z.object({ action: z.string(), signatures: z.enum(['require', 'log']) });
 
@@ -120,11 +121,22 @@ export const engineRequests = {
     permission: 'plugin',
     input: z.object({
       envelope: envelopeSchema,
-      /** The private half of the spec's `rolloutKey`. */
-      privateKey: z.string().regex(/^[\w-]{43}$/),
+      privateKey: privateKeySchema,
       ticket: idSchema.optional(),
     }),
     output: startReplySchema,
+  },
+  /** Shows what a spec with `isDryRun` would change. It answers when all targets have. */
+  dryRun: {
+    permission: 'plugin',
+    input: z.object({ envelope: envelopeSchema, privateKey: privateKeySchema }),
+    output: dryRunSchema,
+  },
+  /** Has all members verify what they have, and returns those that have not finished. Repeat it with the same ID until there are none. */
+  verify: {
+    permission: 'plugin',
+    input: z.object({ resource: resource.optional(), id: idSchema }),
+    output: z.object({ running: nodeSampleSchema, silent: nodeSampleSchema }),
   },
   /** A page of a rollout's progress, from any coordinator. Null if that has forgotten the rollout. Not for readers: it has output. */
   progress: {
@@ -166,14 +178,22 @@ export const engineRequests = {
 
 export const rolloutRequests = {
   ...engineRequests,
-  /** Appends the bytes of the request to an upload. Offset 0 starts one. */
-  upload: {
+  /** How many files this agent accepts for one version. Null if the plugin accepts none. */
+  limits: { permission: 'plugin', input: z.object({}), output: manifestLimitsSchema.nullable() },
+  /** The next batches to upload for a manifest; none when it is complete. `remaining` counts all, once the agent has the list of files. */
+  missing: {
     permission: 'plugin',
-    input: z.object({ id: z.uuid(), offset: z.int().nonnegative() }),
-    output: z.null(),
+    input: z.object({ manifest: sha256Schema }),
+    output: z.object({ batches: z.array(batchSchema).readonly(), remaining: z.int().optional() }),
   },
-  /** Stores the file of a new version on this agent, and returns its complete content. */
-  stage: { permission: 'plugin', input: stageSchema, output: content },
+  /** Stores a batch, which travels compressed as the bytes of the request. */
+  upload: { permission: 'plugin', input: batchRequestSchema, output: z.null() },
+  /** Has the plugin check a new version and complete its content. `changes` compares its files with those of the newest version. */
+  stage: {
+    permission: 'plugin',
+    input: stageSchema,
+    output: z.object({ content, changes: changeCountsSchema.optional() }),
+  },
   /** The newest entries that ended since `sinceMs` (milliseconds since the epoch) on any member, oldest first. */
   history: {
     permission: 'read',

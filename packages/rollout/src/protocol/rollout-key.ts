@@ -14,6 +14,7 @@ import type { Spec } from './spec.js';
 /** What a coordinator states about its rollout. Admissions and steps are valid only on one node, and only under one lease. */
 export type Statement =
   | { readonly type: 'admit' | StepName; readonly node: string; readonly fencingToken: string }
+  | { readonly type: 'preview'; readonly node: string }
   | { readonly type: 'commit' | 'abort' };
 
 /** The PKCS #8 encoding of an Ed25519 private key, up to its 32 bytes (RFC 8410, section 7). */
@@ -49,6 +50,7 @@ export function isProven(spec: Spec, statement: Statement, proof: string | undef
 }
 
 function encode(rollout: string, statement: Statement): Buffer {
-  const scope = 'node' in statement ? [statement.node, statement.fencingToken] : [];
-  return Buffer.from(JSON.stringify(['tserf-rollout', statement.type, rollout, ...scope]));
+  const node = 'node' in statement ? [statement.node] : [];
+  const lease = 'fencingToken' in statement ? [statement.fencingToken] : [];
+  return Buffer.from(JSON.stringify(['tserf-rollout', statement.type, rollout, ...node, ...lease]));
 }

@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { readJson, z } from '@tserf/agent/plugin';
 import { signedTextLimit } from '@tserf/signing';
-import { type FileRef, fileRefSchema, sha256Of } from './file-ref.js';
+import { isSha256, sha256Of } from '../manifest/manifest.js';
 import {
   envelopeLimitBytes,
   jsonBytes,
@@ -24,16 +24,10 @@ export const versionSchema = z.object({
 /** A version of a resource. */
 export type Version = Readonly<z.output<typeof versionSchema>>;
 
-const withFileSchema = z.object({ content: z.object({ file: z.object({ sha256: z.string() }) }) });
-
-/** The SHA-256 of a version's `content.file`; undefined if it has none. */
-export function versionSha256(version: Version | undefined): string | undefined {
-  return withFileSchema.safeParse(version).data?.content.file.sha256;
-}
-
-/** A version's `content.file`; undefined if it has none, or an invalid one. */
-export function fileOf(version: Version | undefined): FileRef | undefined {
-  return fileRefSchema.safeParse(version?.content?.['file']).data;
+/** A version's `content.manifest`, which identifies its files; undefined if it has none, or an invalid one. */
+export function manifestOf(version: Pick<Version, 'content'> | undefined): string | undefined {
+  const manifest = version?.content?.['manifest'];
+  return isSha256(manifest) ? manifest : undefined;
 }
 
 export const planSchema = z.object({
@@ -69,6 +63,8 @@ export const specSchema = versionSchema.extend({
   isRollback: z.boolean().optional(),
   /** The signer did not have the content, and took its hash from the cluster. */
   isKept: z.boolean().optional(),
+  /** The signer only wants to see what would change. `readSpec` does not accept such a spec, so it can never be rolled out. */
+  isDryRun: z.boolean().optional(),
   /** The public half of the rollout's one-time Ed25519 key, in base64url. */
   rolloutKey: z.string().regex(/^[\w-]{43}$/),
 });
@@ -116,6 +112,17 @@ export type Spec = SpecFields & {
 
 /** Undefined if the envelope, which may come from another member, contains no valid spec. Signatures are not checked. */
 export function readSpec(envelope: Envelope | undefined): Spec | undefined {
+  const spec = parseEnvelope(envelope);
+  return spec?.isDryRun ? undefined : spec;
+}
+
+/** Like `readSpec`, for the spec of a dry run. */
+export function readDryRun(envelope: Envelope): Spec | undefined {
+  const spec = parseEnvelope(envelope);
+  return spec?.isDryRun ? spec : undefined;
+}
+
+function parseEnvelope(envelope: Envelope | undefined): Spec | undefined {
   if (envelope === undefined || jsonBytes(envelope) > envelopeLimitBytes) return undefined;
   const { command } = envelope.spec;
   const fields = command.includes('\n') ? undefined : readJson(specSchema, command);

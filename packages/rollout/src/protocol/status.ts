@@ -26,6 +26,8 @@ const stateSchema = z.object({
   leasedTo: rolloutRefSchema.optional(),
   /** Why it lacks the desired version, how it has drifted, or why its service is down. */
   problem: reasonSchema.optional(),
+  /** Something that needs attention, but does not affect the version, such as an old one that cannot be deleted. */
+  warning: reasonSchema.optional(),
   /** What was printed when the desired version failed here. */
   output: outputSchema.optional(),
 });

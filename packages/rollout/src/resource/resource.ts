@@ -1,6 +1,8 @@
 import type { Check, RunningCheck } from '@tserf/agent/plugin';
+import type { FileChange } from '../manifest/changes.js';
 import type { Content } from '../protocol/kind.js';
 import type { Spec } from '../protocol/spec.js';
+import type { Files } from './files.js';
 
 /** A spec whose content has passed the kind's schema and the resource's `refuses`. */
 export type AcceptedSpec<C extends Content = Content> = Omit<Spec, 'content'> & {
@@ -18,8 +20,8 @@ export interface Resource<C extends Content = Content> {
   /** Returns why this node does not accept a spec, or undefined. The node is then left out, and the command exits with 1. */
   refuses?(spec: AcceptedSpec<C>): MaybePromise<string | undefined>;
   /**
-   * Gets ready without changing anything in use: fetches, validates, unpacks. It runs on all targets before the first one is activated,
-   * and again right before `activate`. Default: fetches `content.file`, if there is one.
+   * Gets ready without changing anything in use: fetches, validates, installs. It runs on all targets before the first one is activated,
+   * and again right before `activate`. Default: fetches the files of `content.manifest`, if there is one.
    */
   prepare?(spec: AcceptedSpec<C>, step: StepContext): MaybePromise<void>;
   /** Makes a version the current one, atomically if possible. Without a spec, it restores the state from before the first rollout. */
@@ -43,11 +45,33 @@ export interface Resource<C extends Content = Content> {
   find?(version: string): MaybePromise<Content | undefined>;
   /** Returns how the resource has drifted from the spec, such as `changed by hand`. `status` shows it, and the next rollout repairs it. */
   difference?(spec: AcceptedSpec<C>): MaybePromise<string | undefined>;
+  /**
+   * Like `difference`, but thorough, and it may take minutes. It runs for `status -verify`, when the same version is rolled out again, and
+   * after an unclean shutdown. In the last two cases, `prepare` and `activate` then run again, and must repair what it has found.
+   */
+  verify?(spec: AcceptedSpec<C>, step: StepContext): MaybePromise<string | undefined>;
+  /** Returns something for `status` to show that does not affect the version, such as an old one that cannot be deleted. */
+  warning?(): MaybePromise<string | undefined>;
+  /** For `-dry-run`: tells what the spec would change, and changes nothing. It may run at the same time as a step. */
+  preview?(spec: AcceptedSpec<C>, step: StepContext): MaybePromise<Preview>;
   /** Whether the same spec would have another result now, so that it must be applied again. See `Rollouts.refresh`. */
   isStale?(spec: AcceptedSpec<C>): MaybePromise<boolean>;
 }
 
 type MaybePromise<T> = T | Promise<T>;
+
+/** What a rollout would do on this node. */
+export interface Preview {
+  /** `diff` has the changed lines, as hunks of a unified diff; never put a secret there. `note` is a short remark. */
+  readonly changes: readonly (FileChange & {
+    readonly diff?: string | undefined;
+    readonly note?: string | undefined;
+  })[];
+  /** Whether a command or a parser has checked the new version. */
+  readonly isValidated?: boolean;
+  /** The error with which `prepare` would fail. */
+  readonly problem?: unknown;
+}
 
 /** What a step gets. */
 export interface StepContext {
@@ -59,14 +83,16 @@ export interface StepContext {
   readonly isRollingBack?: boolean;
   /** The node is converging by itself. No operator has asked for this step, so it must not destroy changes made by hand. */
   readonly isReconciling?: boolean;
-  /** Tells the operator what is happening, such as `unpacking`. */
+  /** The agent has restarted during this change, so the step may have done a part of its work, or all of it. */
+  readonly isResuming?: boolean;
+  /** Tells the operator what is happening, such as `installing`. */
   enter(phase: string): void;
   /**
-   * Resolves to the path of the spec's `content.file`, fetched from other members and verified. Copy it; do not modify it.
+   * Fetches the files of the spec's `content.manifest` from other members, unless this node has them, and verifies them.
    *
-   * @throws {Error} If the spec has no file, or no member can send it.
+   * @throws {Error} If the spec has no manifest, if that is invalid or too large, or if no member can send it.
    */
-  fetchFile(): Promise<string>;
+  fetchFiles(options?: { readonly isListOnly?: boolean }): Promise<Files>;
 }
 
 /** Why a step failed, with the last lines that a command or the service printed. */

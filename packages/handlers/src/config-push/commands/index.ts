@@ -1,6 +1,3 @@
-import { createHash } from 'node:crypto';
-import { readFile, stat } from 'node:fs/promises';
-import { errorText } from '@tserf/agent/plugin';
 import {
   bool,
   CommandError,
@@ -12,22 +9,29 @@ import {
   text,
 } from '@tserf/command';
 import { defineRolloutCommand } from '@tserf/rollout/commands';
-import { fileLimitBytes } from '../file-content.js';
 import { adminAction, kind, protocol } from '../protocol.js';
 import { withMissedNodes } from './missed-nodes.js';
+import { readFiles, resourceOf, versionOf } from './read-files.js';
 import { recipientsFlags } from './secrets/choose-recipients.js';
 import { encrypt, refuseKnownSecret } from './secrets/encrypt.js';
 import { trustWarnings } from './trust-warnings.js';
 
 export const command = defineRolloutCommand(kind, {
-  arguments: 'file',
+  arguments: 'file ...',
   description: [
     'Writes a file to the nodes that accept its path, a batch at a time: each validates it, replaces the old file atomically, reloads its service, and checks it. If a node fails, all nodes return to the file that they had. Nodes that are away, or join later, get the file by themselves. Exits with 0 when all live nodes have it.',
+    'With several files, or one directory, -path is a directory. All files are validated, then all are replaced before one reload, and the change succeeds or is undone as a whole. A file that an earlier push of the directory has created, and that is no longer in it, is removed. In a directory, .tserfignore works like .gitignore.',
     'The agents need the plugin config-push, whose configuration says which files they accept.',
   ],
   flags: {
-    path: text('PATH', 'Where the nodes put the file: an absolute path.'),
-    mode: text('MODE', 'Mode of the file, such as 640. Default: that of the old file, or 644.'),
+    path: text(
+      'PATH',
+      'Where the nodes put the file, or the directory for the files: an absolute path.',
+    ),
+    mode: text(
+      'MODE',
+      'Mode of the file, such as 640. Default: that of the old file, or 644, or 755 for an executable.',
+    ),
     owner: text('USER:GROUP', 'Owner of the file. Default: that of the old file.'),
     validate: text(
       'COMMAND',
@@ -50,6 +54,8 @@ export const command = defineRolloutCommand(kind, {
       'tserf push haproxy.cfg -to role=lb -path /etc/haproxy/haproxy.cfg',
       'Update the load balancers.',
     ],
+    ['tserf push tls.crt tls.key -secret -path /etc/ssl/shop/', 'Change two files together.'],
+    ['tserf push etc/tserf/ -path /etc/tserf -dry-run', 'Show what a directory would change.'],
     ['tserf push -secret db.env -to role=db -path /etc/db.env', 'Send a password.'],
   ],
   check({ flags: { path, secret, template } }) {
@@ -60,26 +66,27 @@ export const command = defineRolloutCommand(kind, {
   exampleResource: '/etc/haproxy/haproxy.cfg',
   otherActions: [adminAction],
   commands: commandTable({ key: ["Shows this node's key for secrets", async () => showKey] }),
-  resource: ({ flags }) => flags.path ?? '',
-  async update(context, { client, signedAction }) {
+  resource: ({ args, flags }) => resourceOf(args, flags.path ?? ''),
+  async update(context, { client, resource, signedAction, limits }) {
     const { flags, args, io } = context;
-    const { path = '', to, mode, owner, validate, reload, secret } = flags;
-    if (secret === undefined) await refuseKnownSecret(context, path);
-    const plain = await readSmallFile(args[0] ?? '');
+    const { to, mode, owner, validate, reload, secret } = flags;
+    const plain = await readFiles(args, resource, limits);
+    if (secret === undefined) await refuseKnownSecret(context, resource, plain);
     if (secret && signedAction === undefined)
       throw new CommandError('a secret needs signed commands (see "tserf init")');
-    const encrypted = secret ? await encrypt(context, client, { path, to }, plain) : undefined;
-    const { bytes = plain, hints: secretFor } = encrypted ?? {};
-    if (signedAction === adminAction)
-      for (const warning of await trustWarnings(client, path, `${Buffer.from(bytes)}`))
+    const encrypted = secret
+      ? await encrypt(context, client, { path: resource, to }, plain)
+      : undefined;
+    const { files = plain, hints: secretFor } = encrypted ?? {};
+    if (signedAction === adminAction) {
+      const text = `${Buffer.from(files[0]?.bytes ?? [])}`;
+      for (const warning of await trustWarnings(client, resource, text))
         printLine(io.stderr, showText(`Warning: ${warning}`));
-    const sha256 = createHash('sha256').update(bytes).digest('hex');
+    }
     const { template: isTemplate, overwrite: overwrites } = flags;
     return {
-      version: sha256.slice(0, 8),
+      ...versionOf(resource, files, limits),
       content: { isTemplate, overwrites, mode, owner, validate, reload, secretFor },
-      file: bytes,
-      sha256,
       params: { isPlain: secret === false },
     };
   },
@@ -97,13 +104,3 @@ const showKey = defineAgentCommand({
     return { text: showValue(key), json: { key } };
   },
 });
-
-async function readSmallFile(path: string): Promise<Uint8Array> {
-  try {
-    const { size } = await stat(path);
-    if (size <= fileLimitBytes) return await readFile(path);
-  } catch (error) {
-    throw new CommandError(errorText(error));
-  }
-  throw new CommandError(`${path} is larger than 16 MiB`);
-}

@@ -1,62 +1,71 @@
-import { stat } from 'node:fs/promises';
-import { errorText, shellPath } from '@tserf/agent/plugin';
-import { CommandError, text } from '@tserf/command';
+import { bool, printLine, showText, text } from '@tserf/command';
 import { defineRolloutCommand } from '@tserf/rollout/commands';
 import type { Content } from '@tserf/rollout/protocol';
 import { kind } from '../protocol.js';
+import { versionFromGit } from './git-version.js';
+import { readSource } from './read-source.js';
 
 /** Any first word that is not a subcommand is the name of an app. */
 export const command = defineRolloutCommand(kind, {
+  arguments: 'app [version] [source]',
+  argument: 'file',
   description: [
     'Installs a release of an app on the nodes whose deploy plugin offers it, a batch at a time. It stops before it would take the last node that serves the app. If a node fails, all nodes return to the release that they had. Nodes that are away, or join later, get the release by themselves. The agent coordinates the deploy, which continues when this command exits. Exits with 0 when all live targets run the release.',
-    'A release that the nodes have kept, and one in a container, needs no -artifact.',
+    'The source is a directory, an archive (.tar, .tar.gz or .zip), or the http or https URL of an archive. Only what has changed is sent. In a directory, .tserfignore works like .gitignore. In a Git checkout, the version defaults to the commit; write the source with a slash then, as in ./build.',
+    'A release that the nodes have kept, and one in a container, needs no source. Repeating a deploy repairs a damaged release.',
   ],
   flags: {
-    artifact: text('FILE', 'The release: a .tar.gz file, or its http or https URL.'),
     checksum: text(
       'sha256:HEX',
-      'The SHA-256 that the artifact must have, or the digest of the image.',
+      'The SHA-256 that the archive must have, or the digest of the image.',
     ),
+    'keep-top-dir': bool('Do not strip the single top-level directory of an archive.', false),
   },
   examples: [
-    [
-      'tserf deploy shop 1.2.3 -artifact=shop.tar.gz -to role=web',
-      'Deploy a file to the web servers.',
-    ],
-    ['tserf deploy shop 1.2.2', 'Return to a release that the nodes have kept.'],
+    ['tserf deploy shop 1.8 ./build -to role=web', 'Deploy a directory to the web servers.'],
+    ['tserf deploy shop . -dry-run', 'Show what deploying this checkout would change.'],
+    ['tserf deploy shop 1.9 https://ci.example/shop.tar.gz', 'Deploy an archive.'],
+    ['tserf deploy shop 1.7', 'Return to a release that the nodes have kept.'],
   ],
   failure: 'Error deploying',
-  check: ({ flags: { checksum } }) =>
-    checksum !== undefined && hashIn(checksum) === undefined
-      ? '-checksum must be sha256: and 64 hexadecimal digits'
-      : undefined,
+  check({ args, flags }) {
+    const { version, source } = argumentsOf(args);
+    if (version === undefined && source === undefined) return 'missing argument: version or source';
+    if (flags.checksum !== undefined && hashIn(flags.checksum) === undefined)
+      return '-checksum must be sha256: and 64 hexadecimal digits';
+    return flags['keep-top-dir'] && source === undefined
+      ? '-keep-top-dir needs an archive'
+      : undefined;
+  },
   exampleResource: 'shop',
-  async update({ flags: { artifact, checksum = '' } }, { signedAction }) {
-    const update = { sha256: hashIn(checksum), signedContent };
-    if (artifact === undefined) return update;
-    if (!/^https?:/.test(artifact)) return { ...update, file: await archiveAt(artifact) };
-    if (signedAction !== undefined && update.sha256 === undefined)
-      throw new CommandError('to sign an artifact at a URL, give its -checksum');
-    return { ...update, params: { url: artifact } };
+  async update({ args, flags, io }, { limits, progress }) {
+    const { version, source } = argumentsOf(args);
+    const sha256 = hashIn(flags.checksum ?? '');
+    if (source === undefined) {
+      const content = sha256 === undefined ? {} : { digest: `sha256:${sha256}` };
+      // The user does not know the files of a kept release. The digest of an image is signed only if the user has given it.
+      const signedContent = ({ manifest }: Content) =>
+        manifest === undefined ? content : undefined;
+      return { content, signedContent };
+    }
+    const tell = (note: string) => {
+      progress.clear();
+      printLine(io.stderr, showText(note));
+    };
+    const nameOf = version === undefined ? await versionFromGit(source) : () => version;
+    const keepsTopDir = flags['keep-top-dir'];
+    const files = await readSource(source, { sha256, keepsTopDir, limits, progress, tell });
+    return { version: nameOf(files.manifest), files };
   },
 });
 
-/** A release without a `file` is an image. Its digest is signed only if the user has given it. */
-function signedContent({ file }: Content, sha256: string | undefined): Content | undefined {
-  if (file === undefined) return sha256 === undefined ? {} : { digest: `sha256:${sha256}` };
-  return sha256 === undefined ? undefined : { file: { ...file, sha256 } };
+/** A lone argument after the app is the source if no version could look like it, or if it has the extension of an archive. */
+function argumentsOf([, second, third]: readonly string[]) {
+  if (third !== undefined) return { version: second, source: third };
+  const isSource = /^\.|[/\\]|\.(tar|tar\.gz|tgz|zip)$/i.test(second ?? '');
+  return isSource ? { source: second } : { version: second };
 }
 
 function hashIn(checksum: string): string | undefined {
   return /^(?:sha256:)?([0-9a-f]{64})$/i.exec(checksum)?.[1]?.toLowerCase();
-}
-
-async function archiveAt(path: string): Promise<{ readonly path: string }> {
-  const stats = await stat(path).catch((error) => {
-    throw new CommandError(`cannot read the artifact: ${errorText(error)}`);
-  });
-  if (stats.isFile()) return { path };
-  throw new CommandError(
-    `${path} is not a file (pack it: tar -czf release.tar.gz -C ${shellPath(path)} .)`,
-  );
 }

@@ -1,0 +1,98 @@
+// Which pushes a node accepts.
+
+import { basename } from 'node:path';
+import type { HandlerContext } from '@tserf/agent/plugin';
+import { type Spec, signedText } from '@tserf/rollout';
+import { type Destination, parseDestination, pathProblem } from './destination.js';
+import type { FileContent } from './file-content.js';
+import { type Options, type Rule, ruleFor, ruleSchema, rulesBelow } from './options.js';
+import { kind } from './protocol.js';
+import { trustFileAt } from './trust-file.js';
+
+type Context = Pick<HandlerContext<Options>, 'dir' | 'operators' | 'options'>;
+
+/** A resource that this node accepts. */
+export interface Accepted {
+  readonly destination: Destination;
+  /** Those of its files; for a directory, all that could apply to a file in it. */
+  readonly rules: readonly Rule[];
+  readonly service: string | undefined;
+  /** The rule for one of its files, or the reason why this node does not accept that file. */
+  ruleOf(path: string): Rule | string;
+}
+
+/** Returns the reason if this node does not accept the resource. */
+export function accept(resource: string, context: Context): Accepted | string {
+  const destination = parseDestination(resource);
+  if (typeof destination === 'string') return destination;
+  const { options } = context;
+  if (destination.type === 'files' && trustFileAt(resource, context)) {
+    if (options.unsigned)
+      return `${resource} needs a signed command, and this node has the option 'unsigned'`;
+    const rule = ruleSchema.parse({ path: resource });
+    return { destination, rules: [rule], service: undefined, ruleOf: () => rule };
+  }
+
+  const found =
+    destination.type === 'files'
+      ? destination.paths.map((path) => ruleOrRefusal(path, context))
+      : rulesBelow(destination.dir, options);
+  const refusal = found.find((each) => typeof each === 'string');
+  if (refusal !== undefined || found.length === 0) return refusal ?? notAllowed(resource, context);
+  const rules = [...new Set(found as Rule[])];
+  const services = [...new Set(rules.flatMap(({ service }) => service ?? []))];
+  if (services.length > 1)
+    return `${resource} has files of several services (${services.join(', ')}): push those of each service separately`;
+  return {
+    destination,
+    rules,
+    service: services[0],
+    ruleOf: (path) => ruleOrRefusal(path, context),
+  };
+}
+
+function ruleOrRefusal(path: string, context: Context): Rule | string {
+  // These files are never rolled back, and an admin must be able to change them at any time.
+  if (trustFileAt(path, context))
+    return `${path} cannot be pushed with other files: list it in .tserfignore, and change it with "tserf operators"`;
+  return pathProblem(path) ?? ruleFor(path, context.options) ?? notAllowed(path, context);
+}
+
+/** Why a rule does not allow the commands that a spec brings; undefined if it does. */
+export function commandRefusal(content: FileContent, rule: Rule): string | undefined {
+  for (const name of ['validate', 'reload'] as const) {
+    const command = content[name];
+    if (command === undefined || command === rule[name] || rule.allow_commands) continue;
+    const remedy = `add it as '${name}' to ${rule.path} in the option 'files', or set 'allow_commands'`;
+    return `this node does not accept the command '${command}' (${remedy})`;
+  }
+  return undefined;
+}
+
+/** Rejects unless the signer of a directory's spec also has the role for each of these files. */
+export async function requireRoles(
+  { resource, envelope }: Spec,
+  paths: readonly string[],
+  { operators, options }: Context,
+): Promise<void> {
+  if (options.unsigned || operators?.policy.signatures !== 'require') return;
+  const text = signedText(envelope.spec);
+  const expected = { action: kind.action, resource };
+  const own = await operators.verify(text, expected);
+  const { refusal, signerExpiry } = await operators.verify(text, { ...expected, alsoFor: paths });
+  if (refusal !== undefined) throw new Error(refusal);
+  // The engine judges the expiry of the directory's role. That of a file must not have ended sooner.
+  const limitMs = Math.min(Date.now(), own.signerExpiry?.atMs ?? Number.POSITIVE_INFINITY);
+  if (signerExpiry !== undefined && signerExpiry.atMs < limitMs)
+    throw new Error(signerExpiry.message);
+}
+
+function notAllowed(path: string, context: Context): string {
+  const allowed = context.options.files.map((each) => each.path).join(', ') || 'none';
+  const operators = context.operators?.policy.files.operators;
+  const hint =
+    operators && basename(operators) === basename(path)
+      ? `; its operators are in ${operators}`
+      : '';
+  return `this node does not accept ${path} (its option 'files' allows: ${allowed}${hint})`;
+}

@@ -1,0 +1,119 @@
+import { readFile, stat } from 'node:fs/promises';
+import { basename, posix } from 'node:path';
+import { systemErrorText } from '@tserf/agent/plugin';
+import { CommandError } from '@tserf/command';
+import {
+  Budget,
+  FileSet,
+  type ManifestLimits,
+  readDirectory,
+  sha256Of,
+} from '@tserf/rollout/commands';
+import { filesResource, parseDestination, pathProblem } from '../destination.js';
+
+/** Maximum length of the name of a resource. */
+const resourceLimit = 1_024;
+
+/** A file that is about to be pushed. */
+export interface LocalFile {
+  /** Absolute, on the nodes. */
+  readonly path: string;
+  readonly bytes: Uint8Array;
+  readonly isExecutable: boolean;
+}
+
+/**
+ * The resource that a command line names. As with `cp`, `-path` is the directory if there are several files, or if it ends with a slash.
+ *
+ * @throws {CommandError}
+ */
+export async function resourceOf(sources: readonly string[], path: string): Promise<string> {
+  const dirs: string[] = [];
+  for (const source of sources) if ((await statOf(source)).isDirectory()) dirs.push(source);
+  if (dirs.length > 0 && sources.length > 1)
+    throw new CommandError(`${dirs[0]} is a directory: push it on its own`);
+  if (dirs.length > 0) return checked(path.replace(/\/*$/, '/'));
+  if (sources.length === 1 && !path.endsWith('/')) {
+    const problem = pathProblem(path);
+    if (problem !== undefined) throw new CommandError(problem);
+    return path;
+  }
+  const names = sources.map((source) => basename(source));
+  const twice = names.find((name, index) => names.indexOf(name) !== index);
+  if (twice !== undefined) throw new CommandError(`two files are named ${twice}`);
+  const withComma = names.length > 1 ? names.find((name) => name.includes(',')) : undefined;
+  if (withComma !== undefined)
+    throw new CommandError(`${withComma} has a comma: push it on its own, or in a directory`);
+  return checked(filesResource(path, names));
+}
+
+/**
+ * Reads the files for a resource.
+ *
+ * @throws {CommandError | ManifestError}
+ */
+export async function readFiles(
+  sources: readonly string[],
+  resource: string,
+  limits: ManifestLimits,
+): Promise<LocalFile[]> {
+  if (resource.endsWith('/')) return readTree(sources[0] ?? '', resource, limits);
+  const budget = new Budget(limits);
+  const files: LocalFile[] = [];
+  for (const source of sources) {
+    const { size, mode } = await statOf(source);
+    budget.spend(source, size);
+    const bytes = await readFile(source).catch((error) => {
+      throw unreadable(source, error);
+    });
+    const path =
+      sources.length > 1 ? posix.join(posix.dirname(resource), basename(source)) : resource;
+    // The mode of a pipe, such as /dev/stdin, says nothing.
+    files.push({ path, bytes, isExecutable: size > 0 && (mode & 0o100) !== 0 });
+  }
+  return files;
+}
+
+/** The manifest of the files, and their version: the start of the SHA-256 of a single file, or else of the manifest. */
+export function versionOf(resource: string, local: readonly LocalFile[], limits: ManifestLimits) {
+  const dir = resource.endsWith('/') ? resource : posix.dirname(resource);
+  const byName = new Map(local.map((file) => [posix.relative(dir, file.path), file]));
+  const contents = new Map([...byName].map(([name, { bytes }]) => [name, bytes]));
+  const modeOf = (name: string) => (byName.get(name)?.isExecutable ? 0o755 : 0o644);
+  const files = FileSet.of(contents, limits, modeOf);
+  const single = local.find(({ path }) => path === resource);
+  return { files, version: (single ? sha256Of(single.bytes) : files.manifest).slice(0, 8) };
+}
+
+function readTree(source: string, dir: string, limits: ManifestLimits): LocalFile[] {
+  const tree = readDirectory(source, limits);
+  return tree.contents.entries.flatMap((entry) => {
+    if (entry.type === 'directory') return [];
+    const path = dir + entry.path;
+    if (entry.type === 'link')
+      throw new CommandError(`${entry.path} is a link: copy its file, or list it in .tserfignore`);
+    const problem = pathProblem(path);
+    if (problem !== undefined) throw new CommandError(problem);
+    const bytes = Buffer.concat(entry.sha256.map((hash) => tree.read(hash)));
+    return { path, bytes, isExecutable: (entry.mode & 0o100) !== 0 };
+  });
+}
+
+function checked(resource: string): string {
+  const destination = parseDestination(resource);
+  if (typeof destination === 'string') throw new CommandError(destination);
+  if (resource.length <= resourceLimit) return resource;
+  throw new CommandError(
+    'that is too many files to name: put them into a directory, and push that',
+  );
+}
+
+function statOf(source: string) {
+  return stat(source).catch((error) => {
+    throw unreadable(source, error);
+  });
+}
+
+function unreadable(source: string, error: unknown): CommandError {
+  return new CommandError(`cannot read ${source}: ${systemErrorText(error)}`);
+}

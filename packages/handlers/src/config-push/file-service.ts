@@ -1,0 +1,142 @@
+import { join } from 'node:path';
+import { type HandlerContext, runCommand, type Services } from '@tserf/agent/plugin';
+import {
+  healthOf,
+  type ResourceHealth,
+  type Rollouts,
+  type Spec,
+  StepError,
+  serviceLog,
+} from '@tserf/rollout';
+import { type Accepted, accept } from './acceptance.js';
+import type { Options, Rule } from './options.js';
+import { hideOutput, withoutOutput } from './secret/hide-output.js';
+
+export interface FileServiceHost extends Pick<Rollouts, 'specs'> {
+  readonly context: Pick<HandlerContext<Options>, 'dir' | 'operators' | 'options' | 'signal'> & {
+    readonly services: Pick<Services, 'check'>;
+  };
+}
+
+/** The commands and health checks of the service that reads the files of a push. */
+export class FileService {
+  readonly #accepted: Accepted;
+  readonly #host: FileServiceHost;
+  /** Whether `findChecks` has found none, so that there is nothing to wait for. */
+  #isUnchecked = false;
+
+  constructor(accepted: Accepted, host: FileServiceHost) {
+    this.#accepted = accepted;
+    this.#host = host;
+  }
+
+  /** The checks of the rules for these files, or else those that others have for the service. */
+  healthFor(paths: readonly string[]): ResourceHealth | undefined {
+    const own = [...this.#byRule(paths)].flatMap(
+      ([rule, [path = '']]) => healthOf(rule, async () => ({ file: this.#locate(path) })) ?? [],
+    );
+    const health = allOf(own) ?? this.#borrowedHealth(paths[0] ?? '');
+    return health && hideOutput(health, () => this.#seesSecrets);
+  }
+
+  /** Finds out whether anything checks the service. Call it before a change is judged. */
+  async findChecks(): Promise<void> {
+    const { service, rules } = this.#accepted;
+    if (service !== undefined && rules.every(({ health }) => health === undefined))
+      this.#isUnchecked = (await this.#host.context.services.check(service)) === undefined;
+  }
+
+  /** Runs each distinct `reload` of these files once, or for each file if it contains `{}`. */
+  async reload(
+    paths: readonly string[],
+    override: string | undefined,
+    enter: (phase: string) => void,
+  ): Promise<void> {
+    const done = new Set<string>();
+    for (const [rule, ofRule] of this.#byRule(paths)) {
+      const command = override ?? rule.reload;
+      if (command === undefined) continue;
+      for (const path of ofRule) {
+        if (done.has(command) && !command.includes('{}')) break;
+        done.add(command);
+        enter('reloading');
+        await this.run('reload', command, { rule, file: this.#locate(path) });
+      }
+    }
+  }
+
+  /** Runs a command for a file. Its output is hidden if it may contain a secret. */
+  async run(
+    hook: 'validate' | 'reload',
+    command: string,
+    {
+      rule,
+      file,
+      isSecret,
+    }: { readonly rule: Rule; readonly file: string; readonly isSecret?: boolean },
+  ): Promise<void> {
+    await runCommand(command, {
+      name: `the hook '${hook}'`,
+      signal: this.#host.context.signal,
+      timeoutMs: rule.command_timeout,
+      file,
+      leavesGroup: hook === 'reload',
+    }).catch((error) => {
+      throw isSecret || this.#seesSecrets ? withoutOutput(error) : error;
+    });
+  }
+
+  /** Whether the commands may read a secret. All files of a rule have the same commands. */
+  get #seesSecrets(): boolean {
+    const { context, specs } = this.#host;
+    const sharesRule = ({ resource }: Spec) => {
+      const other = accept(resource, context);
+      if (typeof other === 'string') return false;
+      return other.rules.some((rule) => this.#accepted.rules.includes(rule));
+    };
+    return specs().some((spec) => spec.content?.['secretFor'] !== undefined && sharesRule(spec));
+  }
+
+  /** The checks that other rules and plugins have for the service. Their owners watch them, so there is no `watch`. */
+  #borrowedHealth(path: string): ResourceHealth | undefined {
+    const { service, rules } = this.#accepted;
+    const rule = rules.find((each) => each.service === service);
+    if (service === undefined || rule === undefined || this.#isUnchecked) return undefined;
+    return {
+      timeoutMs: rule.health_timeout,
+      healthyForMs: rule.healthy_for,
+      check: async () => {
+        const { problem } = (await this.#host.context.services.check(service)) ?? {};
+        if (problem !== undefined) throw new StepError(`${service}: ${problem}`);
+      },
+      output: (signal) => serviceLog(rule, { file: this.#locate(path), signal }),
+    };
+  }
+
+  #byRule(paths: readonly string[]): ReadonlyMap<Rule, readonly string[]> {
+    const byRule = new Map<Rule, string[]>();
+    for (const path of paths) {
+      const rule = this.#accepted.ruleOf(path);
+      if (typeof rule !== 'string') byRule.set(rule, [...(byRule.get(rule) ?? []), path]);
+    }
+    return byRule;
+  }
+
+  #locate(path: string): string {
+    return join(this.#host.context.options.root, path);
+  }
+}
+
+/** One check that passes if all of them do. */
+function allOf(checks: readonly ResourceHealth[]): ResourceHealth | undefined {
+  const [first, second] = checks;
+  if (first === undefined || second === undefined) return first;
+  return {
+    ...first,
+    timeoutMs: Math.max(...checks.map(({ timeoutMs }) => timeoutMs)),
+    healthyForMs: Math.max(...checks.map(({ healthyForMs }) => healthyForMs)),
+    async check(signal) {
+      for (const health of checks) await health.check(signal);
+    },
+  };
+}

@@ -1,0 +1,299 @@
+import { mkdir, readFile, rm, rmdir, stat, writeFile } from 'node:fs/promises';
+import { dirname, join, relative } from 'node:path';
+import { createPublicDir, fromDisk, syncDir, writingTo } from '@tserf/agent/plugin';
+import { sha256Of } from '@tserf/rollout';
+import { unlessMissing } from '../shared/unless-missing.js';
+import { Draft, type DraftHost, type NewContent } from './draft.js';
+import type { Applied, Journal, PushState, PushStates } from './push-states.js';
+
+/** The new content of one file. */
+export interface FileWrite extends NewContent {
+  /** Absolute, without the option `root`. */
+  readonly path: string;
+  /** Rejects if the file at `draft` is wrong. */
+  readonly validate?: ((draft: string) => Promise<unknown>) | undefined;
+}
+
+/** What a version of a push consists of on this node. */
+export interface Change {
+  /** Identifies the content of the spec. */
+  readonly key: string;
+  readonly writes: readonly FileWrite[];
+  /** The `reload` that came with the spec. */
+  readonly reload: string | undefined;
+}
+
+export interface FileOnDisk {
+  readonly content: Buffer;
+  readonly mode: number;
+  readonly uid: number;
+  readonly gid: number;
+}
+
+export interface ManagedFilesHost extends DraftHost {
+  readonly states: PushStates;
+  /** The directory in which paths begin. */
+  readonly root: string;
+  /** Whether missing directories are created. */
+  readonly createsDirs: boolean;
+}
+
+/** The files of one resource. They change as a whole: a journal and backups allow completing or undoing a change, also after a crash. */
+export class ManagedFiles {
+  readonly #resource: string;
+  readonly #host: ManagedFilesHost;
+
+  constructor(resource: string, host: ManagedFilesHost) {
+    this.#resource = resource;
+    this.#host = host;
+  }
+
+  get state(): PushState {
+    return this.#host.states.get(this.#resource);
+  }
+
+  /** Where a path is on this machine. */
+  locate(path: string): string {
+    return join(this.#host.root, path);
+  }
+
+  /** Undefined if there is no such file. */
+  async read(path: string): Promise<FileOnDisk | undefined> {
+    const file = this.locate(path);
+    const stats = await unlessMissing(fromDisk(file, () => stat(file)));
+    if (stats?.isFile() === false) throw new Error(`${file} is not a file`);
+    const content = stats && (await unlessMissing(fromDisk(file, () => readFile(file))));
+    return (
+      content && stats && { content, mode: stats.mode & 0o7777, uid: stats.uid, gid: stats.gid }
+    );
+  }
+
+  /** The files that someone else has changed or deleted since this plugin wrote them. */
+  async handChanges(): Promise<{ readonly path: string; readonly isDeleted: boolean }[]> {
+    const { applied, journal } = this.state;
+    const changes = [];
+    for (const [path, { sha256 }] of Object.entries(applied?.files ?? {})) {
+      if (journal?.isComplete === false && path in journal.backups) continue;
+      const file = await this.read(path);
+      if (file === undefined || sha256Of(file.content) !== sha256)
+        changes.push({ path, isDeleted: file === undefined });
+    }
+    return changes;
+  }
+
+  /** The files that an earlier version has created, and that this one no longer has. */
+  removals(writes: readonly Pick<FileWrite, 'path'>[]): string[] {
+    const { applied, journal } = this.state;
+    const created = Object.entries(applied?.files ?? {}).filter(([, file]) => file.isCreated);
+    const interrupted = journal?.isComplete === false ? Object.entries(journal.backups) : [];
+    const paths = [...created, ...interrupted.filter(([, backup]) => backup === null)];
+    const kept = new Set(writes.map(({ path }) => path));
+    return [...new Set(paths.map(([path]) => path))].filter((path) => !kept.has(path));
+  }
+
+  /** Whether the files neither have these contents nor have refused them last. */
+  isNew(writes: readonly FileWrite[]): boolean {
+    const { applied, refused } = this.state;
+    const isApplied = ({ path, content }: FileWrite) =>
+      applied?.files[path]?.sha256 === sha256Of(content);
+    return !writes.every(isApplied) && refused !== fingerprintOf(filesOf(writes));
+  }
+
+  /** Validates new contents without changing anything. `purpose` keeps the drafts of a dry run apart from those of a step. */
+  async check(writes: readonly FileWrite[], purpose = ''): Promise<void> {
+    await this.#withDrafts(writes, purpose, async () => {});
+  }
+
+  /** Begins a change: until `replace`, there is nothing to put back. */
+  async begin(): Promise<void> {
+    if (this.state.journal?.isComplete) await this.#remember({ journal: undefined });
+  }
+
+  /** Validates all files, and then replaces them. */
+  async replace(change: Change): Promise<void> {
+    const createdDirs = await this.#createDirs(change.writes);
+    try {
+      await this.#withDrafts(change.writes, '', (drafts) =>
+        this.#commit(change, drafts, createdDirs),
+      );
+    } catch (error) {
+      await this.#removeDirs(createdDirs);
+      const refused = fingerprintOf(filesOf(change.writes));
+      if (!this.#host.signal.aborted) await this.#remember({ refused });
+      throw error;
+    }
+  }
+
+  /** Undoes the last change: replaced and removed files come back, and new ones are removed. */
+  async putBack(): Promise<void> {
+    const { journal, applied, refused } = this.state;
+    if (journal === undefined) return;
+    await this.#remember({ journal: { ...journal, isComplete: false } });
+    for (const [path, backup] of Object.entries(journal.backups))
+      await (backup === null ? this.#remove(path) : this.#restore(path, backup, journal));
+    await this.#removeDirs(journal.createdDirs);
+    await this.#remember({
+      applied: journal.previous,
+      journal: { ...journal, isComplete: true },
+      refused: journal.isComplete ? fingerprintOf(applied?.files ?? {}) : refused,
+    });
+  }
+
+  /** The files stay as they are, and belong to others from now on. */
+  forget(): Promise<void> {
+    return this.#host.states.delete(this.#resource);
+  }
+
+  /** Writes and validates the drafts, and passes on those that differ from the disk, by path. */
+  async #withDrafts(
+    writes: readonly FileWrite[],
+    purpose: string,
+    use: (drafts: ReadonlyMap<string, Draft>) => Promise<void>,
+  ): Promise<void> {
+    const host = { ...this.#host, purpose };
+    const drafts: Draft[] = [];
+    const differing = new Map<string, Draft>();
+    try {
+      for (const write of writes) {
+        const { path, content, mode, owner, validate } = write;
+        const file = await this.read(path);
+        const isSame = file?.content.equals(content) && file.mode === (mode ?? file.mode);
+        if (isSame && owner === undefined && validate === undefined) continue;
+        const draft = await Draft.write(this.locate(path), write, host);
+        drafts.push(draft);
+        await validate?.(draft.path);
+        const { uid, gid } = await stat(draft.path);
+        const hasNewOwner = owner !== undefined && (uid !== file?.uid || gid !== file.gid);
+        if (!isSame || hasNewOwner) differing.set(path, draft);
+      }
+      await use(differing);
+    } finally {
+      for (const draft of drafts) await draft.discard();
+    }
+  }
+
+  async #commit(change: Change, drafts: ReadonlyMap<string, Draft>, createdDirs: string[]) {
+    const { applied: old, journal: last } = this.state;
+    const removals = this.removals(change.writes);
+    // The agent has crashed right after this very change, and its journal must stay.
+    if (last?.isComplete && old?.key === change.key && drafts.size + removals.length === 0) return;
+    const journal = await this.#writeJournal([...drafts.keys(), ...removals], change, createdDirs);
+    for (const draft of drafts.values()) await draft.replaceTarget();
+    for (const path of removals) await this.#remove(path);
+    const dirs = await this.#removeDirs([
+      ...new Set([...(old?.dirs ?? []), ...journal.createdDirs]),
+    ]);
+    const files = filesOf(
+      change.writes,
+      (path) => old?.files[path]?.isCreated ?? journal.backups[path] === null,
+    );
+    await this.#remember({
+      applied: { key: change.key, files, dirs },
+      journal: { ...journal, isComplete: true },
+    });
+  }
+
+  /** Saves what is at these paths. An interrupted change keeps its journal, which has the state from before it. */
+  async #writeJournal(paths: readonly string[], change: Change, createdDirs: readonly string[]) {
+    await this.begin();
+    const { applied, journal: interrupted } = this.state;
+    const dir = this.#host.states.backupDir(this.#resource);
+    if (interrupted === undefined) await rm(dir, { recursive: true, force: true });
+    await mkdir(dir, { recursive: true, mode: 0o700 });
+    const backups = { ...interrupted?.backups };
+    for (const path of paths.filter((each) => !(each in backups))) {
+      const file = await this.read(path);
+      backups[path] = file ? { mode: file.mode, uid: file.uid, gid: file.gid } : null;
+      if (file === undefined) continue;
+      const backup = join(dir, sha256Of(path));
+      await writingTo(dir, writeFile(backup, file.content, { mode: 0o600, flush: true }));
+    }
+    await syncDir(dir);
+    const journal: Journal = {
+      isComplete: false,
+      previous: interrupted === undefined ? applied : interrupted.previous,
+      backups,
+      createdDirs: [...(interrupted?.createdDirs ?? []), ...createdDirs],
+      reload: change.reload,
+    };
+    // Nothing is awaited between the check and the claim.
+    this.refuseForeign(change.writes);
+    await this.#remember({ journal });
+    return journal;
+  }
+
+  /** Throws if another resource manages one of these files. Two desired states for one file would overwrite each other in any order. */
+  refuseForeign(writes: readonly Pick<FileWrite, 'path'>[]): void {
+    for (const { path } of writes) {
+      const owner = this.#host.states.ownerOf(path, this.#resource);
+      if (owner === undefined) continue;
+      const what = owner === path ? 'was pushed on its own' : `belongs to the push of ${owner}`;
+      throw new Error(`${path} ${what}: push it that way, or run "tserf push forget '${owner}'"`);
+    }
+  }
+
+  async #restore(path: string, backup: Omit<FileOnDisk, 'content'>, journal: Journal) {
+    const { mode, uid, gid } = backup;
+    const content = await readFile(
+      join(this.#host.states.backupDir(this.#resource), sha256Of(path)),
+    );
+    const now = await this.read(path);
+    const isOwned = now?.uid === uid && now.gid === gid;
+    if (isOwned && now.mode === mode && now.content.equals(content)) return;
+    await this.#createDirs([{ path }]);
+    const owner = isOwned ? undefined : `${uid}:${gid}`;
+    const isSecret = journal.previous?.files[path]?.isSecret;
+    const draft = await Draft.write(
+      this.locate(path),
+      { content, mode, owner, isSecret },
+      this.#host,
+    );
+    await draft.replaceTarget().finally(() => draft.discard());
+  }
+
+  async #remove(path: string): Promise<void> {
+    await rm(this.locate(path), { force: true });
+    await unlessMissing(syncDir(dirname(this.locate(path))));
+  }
+
+  async #createDirs(writes: readonly Pick<FileWrite, 'path'>[]): Promise<string[]> {
+    const { createsDirs, root } = this.#host;
+    const created: string[] = [];
+    for (const dir of new Set(createsDirs ? writes.map(({ path }) => dirname(path)) : []))
+      created.push(...(await createPublicDir(this.locate(dir))));
+    return created.map((dir) => join('/', relative(root, dir)));
+  }
+
+  /** Removes those that are empty, and returns the others. */
+  async #removeDirs(dirs: readonly string[]): Promise<string[]> {
+    const kept: string[] = [];
+    for (const dir of dirs.toSorted().reverse())
+      await rmdir(this.locate(dir)).then(
+        () => syncDir(dirname(this.locate(dir))),
+        () => kept.push(dir),
+      );
+    return kept;
+  }
+
+  #remember(changes: Partial<PushState>): Promise<void> {
+    return this.#host.states.update(this.#resource, changes);
+  }
+}
+
+function filesOf(
+  writes: readonly FileWrite[],
+  isCreated: (path: string) => boolean = () => false,
+): Applied['files'] {
+  return Object.fromEntries(
+    writes.map(({ path, content, isSecret = false }) => [
+      path,
+      { sha256: sha256Of(content), isSecret, isCreated: isCreated(path) },
+    ]),
+  );
+}
+
+function fingerprintOf(files: Applied['files']): string {
+  return sha256Of(
+    JSON.stringify(Object.entries(files).map(([path, { sha256 }]) => [path, sha256])),
+  );
+}

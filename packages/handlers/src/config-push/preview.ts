@@ -1,0 +1,61 @@
+import { isUtf8 } from 'node:buffer';
+import { runJob } from '@tserf/agent/plugin';
+import { type Preview, sha256Of } from '@tserf/rollout';
+import type { diffLines } from './diff-lines.js';
+import type { FileOnDisk, FileWrite, ManagedFiles } from './managed-files.js';
+
+type PreviewChange = Preview['changes'][number];
+
+const diffModule = new URL('./diff-lines.js', import.meta.url);
+
+/** A dry run lists no more files than this. */
+const diffsLimit = 100;
+
+/** How the files on this node would change. */
+export async function previewChanges(
+  files: ManagedFiles,
+  writes: readonly FileWrite[],
+  signal: AbortSignal,
+): Promise<PreviewChange[]> {
+  const changes: PreviewChange[] = [];
+  for (const write of writes) {
+    const { path, content, mode, owner } = write;
+    const old = await files.read(path);
+    const isSameContent = old?.content.equals(content) ?? false;
+    const attributes = [
+      ...(mode !== undefined && mode !== old?.mode ? [`mode ${mode.toString(8)}`] : []),
+      ...(owner !== undefined ? [`owner ${owner}`] : []),
+    ];
+    // Saying that a secret is unchanged would confirm a guess.
+    const isHidden = write.isSecret || (old !== undefined && !isPublic(files, path, old));
+    if (isSameContent && !isHidden && attributes.length === 0) continue;
+    const type = old === undefined ? 'added' : 'changed';
+    const before = old?.content ?? Buffer.alloc(0);
+    const reason = isHidden ? hiddenReason(write) : binaryReason(before, content);
+    const hasDiff = reason === undefined && !isSameContent && changes.length < diffsLimit;
+    const texts = hasDiff && { before: `${before}`, after: `${Buffer.from(content)}` };
+    const diff = texts
+      ? await runJob<typeof diffLines>(diffModule, 'diffLines', texts, { signal })
+      : '';
+    const notes = [reason ?? [], diff === undefined ? 'too many changed lines to show' : []];
+    changes.push({ path, type, diff, note: [...notes, attributes].flat().join(', ') || undefined });
+  }
+  for (const path of files.removals(writes))
+    if ((await files.read(path)) !== undefined) changes.push({ path, type: 'removed' });
+  return changes;
+}
+
+/** The role to write a file does not include reading it. So its lines are shown only if anyone may read them, or a push has brought them. */
+function isPublic(files: ManagedFiles, path: string, { content, mode }: FileOnDisk): boolean {
+  const pushed = files.state.applied?.files[path];
+  if (pushed?.isSecret) return false;
+  return (mode & 0o004) !== 0 || pushed?.sha256 === sha256Of(content);
+}
+
+function hiddenReason({ isSecret }: FileWrite): string {
+  return isSecret ? 'secret' : 'not compared, because the present file may be a secret';
+}
+
+function binaryReason(...contents: readonly Uint8Array[]): string | undefined {
+  return contents.every((each) => isUtf8(each) && !each.includes(0)) ? undefined : 'binary';
+}

@@ -1,0 +1,71 @@
+import { Budget, type Entry, type ManifestLimits, manifestMode } from '@tserf/rollout/commands';
+import type { FileContent } from './spool.js';
+
+/** macOS stores the extended attributes of `NAME` as `._NAME`, and the Finder puts those into `__MACOSX`. An app would take them for its own. */
+const macMetadata = /(^|\/)\._[^/]+$|^__MACOSX(\/|$)/;
+
+/** Collects the entries of an archive, as extracting it would: a later entry replaces an earlier one. */
+export class ArchiveEntries {
+  readonly #byPath = new Map<string, Entry>();
+  readonly #budget: Budget;
+  /** The archive has an entry for `.`, as after `tar -C build .`. */
+  #hasRoot = false;
+
+  constructor(limits: ManifestLimits) {
+    this.#budget = new Budget(limits);
+  }
+
+  /** Call it before reading an entry, so that an archive that expands without bound is refused in time. */
+  reserve(name: string, size: number): void {
+    this.#budget.spend(name, size);
+  }
+
+  addFile(name: string, mode: number, content: FileContent): void {
+    this.#add({ path: pathOf(name), type: 'file', mode: manifestMode('file', mode), ...content });
+  }
+
+  addDirectory(name: string, mode: number): void {
+    const path = pathOf(name);
+    if (path === '') this.#hasRoot = true;
+    else this.#add({ path, type: 'directory', mode: manifestMode('directory', mode) });
+  }
+
+  addLink(name: string, target: string): void {
+    this.#add({ path: pathOf(name), type: 'link', target });
+  }
+
+  /** A hard link becomes a copy. */
+  addHardLink(name: string, original: string): void {
+    const entry = this.#byPath.get(pathOf(original));
+    if (entry === undefined || entry.type === 'directory')
+      throw new Error(`${name} is a hard link to ${original}, which is not a file in the archive`);
+    this.#add({ ...entry, path: pathOf(name) });
+  }
+
+  get all(): Entry[] {
+    return [...this.#byPath.values()];
+  }
+
+  /** The one directory that contains everything else. If the archive has an entry for `.`, it was made from the release's own directory. */
+  get topDir(): string | undefined {
+    const [first = ''] = this.#byPath.keys();
+    const [top = ''] = first.split('/');
+    if (this.#hasRoot || top === '' || top === '..') return undefined;
+    const isInside = ({ path, type }: Entry) =>
+      path.startsWith(`${top}/`) || (path === top && type === 'directory');
+    return this.all.every(isInside) ? top : undefined;
+  }
+
+  #add(entry: Entry): void {
+    if (!macMetadata.test(entry.path)) this.#byPath.set(entry.path, entry);
+  }
+}
+
+/** Drops `.` and repeated slashes. A path that escapes stays as it is, for the validator to refuse. */
+function pathOf(name: string): string {
+  const path = name
+    .split('/')
+    .filter((part) => part !== '' && part !== '.')
+    .join('/');
+  return name.startsWith('/') ? `/${path}` : path;
+}

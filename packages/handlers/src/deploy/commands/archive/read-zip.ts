@@ -1,0 +1,73 @@
+import { isUtf8 } from 'node:buffer';
+import { constants } from 'node:fs';
+import { crc32 } from 'node:zlib';
+import { errorText } from '@tserf/agent/plugin';
+import { type Entry, getFileNameLowLevel, openPromise, type ZipFile } from 'yauzl';
+import type { ArchiveOutput } from './read-tar.js';
+
+/** The systems whose archives have Unix modes: Unix and OS X (APPNOTE.TXT, section 4.4.2.2). */
+const unixSystems = [3, 19];
+
+/** Longer than any target that a manifest accepts. */
+const linkLimitBytes = 4_096;
+
+/** @throws {Error} If the archive is damaged or encrypted, or has a special file. */
+export async function readZip(path: string, output: ArchiveOutput): Promise<void> {
+  const options = { lazyEntries: true, decodeStrings: false, autoClose: false };
+  const zip = await openPromise(path, options).catch((error) => {
+    throw damaged(error);
+  });
+  try {
+    for await (const entry of zip.eachEntry()) {
+      await readEntry(zip, entry, output);
+      output.onProgress(zip.entriesRead / zip.entryCount);
+    }
+  } finally {
+    zip.close();
+  }
+}
+
+async function readEntry(zip: ZipFile, entry: Entry, { entries, spool }: ArchiveOutput) {
+  const name = nameOf(entry);
+  const isUnix = unixSystems.includes(entry.versionMadeBy >> 8);
+  const mode = isUnix ? entry.externalFileAttributes >>> 16 : 0;
+  const type = mode & constants.S_IFMT;
+  entries.reserve(name, entry.uncompressedSize);
+  if (name.endsWith('/') || type === constants.S_IFDIR)
+    return entries.addDirectory(name, mode & 0o777 || 0o755);
+  if (entry.isEncrypted()) throw new Error(`${name} is encrypted`);
+  if (type === constants.S_IFLNK && entry.uncompressedSize <= linkLimitBytes) {
+    const parts: Buffer[] = [];
+    for await (const part of contentOf(zip, entry, name)) parts.push(part);
+    return entries.addLink(name, `${Buffer.concat(parts)}`);
+  }
+  if (type !== 0 && type !== constants.S_IFREG)
+    throw new Error(`${name} is not a file, directory or link`);
+  for await (const part of contentOf(zip, entry, name)) spool.write(part);
+  // Python's `writestr` sets the mode 600 without a type, which is no choice of the author.
+  entries.addFile(name, type === 0 ? mode | 0o644 : mode, spool.endFile());
+}
+
+async function* contentOf(zip: ZipFile, entry: Entry, name: string): AsyncGenerator<Buffer> {
+  let checksum = 0;
+  try {
+    for await (const part of await zip.openReadStreamPromise(entry)) {
+      checksum = crc32(part, checksum);
+      yield part;
+    }
+  } catch (error) {
+    throw damaged(error, name);
+  }
+  if (checksum !== entry.crc32) throw damaged('wrong checksum', name);
+}
+
+/** macOS and Info-ZIP write UTF-8 without setting the flag for it. Windows PowerShell writes backslashes. */
+function nameOf({ fileNameRaw, generalPurposeBitFlag, extraFields }: Entry): string {
+  const utf8Flag = isUtf8(fileNameRaw) ? 0x800 : 0;
+  return getFileNameLowLevel(generalPurposeBitFlag | utf8Flag, fileNameRaw, extraFields, false);
+}
+
+function damaged(reason: unknown, name?: string): Error {
+  const where = name === undefined ? '' : ` at ${name}`;
+  return new Error(`the archive is damaged${where} (${errorText(reason)})`);
+}

@@ -1,0 +1,59 @@
+import { createWriteStream } from 'node:fs';
+import { pipeline } from 'node:stream/promises';
+import { httpRequest, reasonOf, redactUrl } from '@tserf/agent/plugin';
+import { CommandError, showBytes } from '@tserf/command';
+import type { ProgressBar } from '@tserf/command/terminal';
+
+/** A download fails when nothing has arrived for this long. */
+const stallMs = 60_000;
+
+export function isUrl(source: string): boolean {
+  return /^[a-z][a-z\d+.-]+:\/\//i.test(source);
+}
+
+/** Whether anyone on the way could replace what this URL delivers. */
+export function isUnprotected(source: string): boolean {
+  if (!URL.canParse(source)) return false;
+  const { protocol, hostname } = new URL(source);
+  return protocol === 'http:' && !/^(localhost|127(\.\d+){3}|\[::1\])$/.test(hostname);
+}
+
+interface DownloadOptions {
+  readonly limitBytes: number;
+  readonly progress: ProgressBar;
+  /** Whether a checksum will be compared. Otherwise, a redirect must not lead to plain HTTP. */
+  readonly isChecked: boolean;
+}
+
+/** @throws {CommandError} Without the login or the query of the URL. */
+export async function download(url: string, path: string, options: DownloadOptions): Promise<void> {
+  const { limitBytes, progress, isChecked } = options;
+  const refuseUnprotected = (each: string) => {
+    if (!isChecked && isUnprotected(each))
+      throw new Error('plain HTTP can be tampered with, so give the -checksum of the archive');
+  };
+  const stalled = new AbortController();
+  const timer = setTimeout(() => stalled.abort(new Error('the server has stalled')), stallMs);
+  try {
+    refuseUnprotected(url);
+    const response = await httpRequest(url, { signal: stalled.signal, redirects: 'follow' });
+    const totalBytes = Number(response.headers['content-length']) || undefined;
+    async function* body() {
+      refuseUnprotected(response.url);
+      if (response.status !== 200) throw new Error(`the server answers with ${response.status}`);
+      let bytes = 0;
+      for await (const part of response.body) {
+        timer.refresh();
+        bytes += part.length;
+        if (bytes > limitBytes) throw new Error(`it is larger than ${showBytes(limitBytes)}`);
+        progress.show(`downloading, ${showBytes(bytes)}`, totalBytes && bytes / totalBytes);
+        yield part;
+      }
+    }
+    await pipeline(body, createWriteStream(path)).finally(() => response.close());
+  } catch (error) {
+    throw new CommandError(`cannot download ${redactUrl(url)}: ${reasonOf(error)}`);
+  } finally {
+    clearTimeout(timer);
+  }
+}

@@ -1,0 +1,176 @@
+import { randomUUID } from 'node:crypto';
+import { access, readdir, readlink, rename, rm, symlink } from 'node:fs/promises';
+import { basename, join, resolve } from 'node:path';
+import {
+  createPublicDir,
+  errorCode,
+  fromDisk,
+  reasonOf,
+  removeDir,
+  runCommand,
+  syncDir,
+} from '@tserf/agent/plugin';
+import { unlessMissing } from '../shared/unless-missing.js';
+
+/** Releases cannot have names with these prefixes. */
+const draftPrefix = '.tserf-new-';
+const trashPrefix = '.tserf-old-';
+
+const chmodLimitMs = 60_000;
+
+/** The release to which `current` leads. It may be one that other tools have installed. */
+export interface Running {
+  readonly version: string;
+  readonly releaseDir: string;
+}
+
+/**
+ * The directory of an app: `releases/VERSION` for each release, `.tserf/VERSION` for what the agent knows about it, and `current`, a link to
+ * the one that runs. Every change is atomic, and is on the disk when it resolves.
+ */
+export class ReleaseDirs {
+  readonly current: string;
+  readonly releasesDir: string;
+  readonly #dir: string;
+  /** Why directories could not be deleted, by path. */
+  readonly #leftovers = new Map<string, string>();
+  #isSwept = false;
+
+  constructor(dir: string) {
+    this.#dir = dir;
+    this.current = join(dir, 'current');
+    this.releasesDir = join(dir, 'releases');
+  }
+
+  pathOf(version: string): string {
+    return join(this.releasesDir, version);
+  }
+
+  notesOf(version: string): string {
+    return join(this.#dir, '.tserf', version);
+  }
+
+  exists(path: string): Promise<boolean> {
+    return fromDisk(this.#dir, () =>
+      access(path).then(
+        () => true,
+        () => false,
+      ),
+    );
+  }
+
+  /** `current` is missing, or leads nowhere. */
+  async isEmpty(): Promise<boolean> {
+    try {
+      await fromDisk(this.#dir, () => access(this.current));
+      return false;
+    } catch (error) {
+      if (['ENOENT', 'ENOTDIR'].includes(errorCode(error) ?? '')) return true;
+      throw error;
+    }
+  }
+
+  /** Where `current` leads. Undefined if it is missing, or not a link. */
+  async target(): Promise<string | undefined> {
+    try {
+      return await fromDisk(this.#dir, () => readlink(this.current));
+    } catch (error) {
+      if (['ENOENT', 'ENOTDIR', 'EINVAL'].includes(errorCode(error) ?? '')) return undefined;
+      throw error;
+    }
+  }
+
+  async running(): Promise<Running | undefined> {
+    const target = await this.target();
+    return target === undefined
+      ? undefined
+      : { version: basename(target), releaseDir: resolve(this.#dir, target) };
+  }
+
+  async create(): Promise<void> {
+    try {
+      await createPublicDir(this.releasesDir);
+    } catch (cause) {
+      if (errorCode(cause) !== 'EACCES') throw cause;
+      throw new Error(`${this.#dir} must belong to the user of the agent`, { cause });
+    }
+  }
+
+  /** Has `write` create a directory under a temporary name, and then gives it the name of the release. */
+  async add(version: string, write: (draft: string) => Promise<void>): Promise<void> {
+    const draft = this.#newPath(draftPrefix);
+    try {
+      await write(draft);
+      await rename(draft, this.pathOf(version));
+    } catch (error) {
+      // It may be what has filled the disk.
+      await this.#delete(draft);
+      throw error;
+    }
+    await syncDir(this.releasesDir);
+  }
+
+  /** Points `current` at a target, or with null removes it. */
+  async link(target: string | null): Promise<void> {
+    if (target === null) await rm(this.current, { force: true });
+    else {
+      const next = this.#newPath(draftPrefix);
+      await symlink(target, next);
+      await rename(next, this.current);
+    }
+    await syncDir(this.#dir);
+  }
+
+  /** The directory loses its name first, so that after a crash no half of a release has it. What cannot be deleted becomes a leftover. */
+  async remove(version: string): Promise<void> {
+    if (await this.exists(this.pathOf(version))) {
+      const trash = this.#newPath(`${trashPrefix}${version}-`);
+      await rename(this.pathOf(version), trash);
+      await syncDir(this.releasesDir);
+      await this.#delete(trash);
+    }
+    if (await this.exists(this.notesOf(version))) await this.#delete(this.notesOf(version));
+  }
+
+  /** Tries again to delete what a crash, or an earlier attempt, has left behind. */
+  async sweep(): Promise<void> {
+    for (const path of await this.#temporaryPaths()) await this.#delete(path);
+    this.#isSwept = true;
+  }
+
+  /** Names the old releases that could not be deleted; undefined if there are none. */
+  async leftovers(): Promise<string | undefined> {
+    // Until the first sweep, the reasons are unknown, but the directories are still there.
+    const paths = this.#isSwept ? [...this.#leftovers.keys()] : await this.#temporaryPaths();
+    const present: string[] = [];
+    for (const path of paths) if (await this.exists(path)) present.push(path);
+    const [first] = present;
+    if (first === undefined) return undefined;
+    const more = present.length > 1 ? ` and ${present.length - 1} more` : '';
+    const reason = this.#leftovers.get(first);
+    return `left over: ${first}${more} (delete it as root)${reason ? `: ${reason}` : ''}`;
+  }
+
+  async #temporaryPaths(): Promise<string[]> {
+    const names = await unlessMissing(fromDisk(this.#dir, () => readdir(this.releasesDir)));
+    return (names ?? [])
+      .filter((name) => name.startsWith(draftPrefix) || name.startsWith(trashPrefix))
+      .map((name) => join(this.releasesDir, name));
+  }
+
+  /** Never rejects. Some tools, such as Go, make their directories read-only; those of other users cannot be helped. */
+  async #delete(path: string): Promise<void> {
+    this.#leftovers.delete(path);
+    const options = { signal: new AbortController().signal, timeoutMs: chmodLimitMs };
+    await removeDir(path)
+      .catch(async () => {
+        await runCommand(['chmod', '-R', 'u+rwX', path], options).catch(reasonOf);
+        await removeDir(path);
+      })
+      .catch((error) => this.#leftovers.set(path, reasonOf(error)));
+  }
+
+  #newPath(prefix: string): string {
+    return join(this.releasesDir, `${prefix}${randomUUID().slice(0, 8)}`);
+  }
+}

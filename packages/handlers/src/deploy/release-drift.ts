@@ -1,0 +1,63 @@
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { createPublicDir, readJson, replaceFile, z } from '@tserf/agent/plugin';
+import type { Difference, Files } from '@tserf/rollout';
+import { unlessMissing } from '../shared/unless-missing.js';
+
+/** Python rewrites its bytecode cache when the modification time of the source differs, as it does after a deploy. */
+const bytecodeCache = /(^|\/)__pycache__(\/|$)/;
+
+const expectedSchema = z.array(z.object({ path: z.string(), kind: z.string() }));
+
+const words: Readonly<Record<Difference['kind'], string>> = {
+  missing: 'is missing',
+  type: 'was replaced',
+  content: 'was changed',
+  mode: 'has another mode',
+};
+
+/** An installed release, and the directory for the agent's notes about it. */
+export interface InstalledRelease {
+  readonly files: Files;
+  readonly releaseDir: string;
+  readonly notesDir: string;
+}
+
+/** How a release differs from its manifest, apart from what its `before` command has changed. */
+export async function findDrift(
+  { files, releaseDir, notesDir }: InstalledRelease,
+  signal: AbortSignal,
+): Promise<Difference[]> {
+  const text = await unlessMissing(readFile(expectedPath(notesDir), 'utf8'));
+  const expected = new Set((readJson(expectedSchema, text ?? '') ?? []).map(keyOf));
+  const differences = await files.verify(releaseDir, signal);
+  return differences.filter((each) => !expected.has(keyOf(each)) && !bytecodeCache.test(each.path));
+}
+
+/** Records the present differences as intended. Call it after `before`, which may rewrite a lock file or replace a directory by a link. */
+export async function acceptDifferences(
+  { files, releaseDir, notesDir }: InstalledRelease,
+  signal: AbortSignal,
+): Promise<void> {
+  const differences = await files.verify(releaseDir, signal);
+  if (differences.length === 0) return;
+  await createPublicDir(notesDir);
+  await replaceFile(expectedPath(notesDir), JSON.stringify(differences), 0o644);
+}
+
+/** Such as `the release is damaged: app.js was changed, and 2 more`. Undefined without differences. */
+export function describeDrift(differences: readonly Difference[]): string | undefined {
+  if (differences.length === 0) return undefined;
+  const named = differences.slice(0, 3).map(({ path, kind }) => `${path} ${words[kind]}`);
+  const more =
+    differences.length > named.length ? [`and ${differences.length - named.length} more`] : [];
+  return `the release is damaged: ${[...named, ...more].join(', ')}`;
+}
+
+function keyOf({ path, kind }: { readonly path: string; readonly kind: string }): string {
+  return `${kind} ${path}`;
+}
+
+function expectedPath(notesDir: string): string {
+  return join(notesDir, 'changed-by-before.json');
+}

@@ -1,0 +1,129 @@
+import { isDeepStrictEqual } from 'node:util';
+import {
+  countNodes,
+  type JsonValue,
+  type Result,
+  showCount,
+  showText,
+  showValue,
+} from '@tserf/command';
+import type { DryRun } from '../protocol/dry-run.js';
+import type { NodeSample } from '../protocol/limits.js';
+
+type Group = DryRun['groups'][number];
+
+const marks = { added: '+', changed: '~', removed: '-' } as const;
+
+const resultTexts: Readonly<Record<Group['result'], string>> = {
+  unchanged: 'has it already',
+  accepted: 'would change',
+  validated: 'would change; validation passed',
+  failed: 'would fail',
+  rejected: 'would be left out',
+  unreachable: 'unreachable',
+  skipped: 'would be skipped',
+};
+
+/** The output of `-dry-run`. The exit code is 1 if the rollout would fail, or leave out a live target. */
+export function dryRunResult(resource: string, version: string, dryRun: DryRun): Result {
+  const { groups, targetCount, omittedCount, lastServingNode, behind } = dryRun;
+  const hasProblem = ({ result }: Group) => ['failed', 'rejected', 'unreachable'].includes(result);
+  const ok = !groups.some(hasProblem) && lastServingNode === undefined;
+  const sections = [
+    [showValue(`Dry run of ${resource} ${version}: ${countNodes(targetCount)}`)],
+    ...groups.map((group) => groupLines(group, groups)),
+    omittedCount > 0 ? [`Not shown: ${countNodes(omittedCount)}`] : [],
+    batchLines(dryRun),
+    [
+      ...(behind === undefined ? [] : [showValue(`It would wait for ${behind}.`)]),
+      `Nothing has changed.${ok ? '' : ' The rollout would not succeed on all targets.'}`,
+    ],
+  ];
+  return {
+    text: sections.flatMap((lines) => (lines.length > 0 ? lines.join('\n') : [])).join('\n\n'),
+    json: { ok, resource, version, ...dryRunJson(dryRun) },
+    exitCode: ok ? 0 : 1,
+  };
+}
+
+/** Nodes that differ only in their output have the same changes, which are listed once. */
+function groupLines(group: Group, all: readonly Group[]): string[] {
+  const { nodes, version, result, reason, output } = group;
+  const now = version === undefined || result === 'unchanged' ? '' : ` (now ${version})`;
+  const why = reason === undefined ? '' : `: ${reason}`;
+  const changes = changeLines(group);
+  const first = all.find((each) => isDeepStrictEqual(each.changes, group.changes)) ?? group;
+  const isRepeated = first !== group && changes.length > 1;
+  return [
+    showValue(`${namesOf(nodes)}${now}: ${resultTexts[result]}${why}`),
+    ...indented(output, '    | '),
+    ...(isRepeated ? [showValue(`  the same changes as on ${first.nodes.names[0]}`)] : changes),
+  ];
+}
+
+function changeLines({ counts, changes }: Group): string[] {
+  const lines = changes.flatMap(({ path, type, diff, note }) => [
+    showValue(`  ${marks[type]} ${path}${note === undefined ? '' : ` (${note})`}`),
+    ...indented(diff, '      '),
+  ]);
+  const more = counts.added + counts.changed + counts.removed - changes.length;
+  if (more <= 0) return lines;
+  const summary = Object.entries(counts)
+    .flatMap(([type, count]) => (count > 0 ? `${showCount(count)} ${type}` : []))
+    .join(', ');
+  return [...lines, `  and ${showCount(more)} more (in all: ${summary})`];
+}
+
+function batchLines({ batches, laterCount, lastServingNode }: DryRun): string[] {
+  const lines = batches.map(({ nodes, isCanary }, index) =>
+    showValue(`  ${index + 1}. ${namesOf(nodes)}${isCanary ? ' (canary)' : ''}`),
+  );
+  const heading = lines.length > 0 ? ['Batches:'] : [];
+  if (lastServingNode !== undefined) {
+    const stop = `It would stop to avoid downtime: ${showValue(lastServingNode)} is the last node that serves (see -allow-downtime).`;
+    return [...heading, ...lines, stop];
+  }
+  return [...heading, ...lines, ...(laterCount > 0 ? [`  then ${countNodes(laterCount)}`] : [])];
+}
+
+function dryRunJson(dryRun: DryRun): Readonly<Record<string, JsonValue>> {
+  const nodesJson = ({ count, names }: NodeSample) => ({ node_count: count, nodes: names });
+  return {
+    target_count: dryRun.targetCount,
+    groups: dryRun.groups.map((group) => ({
+      ...nodesJson(group.nodes),
+      version: group.version ?? null,
+      result: group.result,
+      reason: group.reason ?? null,
+      output: group.output ?? null,
+      counts: group.counts,
+      changes: group.changes.map(({ path, type, diff, note }) => ({
+        path,
+        type,
+        diff: diff ?? null,
+        note: note ?? null,
+      })),
+    })),
+    omitted_count: dryRun.omittedCount,
+    batches: dryRun.batches.map(({ nodes, isCanary }) => ({
+      ...nodesJson(nodes),
+      canary: isCanary,
+    })),
+    later_count: dryRun.laterCount,
+    last_serving_node: dryRun.lastServingNode ?? null,
+    behind: dryRun.behind ?? null,
+  };
+}
+
+function namesOf({ count, names }: NodeSample): string {
+  const more = count > names.length ? ` and ${showCount(count - names.length)} more` : '';
+  return names.join(', ') + more;
+}
+
+function indented(text: string | undefined, prefix: string): string[] {
+  if (!text) return [];
+  return showText(text)
+    .replace(/\n+$/, '')
+    .split('\n')
+    .map((line) => prefix + line);
+}

@@ -1,0 +1,64 @@
+import { CommandError, type FlagTable } from '@tserf/command';
+import { progressBar } from '@tserf/command/terminal';
+import { ManifestError } from '../manifest/manifest.js';
+import type { Content, RolloutKind } from '../protocol/kind.js';
+import type {
+  RolloutCommandDefinition,
+  Update,
+  UpdateContext,
+  UpdateSession,
+} from './definition.js';
+import type { Submitter } from './submit.js';
+
+const updateKeys: readonly string[] = [
+  'version',
+  'content',
+  'files',
+  'params',
+  'signedContent',
+] satisfies (keyof Update)[];
+
+const noFiles = { maxEntries: 0, maxBytes: 0, hint: 'the plugin accepts no files' };
+
+/** Has the command's definition build the update, and hands it to the agent. */
+export async function stageUpdate(
+  { protocol }: RolloutKind,
+  definition: RolloutCommandDefinition<FlagTable, Content>,
+  context: UpdateContext<FlagTable>,
+  {
+    client,
+    resource,
+    submitter,
+  }: Pick<UpdateSession, 'client' | 'resource'> & { readonly submitter: Submitter },
+): ReturnType<Submitter['stage']> {
+  const { args, flags, io } = context;
+  const session = {
+    client,
+    resource,
+    signedAction: submitter.signedAction,
+    limits: (await client.call(protocol.requests.limits, {})) ?? noFiles,
+    progress: progressBar(io.stderr),
+  };
+  let update: Update | undefined;
+  try {
+    update = (await definition.update?.(context, session)) ?? {};
+    session.progress.clear();
+    refuseUnknownKeys(update);
+    const version = update.version ?? args[1] ?? '';
+    return await submitter.stage(update, { version, to: flags.to });
+  } catch (error) {
+    session.progress.clear();
+    throw error instanceof ManifestError ? new CommandError(error.message) : error;
+  } finally {
+    update?.files?.close();
+  }
+}
+
+/** In JavaScript, content that is not under `content` would be dropped, and an empty version rolled out. */
+function refuseUnknownKeys(update: Update): void {
+  const unknown = Object.keys(update).find((key) => !updateKeys.includes(key));
+  if (unknown !== undefined)
+    throw new TypeError(
+      `update returned the unknown key '${unknown}' (for content, return { content: { ${unknown} } })`,
+    );
+}

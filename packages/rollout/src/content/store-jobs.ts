@@ -1,0 +1,88 @@
+import { access, mkdir, readdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { runJob } from '@tserf/agent/plugin';
+import type { ManifestLimits } from '../manifest/manifest.js';
+import type * as jobs from '../store/jobs.js';
+import { packId } from '../store/pack.js';
+
+type Jobs = typeof jobs;
+type ManifestJob = Exclude<keyof Jobs, 'collectGarbage'>;
+type InputOf<Name extends keyof Jobs> = Parameters<Jobs[Name]>[0];
+
+const jobsModule = new URL('../store/jobs.js', import.meta.url);
+
+export interface StoreJobsOptions {
+  /** A directory of the store's own. */
+  readonly dir: string;
+  limits(): ManifestLimits;
+  /** Aborted when the plugin stops. */
+  readonly signal: AbortSignal;
+  /** Default: `runJob`. */
+  readonly run?: typeof runJob;
+}
+
+/** The main thread's access to the chunk store. All hashing, copying and compression happens in job threads. */
+export class StoreJobs {
+  readonly #options: StoreJobsOptions;
+  #running = 0;
+  #collection: Promise<unknown> | undefined;
+
+  /** Creates the directory. Other users cannot read it, because files may contain passwords. */
+  static async open(options: StoreJobsOptions): Promise<StoreJobs> {
+    await mkdir(options.dir, { recursive: true, mode: 0o700 });
+    return new StoreJobs(options);
+  }
+
+  private constructor(options: StoreJobsOptions) {
+    this.#options = options;
+  }
+
+  get dir(): string {
+    return this.#options.dir;
+  }
+
+  /** Runs a function of `store/jobs.ts`. Aborting `signal` kills its thread, so pass one only for a job that can take long. */
+  async run<Name extends ManifestJob>(
+    name: Name,
+    input: Omit<InputOf<Name>, 'storeDir' | 'limits'>,
+    signal = this.#options.signal,
+  ): Promise<ReturnType<Jobs[Name]>> {
+    while (this.#collection !== undefined) await Promise.allSettled([this.#collection]);
+    this.#running += 1;
+    try {
+      const result = await this.#call(name, { ...input, limits: this.#options.limits() }, signal);
+      return result as ReturnType<Jobs[Name]>;
+    } finally {
+      this.#running -= 1;
+    }
+  }
+
+  /** False if the store has nothing of a manifest. It needs no thread, because the root always has a pack of its own. */
+  hasRoot(manifest: string): Promise<boolean> {
+    return access(join(this.dir, packId([{ sha256: manifest }]))).then(
+      () => true,
+      () => false,
+    );
+  }
+
+  async isEmpty(): Promise<boolean> {
+    return (await readdir(this.dir)).length === 0;
+  }
+
+  /** Deletes all chunks that these manifests do not need. Resolves to false, and does nothing, while another job is running. */
+  async collectGarbage(keep: readonly string[]): Promise<boolean> {
+    if (this.#running > 0 || this.#collection !== undefined) return false;
+    this.#collection = this.#call('collectGarbage', { keep }, this.#options.signal);
+    try {
+      await this.#collection;
+      return true;
+    } finally {
+      this.#collection = undefined;
+    }
+  }
+
+  #call(name: keyof Jobs, input: object, signal: AbortSignal): Promise<unknown> {
+    const { run = runJob } = this.#options;
+    return run(jobsModule, name, { ...input, storeDir: this.dir }, { signal });
+  }
+}

@@ -1,0 +1,73 @@
+import { chmod, mkdir } from 'node:fs/promises';
+import { syncTree, writingTo } from '@tserf/agent/plugin';
+import type { Files, InstallOptions, RepairOptions } from '../resource/files.js';
+import type { SliceEnd } from '../store/jobs.js';
+import type { Difference } from '../store/tree-reader.js';
+import type { StoreJobs } from './store-jobs.js';
+
+/** Implements `Files` with the jobs of a store. */
+export class StoredFiles implements Files {
+  readonly manifest: string;
+  readonly fetch: Files['fetch'];
+  readonly #jobs: StoreJobs;
+
+  constructor(manifest: string, jobs: StoreJobs, fetch: Files['fetch']) {
+    this.manifest = manifest;
+    this.fetch = fetch;
+    this.#jobs = jobs;
+  }
+
+  summary(): ReturnType<Files['summary']> {
+    return this.#jobs.run('summarize', { manifest: this.manifest });
+  }
+
+  read(): ReturnType<Files['read']> {
+    return this.#jobs.run('readEntries', { manifest: this.manifest });
+  }
+
+  changesSince(since: string | undefined): ReturnType<Files['changesSince']> {
+    return this.#jobs.run('listChanges', { manifest: this.manifest, since });
+  }
+
+  async install(dir: string, options: InstallOptions): Promise<void> {
+    const { modifiedMs, previous, signal, onProgress } = options;
+    const input = { manifest: this.manifest, dir, modifiedMs, previous };
+    const write = async () => {
+      await mkdir(dir);
+      await chmod(dir, 0o755);
+      await inSlices(async (from) => {
+        const end = await this.#jobs.run('installSlice', { ...input, from }, signal);
+        onProgress?.(end.next / end.total);
+        return end;
+      });
+      await syncTree(dir, signal);
+    };
+    await writingTo(dir, write());
+  }
+
+  async verify(dir: string, signal: AbortSignal): Promise<readonly Difference[]> {
+    const found: (readonly Difference[])[] = [];
+    await inSlices(async (from) => {
+      const input = { manifest: this.manifest, dir, from };
+      const { differences, ...end } = await this.#jobs.run('verifySlice', input, signal);
+      found.push(differences);
+      return end;
+    });
+    return found.flat();
+  }
+
+  async repair(
+    dir: string,
+    differences: readonly Difference[],
+    { asideDir, modifiedMs, signal }: RepairOptions,
+  ): Promise<void> {
+    const input = { manifest: this.manifest, dir, differences, asideDir, modifiedMs };
+    await writingTo(dir, this.#jobs.run('repair', input, signal));
+    await syncTree(dir, signal);
+  }
+}
+
+async function inSlices(run: (from: number) => Promise<SliceEnd>): Promise<void> {
+  let end = await run(0);
+  while (end.next < end.total) end = await run(end.next);
+}

@@ -1,0 +1,145 @@
+// See docs/protocol/rollouts.md, "Dry runs".
+
+import pLimit from 'p-limit';
+import type { Census, CensusTaker } from '../coordinator/census.js';
+import type { Verifier } from '../desired-state/verifier.js';
+import type { RolloutHost } from '../host/host.js';
+import { bareResult, type DryRun, dryRunLimits, type NodePreview } from '../protocol/dry-run.js';
+import { clipReason, fitting, sampleOf } from '../protocol/limits.js';
+import type { NodeState } from '../protocol/progress.js';
+import { RolloutKey } from '../protocol/rollout-key.js';
+import { batchSize, type Envelope, readDryRun, type Spec } from '../protocol/spec.js';
+import { predictBatches } from './prediction.js';
+
+/** How many targets fetch and validate at the same time, as in a rollout. */
+const parallelLimit = 50;
+
+/** How often a silent target is asked. */
+const tries = 3;
+
+/** How long a target may take. A command that validates has five minutes by default. */
+const previewLimitMs = 6 * 60_000;
+
+const retryMs = 100;
+
+/** The state in which a rollout would have a target after preparing, in the order in which the results are listed. */
+const statesByResult: Readonly<Record<NodePreview['result'], NodeState>> = {
+  failed: 'waiting',
+  rejected: 'rejected',
+  unreachable: 'unreachable',
+  validated: 'waiting',
+  accepted: 'waiting',
+  unchanged: 'unchanged',
+  skipped: 'skipped',
+};
+
+/** A coordinator's side of dry runs. Errors are meant for the operator. */
+export class DryRuns {
+  readonly #host: RolloutHost;
+  readonly #verifier: Verifier;
+  readonly #census: CensusTaker;
+  readonly #running = new Set<Spec>();
+
+  constructor(host: RolloutHost, verifier: Verifier, census: CensusTaker) {
+    this.#host = host;
+    this.#verifier = verifier;
+    this.#census = census;
+  }
+
+  /** The specs whose content the targets may fetch. */
+  get specs(): readonly Spec[] {
+    return [...this.#running];
+  }
+
+  async run(envelope: Envelope, privateKey: string): Promise<DryRun> {
+    const spec = readDryRun(envelope);
+    if (spec?.content === undefined) throw new Error('the command cannot be read');
+    const rejection = await this.#verifier.rejection(spec);
+    if (rejection !== undefined) throw new Error(rejection.message);
+    this.#running.add(spec);
+    try {
+      const census = await this.#census.take(spec);
+      const previews = await this.#previewAll(spec, new RolloutKey(privateKey), census);
+      return { ...groupsOf(previews), ...batchesOf(spec, census, previews) };
+    } finally {
+      this.#running.delete(spec);
+    }
+  }
+
+  async #previewAll(spec: Spec, key: RolloutKey, { nodes }: Census) {
+    const sources = await this.#host.locate(spec);
+    if (sources?.length === 0)
+      throw new Error(`no live member has the content of ${spec.version}: send it again`);
+    const previewOf = async ({ name, role, silence }: Census['nodes'][number]) => {
+      if (role === 'target') return this.#preview(name, spec, key, sources ?? []);
+      return silence ? bareResult('unreachable', silence) : bareResult('skipped', 'it has failed');
+    };
+    const targets = nodes.filter(({ role }) => role !== 'bystander');
+    const limit = pLimit(parallelLimit);
+    const previews = targets.map(
+      async (node) => [node.name, await limit(previewOf, node)] as const,
+    );
+    return new Map(await Promise.all(previews));
+  }
+
+  async #preview(
+    node: string,
+    { id, envelope }: Spec,
+    key: RolloutKey,
+    sources: readonly string[],
+  ): Promise<NodePreview> {
+    const host = this.#host;
+    const proof = key.prove(id, { type: 'preview', node });
+    const untilMs = host.nowMs() + previewLimitMs;
+    for (let misses = 0; misses < tries && host.nowMs() < untilMs; await host.pause(retryMs)) {
+      const { reply } = await host.ask(node, 'preview', { envelope, proof, sources: [...sources] });
+      if (reply?.status === 'done') return reply.preview;
+      misses = reply === undefined ? misses + 1 : 0;
+    }
+    return bareResult('unreachable', 'it does not answer in time');
+  }
+}
+
+function groupsOf(previews: ReadonlyMap<string, NodePreview>) {
+  const byText = new Map<string, { readonly preview: NodePreview; readonly names: string[] }>();
+  for (const [name, preview] of previews) {
+    const text = JSON.stringify(preview);
+    const group = byText.get(text) ?? { preview, names: [] };
+    group.names.push(name);
+    byText.set(text, group);
+  }
+  const rank = ({ result }: NodePreview) => Object.keys(statesByResult).indexOf(result);
+  const all = [...byText.values()].map(({ preview, names }) => ({
+    ...preview,
+    nodes: sampleOf(names.sort()),
+  }));
+  const groups = fitting(all.sort((one, other) => rank(one) - rank(other)));
+  const listedCount = groups.reduce((sum, { nodes }) => sum + nodes.count, 0);
+  return { targetCount: previews.size, groups, omittedCount: previews.size - listedCount };
+}
+
+function batchesOf({ plan }: Spec, census: Census, previews: ReadonlyMap<string, NodePreview>) {
+  const nodes = census.nodes.map(({ name, service, reports }) => {
+    const result = previews.get(name)?.result;
+    return {
+      name,
+      service,
+      state: result && statesByResult[result],
+      reports: reports && new Map(reports.map((each) => [each.name, each.availability])),
+    };
+  });
+  const limits = {
+    canary: plan.canary,
+    batch: batchSize(plan, census.nodes.filter(({ role }) => role === 'target').length),
+    maxFailures: plan.maxFailures,
+    allowDowntime: plan.allowDowntime ?? false,
+    pauses: false,
+  };
+  const { batches, ...rest } = predictBatches(limits, nodes, dryRunLimits.batches);
+  const behind = census.ahead[0]?.holder.description;
+  return {
+    ...rest,
+    batches: batches.map(({ nodes, isCanary }) => ({ nodes: sampleOf(nodes), isCanary })),
+    behind: behind && clipReason(behind),
+  };
+}

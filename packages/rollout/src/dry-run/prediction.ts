@@ -1,0 +1,76 @@
+import {
+  type Availability,
+  decideUpdate,
+  type Limits,
+  type PlanNode,
+} from '../coordinator/plan.js';
+import type { NodeState } from '../protocol/progress.js';
+
+/** A participant as a dry run finds it. */
+export interface PredictedNode extends Pick<PlanNode, 'name' | 'state' | 'service'> {
+  /** By service. Undefined for a node that is down or silent. */
+  readonly reports: ReadonlyMap<string, Availability> | undefined;
+}
+
+export interface Prediction {
+  readonly batches: readonly { readonly nodes: readonly string[]; readonly isCanary: boolean }[];
+  /** How many targets would change after the last of these batches. */
+  readonly laterCount: number;
+  readonly lastServingNode: string | undefined;
+}
+
+/** Runs the coordinator's own decisions on a cluster in which every step succeeds at once. Targets that would change are `waiting`. */
+export function predictBatches(
+  limits: Limits,
+  found: readonly PredictedNode[],
+  batchesLimit: number,
+): Prediction {
+  const nodes = found.map((node) => new IdealNode(node));
+  const batches: Prediction['batches'][number][] = [];
+  let updated = 0;
+  let decision = decideUpdate(limits, nodes);
+  while (decision.type === 'apply' && batches.length < batchesLimit) {
+    const names = new Set(decision.nodes);
+    for (const node of nodes) if (names.has(node.name)) node.state = 'done';
+    batches.push({ nodes: decision.nodes, isCanary: updated < limits.canary });
+    updated += names.size;
+    decision = decideUpdate(limits, nodes);
+  }
+  const isStopped = decision.type === 'fail' && decision.code === 'last-serving-node';
+  return {
+    batches,
+    laterCount: nodes.filter(({ state }) => state === 'waiting').length,
+    lastServingNode: isStopped && decision.type === 'fail' ? decision.node : undefined,
+  };
+}
+
+class IdealNode implements PlanNode {
+  readonly name: string;
+  readonly service: string | undefined;
+  readonly wasGone: boolean;
+  readonly isCanary = false;
+  readonly isConfirmed = true;
+  readonly isRecent = true;
+  state: NodeState | undefined;
+  readonly #reports: PredictedNode['reports'];
+
+  constructor({ name, state, service, reports }: PredictedNode) {
+    this.name = name;
+    this.state = state;
+    this.service = service;
+    this.wasGone = reports === undefined;
+    this.#reports = reports;
+  }
+
+  availability(service: string | undefined): Availability | undefined {
+    const isOwn = this.state !== undefined && service === this.service;
+    if (this.#reports === undefined)
+      return isOwn || (this.state === undefined && service !== undefined) ? 'gone' : undefined;
+    const reported = service === undefined ? undefined : this.#reports.get(service);
+    if (reported === 'drained') return reported;
+    if (reported === 'down' || reported === 'empty')
+      return this.state === 'done' ? 'serving' : reported;
+    // The rollout would wait for a check that is pending, or a change that is running.
+    return reported !== undefined || isOwn ? 'serving' : undefined;
+  }
+}

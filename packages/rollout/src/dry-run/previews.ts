@@ -1,0 +1,116 @@
+// See docs/protocol/rollouts.md, "Dry runs".
+
+import { oneAtATime } from '@tserf/agent/plugin';
+import type { Verifier } from '../desired-state/verifier.js';
+import type { Executors } from '../executor/executors.js';
+import { orTimeout, type RolloutHost } from '../host/host.js';
+import { countChanges } from '../manifest/changes.js';
+import { bareResult, dryRunLimits, type NodePreview } from '../protocol/dry-run.js';
+import { clipOutput, clipReason } from '../protocol/limits.js';
+import type { MessageInput, MessageReply } from '../protocol/messages.js';
+import { isProven } from '../protocol/rollout-key.js';
+import { readDryRun, type Spec } from '../protocol/spec.js';
+import type { Preview } from '../resource/resource.js';
+import { stepError } from '../resource/service.js';
+
+/** How long a reply waits for a running preview. */
+const replyWaitMs = 500;
+
+/** How many previews are kept for their coordinators to collect. */
+const keptLimit = 10;
+
+export interface PreviewsParts {
+  readonly host: RolloutHost;
+  readonly verifier: Verifier;
+  readonly executors: Executors;
+}
+
+/** A target's side of dry runs. It takes no lease, and leaves no trace apart from the audit log. */
+export class Previews {
+  readonly #parts: PreviewsParts;
+  /** By the ID of the spec. */
+  readonly #kept = new Map<
+    string,
+    { readonly spec: Spec; readonly result: Promise<NodePreview> }
+  >();
+  readonly #running = new Set<Spec>();
+  readonly #inTurn = oneAtATime();
+
+  constructor(parts: PreviewsParts) {
+    this.#parts = parts;
+  }
+
+  /** The specs whose content is in use. */
+  get specs(): readonly Spec[] {
+    return [...this.#running];
+  }
+
+  /** Starts a preview, or returns its result. The result may show lines of files, so only the holder of the spec's key gets it. */
+  async answer(message: MessageInput<'preview'>): Promise<MessageReply<'preview'>> {
+    const { host, verifier } = this.#parts;
+    const spec = readDryRun(message.envelope);
+    if (spec === undefined) return refusal('the spec cannot be read');
+    if (!isProven(spec, { type: 'preview', node: host.self.name }, message.proof))
+      return refusal('the message is not signed with the key of the dry run');
+    const rejection = await verifier.rejection(spec);
+    if (rejection !== undefined) return refusal(rejection.message);
+    if (!this.#kept.has(spec.id) && this.#running.size >= keptLimit) return { status: 'running' };
+    const { result } = this.#kept.get(spec.id) ?? this.#start(spec, message.sources);
+    const preview = await orTimeout(host, replyWaitMs, result);
+    return preview === undefined ? { status: 'running' } : { status: 'done', preview };
+  }
+
+  #start(spec: Spec, sources: readonly string[]) {
+    this.#running.add(spec);
+    const result = this.#inTurn(() => this.#preview(spec, sources))
+      .catch((error) => ({ ...bareResult('failed'), ...problemOf(error) }))
+      .finally(() => this.#running.delete(spec));
+    const entry = { spec, result };
+    this.#kept.set(spec.id, entry);
+    for (const [id, kept] of this.#kept)
+      if (this.#kept.size > keptLimit && !this.#running.has(kept.spec)) this.#kept.delete(id);
+    return entry;
+  }
+
+  async #preview(spec: Spec, sources: readonly string[]): Promise<NodePreview> {
+    const { host, verifier, executors } = this.#parts;
+    const resource = host.resource(spec.resource);
+    if (typeof resource === 'string') return bareResult('rejected', clipReason(resource));
+    const refusal = (await verifier.accept(spec))?.message ?? (await resource.refuses(spec));
+    if (refusal !== undefined) return bareResult('rejected', clipReason(refusal));
+
+    const step = { signal: host.signal, sources, enter: () => {} };
+    const preview = (await resource.preview?.(spec, step)) ?? { changes: [] };
+    await verifier.record(spec, 'succeeded', 'dry run');
+    const executor = executors.find(spec.resource);
+    const { changes, isValidated, problem } = preview;
+    const isUnchanged =
+      changes.length === 0 && executor?.has(spec) && !(await executor.condition.damage());
+    return {
+      version: executor?.actual?.version,
+      counts: countChanges(changes),
+      changes: clipChanges(changes),
+      result: isUnchanged ? 'unchanged' : isValidated ? 'validated' : 'accepted',
+      ...(problem !== undefined && !isUnchanged && problemOf(problem)),
+    };
+  }
+}
+
+function refusal(reason: string): MessageReply<'preview'> {
+  return { status: 'done', preview: bareResult('rejected', clipReason(reason)) };
+}
+
+function problemOf(error: unknown): Pick<NodePreview, 'result' | 'reason' | 'output'> {
+  const { message, output } = stepError(error);
+  return { result: 'failed', reason: clipReason(message), output: clipOutput(output) };
+}
+
+function clipChanges(changes: Preview['changes']): NodePreview['changes'] {
+  let room = dryRunLimits.diffCharacters;
+  return changes.slice(0, dryRunLimits.changes).map(({ path, type, diff = '', note }) => {
+    const shown = { path: path.slice(-dryRunLimits.pathCharacters), type };
+    if (diff.length > room) return { ...shown, note: 'too many changed lines to show' };
+    room -= diff.length;
+    return { ...shown, diff: diff || undefined, note: note && clipReason(note) };
+  });
+}

@@ -1,0 +1,37 @@
+// See docs/protocol/content.md, "Verification".
+
+import { liveNames, orTimeout } from '../host/host.js';
+import { type NodeSample, sampleOf } from '../protocol/limits.js';
+import type { MessageInput, MessageReply } from '../protocol/messages.js';
+import type { EngineParts } from './parts.js';
+
+/** How long a reply waits for a running verification. */
+const replyWaitMs = 1_000;
+
+/** This node's part of `status -verify`. */
+export async function verifyLocally(
+  { host, executors }: EngineParts,
+  { resource, id }: MessageInput<'verify'>,
+): Promise<MessageReply<'verify'>> {
+  const selected = executors.all.filter(({ name }) => name === (resource ?? name));
+  const all = Promise.all(selected.map(({ integrity }) => integrity.verify(id)));
+  return { status: (await orTimeout(host, replyWaitMs, all)) === undefined ? 'running' : 'done' };
+}
+
+/** Asks all live members. `silent` has only those that are known to run the plugin. */
+export async function verifyEverywhere(
+  { host, antiEntropy }: EngineParts,
+  input: MessageInput<'verify'>,
+): Promise<{ running: NodeSample; silent: NodeSample }> {
+  const running: string[] = [];
+  const silent: string[] = [];
+  await Promise.all(
+    liveNames(host).map(async (name) => {
+      const { reply, failure } = await host.ask(name, 'verify', input);
+      const isPeer = name === host.self.name || antiEntropy.isPeer(name);
+      if (reply?.status === 'running') running.push(name);
+      else if (failure === 'silent' && isPeer) silent.push(name);
+    }),
+  );
+  return { running: sampleOf(running.sort()), silent: sampleOf(silent.sort()) };
+}

@@ -1,0 +1,131 @@
+// See docs/protocol/content.md, "Verification".
+
+import { readJson, reasonOf, z } from '@tserf/agent/plugin';
+import { type RolloutHost, tryToWrite } from '../host/host.js';
+import { clipReason } from '../protocol/limits.js';
+import type { Spec } from '../protocol/spec.js';
+
+const findingSchema = z.object({
+  /** The spec that was installed. */
+  specId: z.string(),
+  damage: z.string(),
+  /** It was found after an unclean shutdown, so the node repairs it by itself. */
+  needsRepair: z.boolean(),
+});
+
+const recordSchema = z.object({
+  finding: findingSchema.optional(),
+  /** Written when the plugin stops in an orderly way, and reset when it starts. */
+  isClean: z.boolean(),
+});
+
+/** How many verifications are remembered, so that several askers can poll for theirs. */
+const requestsLimit = 20;
+
+/** What the last thorough verification has found in the installed version of one resource. It survives restarts. */
+export class Integrity {
+  readonly #name: string;
+  readonly #host: RolloutHost;
+  /** The installed spec; undefined while a change is running. */
+  readonly #installed: () => Spec | undefined;
+  #finding: z.output<typeof findingSchema> | undefined;
+  /** The last shutdown was unclean, and no verification has completed since. */
+  #isSuspect: boolean;
+  readonly #requests = new Map<string, Promise<void>>();
+  #running: Promise<void> = Promise.resolve();
+  /** The verification that starts when the running one has finished. All requests until then share it. */
+  #queued: Promise<void> | undefined;
+  /** Counts changes, so that a verification that has overlapped with one is discarded. */
+  #changes = 0;
+
+  constructor(name: string, host: RolloutHost, installed: () => Spec | undefined) {
+    const record = readJson(recordSchema, host.saved.get(savedName(name)) ?? '');
+    this.#name = name;
+    this.#host = host;
+    this.#installed = installed;
+    this.#finding = record?.finding;
+    this.#isSuspect = record?.isClean === false;
+  }
+
+  /** Whether the resource has anything to verify. */
+  get isVerifiable(): boolean {
+    const resource = this.#host.resource(this.#name);
+    return typeof resource !== 'string' && resource.verify !== undefined;
+  }
+
+  findingFor(spec: Spec | undefined): { damage: string; needsRepair: boolean } | undefined {
+    return this.#finding?.specId === spec?.id ? this.#finding : undefined;
+  }
+
+  /** Call it when the plugin starts, after an interrupted change has been completed. */
+  async open(): Promise<void> {
+    if (!this.isVerifiable) return;
+    await (this.#isSuspect ? this.verify('start') : this.#save({ isClean: false }));
+  }
+
+  /** Call it when the plugin stops, and nothing is being written. */
+  async close(): Promise<void> {
+    if (this.isVerifiable && !this.#isSuspect) await this.#save({ isClean: true });
+  }
+
+  /** Verifies the installed version, once for each ID. Never rejects. */
+  verify(id: string): Promise<void> {
+    const request = this.#requests.get(id) ?? this.#enqueue();
+    this.#requests.set(id, request);
+    for (const oldest of this.#requests.keys())
+      if (this.#requests.size > requestsLimit) this.#requests.delete(oldest);
+    return request;
+  }
+
+  /** Resolves when the verifications that have been requested so far are complete. */
+  settled(): Promise<void> {
+    return this.#running;
+  }
+
+  beginChange(): void {
+    this.#changes += 1;
+  }
+
+  /** A version has been applied, which repairs it. */
+  async markIntact(): Promise<void> {
+    this.#finding = undefined;
+    this.#isSuspect = false;
+    if (this.isVerifiable) await this.#save({ isClean: false });
+  }
+
+  #enqueue(): Promise<void> {
+    this.#queued ??= this.#running.then(() => {
+      this.#queued = undefined;
+      return this.#verifyNow();
+    });
+    this.#running = this.#queued;
+    return this.#queued;
+  }
+
+  async #verifyNow(): Promise<void> {
+    const host = this.#host;
+    const resource = host.resource(this.#name);
+    const spec = this.#installed();
+    const changes = this.#changes;
+    if (spec?.content === undefined || typeof resource === 'string') return;
+    const damage = await resource
+      .verify?.(spec, host.signal)
+      .catch((error) => `it cannot be verified: ${reasonOf(error)}`);
+    if (host.signal.aborted || changes !== this.#changes) return;
+    const needsRepair = this.#isSuspect || (this.findingFor(spec)?.needsRepair ?? false);
+    if (damage !== undefined) host.log.warn(`${this.#name}: ${damage}`);
+    this.#finding =
+      damage === undefined
+        ? undefined
+        : { specId: spec.id, damage: clipReason(damage), needsRepair };
+    this.#isSuspect = false;
+    await this.#save({ isClean: false });
+  }
+
+  #save({ isClean }: { readonly isClean: boolean }): Promise<void> {
+    const text = JSON.stringify({ finding: this.#finding, isClean });
+    return tryToWrite(this.#host, savedName(this.#name), text);
+  }
+}
+
+const savedName = (resource: string) => `integrity ${resource}`;

@@ -1,0 +1,47 @@
+// See docs/protocol/content.md, "Transfer".
+
+import { type BrotliOptions, constants } from 'node:zlib';
+import { type Chunk, chunkBytes } from './manifest.js';
+
+/** Maximum number of chunks in a batch. */
+export const batchChunksLimit = 1_000;
+
+/** Maximum size of a compressed batch. Brotli adds only a few bytes to data that it cannot compress. */
+export const batchLimitBytes = chunkBytes + 10_000;
+
+/** Chunks that travel together, by their position in a manifest's list: the root, the pages, and then the chunks of the files. */
+export type Batch = readonly number[];
+
+/** At this quality, Brotli makes source code smaller than gzip does, in less than half the time, and skips what is already compressed. */
+export const brotliOptions: BrotliOptions = {
+  chunkSize: batchLimitBytes,
+  params: { [constants.BROTLI_PARAM_QUALITY]: 3, [constants.BROTLI_PARAM_LGWIN]: 20 },
+};
+
+/**
+ * Groups the missing chunks into batches of at most `chunkBytes`. Members that lack the same chunks form the same batches, so a batch is
+ * usually compressed once, by the command line, and then passed on as it is.
+ */
+export function batchesOf(chunks: readonly Chunk[], isMissing: (chunk: Chunk) => boolean): Batch[] {
+  const batches: number[][] = [];
+  let roomBytes = 0;
+  for (const [index, chunk] of chunks.entries()) {
+    if (!isMissing(chunk)) continue;
+    const last = batches.at(-1);
+    if (last !== undefined && chunk.size <= roomBytes && last.length < batchChunksLimit) {
+      last.push(index);
+      roomBytes -= chunk.size;
+    } else {
+      batches.push([index]);
+      roomBytes = chunkBytes - chunk.size;
+    }
+  }
+  return batches;
+}
+
+/** Undefined if the batch, which may come from anyone, names a chunk that is not in the list, or is too large. */
+export function chunksIn(batch: Batch, chunks: readonly Chunk[]): Chunk[] | undefined {
+  const found = batch.flatMap((index) => chunks[index] ?? []);
+  const sizeBytes = found.reduce((sum, { size }) => sum + size, 0);
+  return found.length === batch.length && sizeBytes <= chunkBytes ? found : undefined;
+}

@@ -1,0 +1,185 @@
+import {
+  closeSync,
+  fstatSync,
+  lstatSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  readSync,
+  type Stats,
+} from 'node:fs';
+import { join, sep } from 'node:path';
+import { errorCode, systemErrorText } from '@tserf/agent/plugin';
+import ignore, { type Ignore } from 'ignore';
+import {
+  chunkBytes,
+  type Entry,
+  type FileEntry,
+  ManifestError,
+  type ManifestLimits,
+  manifestMode,
+  sha256Of,
+} from '../manifest/manifest.js';
+import { Budget } from '../manifest/validate.js';
+import { type ChunkSource, FileSet } from './file-set.js';
+
+const ignoreFile = '.tserfignore';
+
+/** Never sent, at any depth. In a submodule or a worktree, `.git` is a file. */
+const alwaysIgnored = ['.git', ignoreFile];
+
+/** The patterns of one `.tserfignore`, and the path of its directory with a final slash. */
+interface IgnoreRules {
+  readonly prefix: string;
+  readonly patterns: Ignore;
+}
+
+interface Found {
+  readonly path: string;
+  readonly stats: Stats;
+}
+
+/**
+ * Hashes a directory. Links are not followed. A `.tserfignore` in any directory works like a `.gitignore`. It blocks, which is several times
+ * faster for small files, so use it only in commands.
+ *
+ * @param onProgress Called with a number from 0 to 1.
+ * @throws {ManifestError} Naming a file that cannot be read, changes while it is read, is special, or exceeds the limits.
+ */
+export function readDirectory(
+  dir: string,
+  limits: ManifestLimits,
+  onProgress?: (fraction: number) => void,
+): FileSet {
+  const budget = new Budget(limits);
+  const found: Found[] = [];
+  for (const each of walk(dir, '', [])) {
+    budget.spend(each.path, each.stats.isFile() ? each.stats.size : 0);
+    found.push(each);
+  }
+  const source = new DirectorySource(dir);
+  let doneBytes = 0;
+  const onBytes = (count: number) => {
+    doneBytes += count;
+    onProgress?.(doneBytes / budget.sizeBytes);
+  };
+  const entries = found.map(({ path, stats }): Entry => {
+    if (stats.isFile()) return reading(dir, path, () => source.add(path, stats, onBytes));
+    if (stats.isDirectory())
+      return { path, type: 'directory', mode: isWindows ? 0o755 : directoryMode(stats) };
+    if (!stats.isSymbolicLink())
+      throw new ManifestError(
+        `${join(dir, path)} is not a file, directory or link (list it in ${ignoreFile})`,
+      );
+    const target = reading(dir, path, (link) => readlinkSync(link));
+    return { path, type: 'link', target: target.replaceAll(sep, '/') };
+  });
+  return new FileSet(entries, source, limits);
+}
+
+const isWindows = process.platform === 'win32';
+
+function directoryMode({ mode }: Stats): number {
+  return manifestMode('directory', mode);
+}
+
+function* walk(dir: string, prefix: string, outer: readonly IgnoreRules[]): Generator<Found> {
+  const names = reading(dir, prefix, (path) => readdirSync(path));
+  const rules = names.includes(ignoreFile) ? [readRules(dir, prefix), ...outer] : outer;
+  for (const name of names.filter((each) => !alwaysIgnored.includes(each))) {
+    const path = prefix + name;
+    if (name.includes('\ufffd') && !isIgnored(path, rules))
+      throw new ManifestError(`the name of ${join(dir, path)} is not valid UTF-8`);
+    const stats = reading(dir, path, (file) => lstatSync(file, { throwIfNoEntry: false }));
+    if (isIgnored(stats?.isDirectory() ? `${path}/` : path, rules)) continue;
+    if (stats === undefined) throw changedError(dir, path);
+    yield { path, stats };
+    if (stats.isDirectory()) yield* walk(dir, `${path}/`, rules);
+  }
+}
+
+function readRules(dir: string, prefix: string): IgnoreRules {
+  const text = reading(dir, prefix + ignoreFile, (path) => readFileSync(path, 'utf8'));
+  return { prefix, patterns: ignore({ ignorecase: false, allowRelativePaths: true }).add(text) };
+}
+
+/** As in Git, the innermost file with a matching pattern decides. */
+function isIgnored(path: string, rules: readonly IgnoreRules[]): boolean {
+  for (const { prefix, patterns } of rules) {
+    const { ignored, unignored } = patterns.test(path.slice(prefix.length));
+    if (ignored || unignored) return ignored;
+  }
+  return false;
+}
+
+/** Remembers where each chunk is, and reads it again when it has to be sent. */
+class DirectorySource implements ChunkSource {
+  readonly #dir: string;
+  readonly #locations = new Map<string, { path: string; offset: number; size: number }>();
+  readonly #buffer = Buffer.allocUnsafeSlow(chunkBytes);
+
+  constructor(dir: string) {
+    this.#dir = dir;
+  }
+
+  add(path: string, listed: Stats, onBytes: (count: number) => void): FileEntry {
+    const { size } = listed;
+    const sha256: string[] = [];
+    let mode = isWindows ? 0o644 : listed.mode;
+    const file = openSync(join(this.#dir, path), 'r');
+    try {
+      for (let offset = 0; offset < size; offset += chunkBytes) {
+        const chunk = this.#buffer.subarray(0, Math.min(chunkBytes, size - offset));
+        if (readSync(file, chunk, 0, chunk.length, offset) < chunk.length)
+          throw changedError(this.#dir, path);
+        if (isWindows && offset === 0 && looksExecutable(chunk)) mode = 0o755;
+        const hash = sha256Of(chunk);
+        this.#locations.set(hash, { path, offset, size: chunk.length });
+        sha256.push(hash);
+        onBytes(chunk.length);
+      }
+      const now = fstatSync(file);
+      if (now.size !== size || now.mtimeMs !== listed.mtimeMs) throw changedError(this.#dir, path);
+    } finally {
+      closeSync(file);
+    }
+    return { path, type: 'file', mode: manifestMode('file', mode), size, sha256 };
+  }
+
+  read(sha256: string): Uint8Array {
+    const { path = '', offset = 0, size = 0 } = this.#locations.get(sha256) ?? {};
+    const chunk = Buffer.allocUnsafe(size);
+    reading(this.#dir, path, (absolute) => {
+      const file = openSync(absolute, 'r');
+      try {
+        readSync(file, chunk, 0, size, offset);
+      } finally {
+        closeSync(file);
+      }
+    });
+    if (sha256Of(chunk) !== sha256) throw changedError(this.#dir, path);
+    return chunk;
+  }
+}
+
+/** Windows has no execute permission, so scripts and Linux executables are recognized by their first bytes. */
+function looksExecutable(start: Buffer): boolean {
+  const text = start.toString('latin1', 0, 4);
+  return text.startsWith('#!') || text === '\x7fELF';
+}
+
+function reading<Result>(dir: string, path: string, read: (absolute: string) => Result): Result {
+  try {
+    return read(join(dir, path));
+  } catch (cause) {
+    if (errorCode(cause) === undefined) throw cause;
+    throw new ManifestError(`cannot read ${join(dir, path)}: ${systemErrorText(cause)}`, { cause });
+  }
+}
+
+function changedError(dir: string, path: string): ManifestError {
+  return new ManifestError(
+    `${join(dir, path)} changed while it was being read (wait until the build has finished, or list it in ${ignoreFile})`,
+  );
+}

@@ -1,0 +1,240 @@
+// These functions run in the agent's job threads (`runJob`), so they may block. They import little, because each thread loads its own
+// copy. Work on a whole tree is cut into slices, so that requests from other members get a thread in between.
+
+import { chmodSync, lstatSync, mkdirSync, renameSync, rmSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { freeBytes } from '@tserf/agent/job';
+import { type Batch, batchesOf, chunksIn } from '../manifest/batches.js';
+import { changesBetween, type FileChange } from '../manifest/changes.js';
+import type { Chunk, Entry, ManifestLimits } from '../manifest/manifest.js';
+import type { ManifestSummary, ValidManifest } from '../manifest/validate.js';
+import { ChunkStore, MissingChunkError } from './chunk-store.js';
+import { decompress } from './pack.js';
+import { loadManifest, neededChunks, unlessInvalid, unlessMissing } from './stored-manifest.js';
+import { type Difference, differenceAt } from './tree-reader.js';
+import { TreeWriter } from './tree-writer.js';
+
+const sliceMs = 250;
+
+/** Maximum number of batches that `findMissing` returns at once. */
+const batchesLimit = 100;
+
+/** What all jobs get. */
+export interface JobInput {
+  readonly storeDir: string;
+  readonly limits: ManifestLimits;
+  /** The ID of a manifest. */
+  readonly manifest: string;
+}
+
+export interface Missing {
+  /** The next ones to get. Empty if nothing is missing. */
+  readonly batches: readonly Batch[];
+  /** How many batches are missing in all. Undefined while the manifest itself is incomplete. */
+  readonly remaining: number | undefined;
+}
+
+/** An entry of a manifest, with the content of a file. */
+export type StoredEntry = Entry & { readonly bytes: Uint8Array };
+
+/** How far a slice has come. `next` equals `total` after the last one. */
+export interface SliceEnd {
+  readonly next: number;
+  readonly total: number;
+}
+
+/** With `scrubs`, damaged packs count as missing, once the manifest itself is here. */
+export function findMissing(
+  input: JobInput & { readonly withFiles: boolean; readonly scrubs: boolean },
+): Missing {
+  const store = ChunkStore.at(input.storeDir);
+  const { chunks, ownChunks, manifest } = loadManifest(store, input.manifest, input.limits);
+  const wanted = input.withFiles ? chunks : chunks.slice(0, ownChunks);
+  if (input.scrubs && manifest !== undefined) store.scrub(wanted);
+  const isMissing = ({ sha256 }: Chunk) => !store.has(sha256);
+  // The root travels alone, because nothing lists its size.
+  const batches = store.has(input.manifest) ? batchesOf(wanted, isMissing) : [[0]];
+  if (batches.length === 0) store.sync();
+  return { batches: batches.slice(0, batchesLimit), remaining: manifest && batches.length };
+}
+
+/** Undefined if the store lacks a part of the batch. */
+export function readBatch(input: JobInput & { readonly batch: Batch }): Uint8Array | undefined {
+  const store = ChunkStore.at(input.storeDir);
+  const chunks = chunksOfBatch(store, input);
+  return chunks && unlessMissing(() => store.pack(chunks));
+}
+
+/** Returns false, and stores nothing, if the bytes are not that batch. */
+export function writeBatch(
+  input: JobInput & { readonly batch: Batch; readonly bytes: Uint8Array },
+): boolean {
+  const { manifest, batch, bytes } = input;
+  const store = ChunkStore.at(input.storeDir);
+  const chunks = batch.includes(0)
+    ? [{ sha256: manifest, size: decompress(bytes)?.length ?? 0 }]
+    : chunksOfBatch(store, input);
+  const isStored = chunks !== undefined && store.add(chunks, bytes);
+  freeBytes(bytes);
+  return isStored;
+}
+
+export function collectGarbage(input: {
+  readonly storeDir: string;
+  readonly keep: readonly string[];
+}): void {
+  const store = ChunkStore.at(input.storeDir);
+  store.keepOnly(neededChunks(store, input.keep));
+}
+
+export function summarize(input: JobInput): ManifestSummary {
+  const { fileCount, sizeBytes, externalLinks } = open(input).manifest;
+  return { fileCount, sizeBytes, externalLinks };
+}
+
+/** Undefined if the store lacks the manifest `since`. Without one, everything counts as added. */
+export function listChanges(
+  input: JobInput & { readonly since: string | undefined },
+): FileChange[] | undefined {
+  const { store, manifest } = open(input);
+  const before = input.since === undefined ? [] : entriesOf(store, input.since, input.limits);
+  return before && changesBetween(before, manifest.entries);
+}
+
+export function readEntries(input: JobInput): StoredEntry[] {
+  const { store, manifest } = open(input);
+  return manifest.entries.map((entry) => {
+    const hashes = entry.type === 'file' ? entry.sha256 : [];
+    return { ...entry, bytes: Buffer.concat(hashes.map((hash) => Buffer.from(store.read(hash)))) };
+  });
+}
+
+export interface InstallInput extends JobInput {
+  readonly dir: string;
+  readonly from: number;
+  readonly modifiedMs: number;
+  readonly previous: { readonly dir: string; readonly manifest: string } | undefined;
+}
+
+/** The twins of the installation that this thread has last worked on, by content. */
+let lastTwins: { readonly key: string; readonly paths: Map<string, string> } | undefined;
+
+export function installSlice(input: InstallInput): SliceEnd {
+  const { store, manifest } = open(input);
+  const { entries } = manifest;
+  const writer = new TreeWriter(store, input.modifiedMs);
+  const twins = twinsOf(store, entries, input);
+  return slice(entries, input.from, (entry, index) => {
+    const path = join(input.dir, entry.path);
+    const twin = entry.type === 'file' ? twins.get(entry.sha256.join()) : undefined;
+    writer.write(entry, path, twin === path ? undefined : twin);
+    return index + 1;
+  });
+}
+
+export function verifySlice(
+  input: JobInput & { readonly dir: string; readonly from: number },
+): SliceEnd & { readonly differences: readonly Difference[] } {
+  const { entries } = open(input).manifest;
+  const differences: Difference[] = [];
+  const end = slice(entries, input.from, (entry, index) => {
+    const kind = differenceAt(join(input.dir, entry.path), entry);
+    if (kind !== undefined) differences.push({ path: entry.path, kind });
+    return kind === 'missing' || kind === 'type' ? endOfSubtree(entries, index) : index + 1;
+  });
+  return { ...end, differences };
+}
+
+export interface RepairInput extends JobInput {
+  readonly dir: string;
+  readonly differences: readonly Difference[];
+  readonly asideDir: string;
+  readonly modifiedMs: number;
+}
+
+/** Each replacement is completed in `asideDir` before it takes the place of what is there. */
+export function repair(input: RepairInput): void {
+  const { store, manifest } = open(input);
+  const { entries } = manifest;
+  const writer = new TreeWriter(store, input.modifiedMs);
+  const kinds = new Map(input.differences.map(({ path, kind }) => [path, kind]));
+  const draft = `${input.asideDir}.new`;
+  for (const [index, entry] of entries.entries()) {
+    const kind = kinds.get(entry.path);
+    if (kind === undefined) continue;
+    const path = join(input.dir, entry.path);
+    if (kind === 'mode' && entry.type !== 'link') {
+      chmodSync(path, entry.mode);
+      continue;
+    }
+    mkdirSync(dirname(draft), { recursive: true });
+    rmSync(draft, { recursive: true, force: true });
+    for (const each of entries.slice(index, endOfSubtree(entries, index)))
+      writer.write(each, draft + each.path.slice(entry.path.length));
+    if (lstatSync(path, { throwIfNoEntry: false }) !== undefined) {
+      const aside = join(input.asideDir, entry.path);
+      mkdirSync(dirname(aside), { recursive: true, mode: 0o700 });
+      renameSync(path, aside);
+    }
+    renameSync(draft, path);
+  }
+}
+
+function open(input: JobInput): { store: ChunkStore; manifest: ValidManifest } {
+  const store = ChunkStore.at(input.storeDir);
+  const { manifest } = loadManifest(store, input.manifest, input.limits);
+  if (manifest !== undefined) return { store, manifest };
+  throw new MissingChunkError(`the manifest is missing from ${input.storeDir}`);
+}
+
+function entriesOf(store: ChunkStore, id: string, limits: ManifestLimits) {
+  return unlessInvalid(() => loadManifest(store, id, limits))?.manifest?.entries;
+}
+
+function chunksOfBatch(store: ChunkStore, input: JobInput & { readonly batch: Batch }) {
+  return chunksIn(input.batch, loadManifest(store, input.manifest, input.limits).chunks);
+}
+
+/** For each content, a file to copy it from: one of the previous version, or else the first one of this version that has it. */
+function twinsOf(
+  store: ChunkStore,
+  entries: readonly Entry[],
+  { dir, manifest, previous, limits }: InstallInput,
+): ReadonlyMap<string, string> {
+  const key = JSON.stringify([dir, manifest, previous]);
+  if (lastTwins?.key === key) return lastTwins.paths;
+  const paths = new Map<string, string>();
+  const add = (base: string, list: readonly Entry[] = []) => {
+    for (const entry of list) {
+      const content = entry.type === 'file' ? entry.sha256.join() : '';
+      if (content !== '' && !paths.has(content)) paths.set(content, join(base, entry.path));
+    }
+  };
+  if (previous !== undefined) add(previous.dir, entriesOf(store, previous.manifest, limits));
+  add(dir, entries);
+  lastTwins = { key, paths };
+  return paths;
+}
+
+/** Visits entries until the time is up. `visit` returns the index of the next one. */
+function slice(
+  entries: readonly Entry[],
+  from: number,
+  visit: (entry: Entry, index: number) => number,
+): SliceEnd {
+  const untilMs = performance.now() + sliceMs;
+  let next = from;
+  for (let entry = entries[next]; entry !== undefined; entry = entries[next]) {
+    next = visit(entry, next);
+    if (performance.now() > untilMs) break;
+  }
+  return { next, total: entries.length };
+}
+
+/** The index after an entry and everything inside it. */
+function endOfSubtree(entries: readonly Entry[], index: number): number {
+  const prefix = `${entries[index]?.path}/`;
+  let end = index + 1;
+  while (entries[end]?.path.startsWith(prefix)) end += 1;
+  return end;
+}

@@ -1,0 +1,117 @@
+// The file format of a pack. See docs/protocol/content.md, "The store".
+
+import { randomUUID } from 'node:crypto';
+import {
+  closeSync,
+  openSync,
+  readFileSync,
+  readSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { brotliCompressSync, brotliDecompressSync } from 'node:zlib';
+import { batchChunksLimit, batchLimitBytes, brotliOptions } from '../manifest/batches.js';
+import { type Chunk, chunkBytes, sha256Of } from '../manifest/manifest.js';
+
+const hashBytes = 32;
+const countBytes = 4;
+const rowBytes = hashBytes + 4;
+
+/** A batch on disk: the number of its chunks, the hash and size of each, the hash of the body, and the body as it arrived. */
+export interface Pack {
+  /** The name of its file. */
+  readonly id: string;
+  readonly chunks: readonly Chunk[];
+}
+
+/** Depends only on which chunks a pack has. */
+export function packId(chunks: readonly Pick<Chunk, 'sha256'>[]): string {
+  return sha256Of(chunks.map(({ sha256 }) => sha256).join(''));
+}
+
+/** Writes a pack and syncs its content. The caller syncs the directory. */
+export function writePack(dir: string, chunks: readonly Chunk[], body: Uint8Array): Pack {
+  const header = Buffer.alloc(headerBytes(chunks.length));
+  let at = header.writeUInt32BE(chunks.length);
+  for (const { sha256, size } of chunks) {
+    at += header.write(sha256, at, 'hex');
+    at = header.writeUInt32BE(size, at);
+  }
+  header.write(sha256Of(body), at, 'hex');
+  const id = packId(chunks);
+  const draft = join(dir, `new-${randomUUID()}`);
+  try {
+    writeFileSync(draft, header, { mode: 0o600 });
+    writeFileSync(draft, body, { flag: 'a', flush: true });
+    renameSync(draft, join(dir, id));
+  } catch (error) {
+    rmSync(draft, { force: true });
+    throw error;
+  }
+  return { id, chunks };
+}
+
+/** Reads the list of a pack's chunks. Undefined if it is damaged. */
+export function readPack(dir: string, id: string): Pack | undefined {
+  const header = Buffer.allocUnsafe(headerBytes(batchChunksLimit));
+  const file = openSync(join(dir, id), 'r');
+  try {
+    const length = readSync(file, header);
+    const count = length < countBytes ? 0 : header.readUInt32BE();
+    if (length < headerBytes(count)) return undefined;
+    const chunks = Array.from({ length: count }, (_, index) => {
+      const at = countBytes + index * rowBytes;
+      return {
+        sha256: header.toString('hex', at, at + hashBytes),
+        size: header.readUInt32BE(at + hashBytes),
+      };
+    });
+    return packId(chunks) === id ? { id, chunks } : undefined;
+  } finally {
+    closeSync(file);
+  }
+}
+
+/** The compressed chunks of a pack. Undefined if they are damaged. */
+export function readBody(dir: string, { id, chunks }: Pack): Buffer | undefined {
+  const bytes = readFileSync(join(dir, id));
+  const start = headerBytes(chunks.length);
+  const body = bytes.subarray(start);
+  return bytes.toString('hex', start - hashBytes, start) === sha256Of(body) ? body : undefined;
+}
+
+export function compress(content: Uint8Array): Buffer {
+  return brotliCompressSync(content, brotliOptions);
+}
+
+/** Undefined if the body, which may come from anyone, is invalid or expands to more than a batch. */
+export function decompress(body: Uint8Array): Buffer | undefined {
+  if (body.length > batchLimitBytes) return undefined;
+  try {
+    return brotliDecompressSync(body, { chunkSize: batchLimitBytes, maxOutputLength: chunkBytes });
+  } catch {
+    return undefined;
+  }
+}
+
+/** Cuts decompressed content into its chunks, by hash. Undefined unless it consists of exactly these. */
+export function splitChunks(
+  content: Buffer,
+  chunks: readonly Chunk[],
+): ReadonlyMap<string, Buffer> | undefined {
+  const parts = new Map<string, Buffer>();
+  let at = 0;
+  for (const { sha256, size } of chunks) {
+    const part = content.subarray(at, at + size);
+    if (sha256Of(part) !== sha256) return undefined;
+    parts.set(sha256, part);
+    at += size;
+  }
+  return at === content.length ? parts : undefined;
+}
+
+function headerBytes(count: number): number {
+  return countBytes + count * rowBytes + hashBytes;
+}

@@ -1,0 +1,94 @@
+import { type Chunk, ManifestError, type ManifestLimits } from '../manifest/manifest.js';
+import { decodePage, decodeRoot, fileChunks } from '../manifest/pages.js';
+import { type ValidManifest, validateManifest } from '../manifest/validate.js';
+import { type ChunkStore, MissingChunkError } from './chunk-store.js';
+
+/** How many decoded manifests a thread keeps. Installing a release needs two. */
+const cacheLimit = 3;
+
+/** As much of a manifest as a store has. */
+export interface StoredManifest {
+  /** The root, then the pages if the root is here, and then the chunks of the files if all pages are. The root's size counts as 0. */
+  readonly chunks: readonly Chunk[];
+  /** How many of the chunks are the root and the pages. */
+  readonly ownChunks: number;
+  /** Undefined until the root and all pages are here. */
+  readonly manifest: ValidManifest | undefined;
+}
+
+const cache = new Map<string, StoredManifest>();
+
+/** @throws {ManifestError} If the manifest is invalid, or exceeds the limits. */
+export function loadManifest(
+  store: ChunkStore,
+  id: string,
+  limits: ManifestLimits,
+): StoredManifest {
+  const key = `${id} ${limits.maxEntries} ${limits.maxBytes}`;
+  const stored = cache.get(key) ?? decode(store, id, limits);
+  if (stored.manifest === undefined) return stored;
+  cache.delete(key);
+  cache.set(key, stored);
+  for (const oldest of cache.keys()) if (cache.size > cacheLimit) cache.delete(oldest);
+  return stored;
+}
+
+/** The hashes of all chunks that these manifests need, as far as the store knows them. Pages that several share are read once. */
+export function neededChunks(store: ChunkStore, ids: readonly string[]): Set<string> {
+  const pages = new Set(
+    ids.flatMap((id) => unlessInvalid(() => pagesOf(store, id)) ?? []).map(({ sha256 }) => sha256),
+  );
+  const needed = new Set([...ids, ...pages]);
+  for (const page of pages)
+    for (const entry of unlessInvalid(() => entriesOf(store, page)) ?? []) {
+      const { sha256 } = Object(entry) as { readonly sha256?: unknown };
+      if (Array.isArray(sha256)) for (const hash of sha256) needed.add(hash);
+    }
+  return needed;
+}
+
+/** Undefined if the store lacks a chunk that `read` needs. */
+export function unlessMissing<Result>(read: () => Result): Result | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof MissingChunkError) return undefined;
+    throw error;
+  }
+}
+
+/** Undefined if a manifest is invalid. */
+export function unlessInvalid<Result>(read: () => Result): Result | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof ManifestError) return undefined;
+    throw error;
+  }
+}
+
+function decode(store: ChunkStore, id: string, limits: ManifestLimits): StoredManifest {
+  const pages = pagesOf(store, id);
+  const own = [{ sha256: id, size: 0 }, ...(pages ?? [])];
+  const incomplete = { chunks: own, ownChunks: own.length, manifest: undefined };
+  if (!pages?.every(({ sha256 }) => store.has(sha256))) return incomplete;
+  const values: unknown[] = [];
+  for (const { sha256, size } of pages) {
+    const page = unlessMissing(() => store.read(sha256));
+    if (page === undefined) return incomplete;
+    if (page.length !== size) throw new ManifestError('the manifest cannot be read');
+    for (const value of decodePage(page)) values.push(value);
+    // The validator names the first entry beyond the limit.
+    if (values.length > limits.maxEntries) break;
+  }
+  const manifest = validateManifest(values, limits);
+  return { chunks: [...own, ...fileChunks(manifest.entries)], ownChunks: own.length, manifest };
+}
+
+function pagesOf(store: ChunkStore, id: string): Chunk[] | undefined {
+  return unlessMissing(() => decodeRoot(store.read(id)));
+}
+
+function entriesOf(store: ChunkStore, page: string): unknown[] | undefined {
+  return unlessMissing(() => decodePage(store.read(page)));
+}

@@ -1,0 +1,86 @@
+import {
+  closeSync,
+  constants,
+  fstatSync,
+  lstatSync,
+  openSync,
+  readlinkSync,
+  readSync,
+} from 'node:fs';
+import {
+  type Chunk,
+  chunkBytes,
+  chunksOf,
+  type Entry,
+  type FileEntry,
+  sha256Of,
+} from '../manifest/manifest.js';
+
+/** How something on disk differs from its entry in a manifest. Nothing is reported for what is inside a missing directory. */
+export interface Difference {
+  readonly path: string;
+  /** `type`: for example, a link where a directory should be. `content` includes the target of a link, and a file that cannot be read. */
+  readonly kind: 'missing' | 'type' | 'content' | 'mode';
+}
+
+const buffer = Buffer.allocUnsafeSlow(chunkBytes);
+
+/** Undefined if the path is as the entry describes it. */
+export function differenceAt(path: string, entry: Entry): Difference['kind'] | undefined {
+  const stats = attempt(() => lstatSync(path));
+  if (stats === undefined) return 'missing';
+  if (entry.type === 'link') {
+    if (!stats.isSymbolicLink()) return 'type';
+    return attempt(() => readlinkSync(path)) === entry.target ? undefined : 'content';
+  }
+  if (entry.type === 'directory') {
+    if (!stats.isDirectory()) return 'type';
+    // A directory may inherit the setgid bit.
+    return (stats.mode & 0o777) === entry.mode ? undefined : 'mode';
+  }
+  if (!stats.isFile()) return 'type';
+  if (!hasContent(path, entry)) return 'content';
+  return (stats.mode & 0o7777) === entry.mode ? undefined : 'mode';
+}
+
+export function hasContent(path: string, entry: FileEntry): boolean {
+  return withRegularFile(
+    path,
+    (file, size) =>
+      file !== undefined &&
+      size === entry.size &&
+      chunksOf(entry).every((chunk, index) => readChunk(file, index, chunk) !== undefined),
+  );
+}
+
+/** Calls `use` with the open file, or with undefined if the path is not a readable regular file. An app may have put anything there. */
+export function withRegularFile<Result>(
+  path: string,
+  use: (file: number | undefined, size?: number) => Result,
+): Result {
+  const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
+  const file = attempt(() => openSync(path, flags));
+  if (file === undefined) return use(undefined);
+  try {
+    const stats = fstatSync(file);
+    return stats.isFile() ? use(file, stats.size) : use(undefined);
+  } finally {
+    closeSync(file);
+  }
+}
+
+/** The chunk with this index in a file; undefined if it has another hash. The bytes are valid only until the next call. */
+export function readChunk(file: number, index: number, chunk: Chunk): Buffer | undefined {
+  const length = attempt(() => readSync(file, buffer, 0, chunk.size, index * chunkBytes));
+  const bytes = buffer.subarray(0, length ?? 0);
+  return sha256Of(bytes) === chunk.sha256 ? bytes : undefined;
+}
+
+/** Whatever keeps a file from being read, it counts as damaged. */
+function attempt<Result>(read: () => Result): Result | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
+}
