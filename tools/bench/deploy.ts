@@ -1,172 +1,142 @@
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Client } from '@tserf/client';
-import { kind } from '../../packages/handlers/src/deploy/protocol.ts';
-import { Agent, type CommandLine } from '../../test/harness/agents.ts';
-import { run } from '../../test/harness/processes.ts';
-import type { Benchmark } from './figures.ts';
+import { fileURLToPath } from 'node:url';
+import type { CommandLine } from '../../test/harness/agents.ts';
+import { startSshd } from '../../test/harness/sshd.ts';
+import { type Cost, costOf, DeployCluster } from './deploy-cluster.ts';
+import type { Benchmark, Figure } from './figures.ts';
 import { peakMiB } from './usage.ts';
 
-const nodes = 8;
+const nodes = 4;
 const runs = 5;
-/** The questions share two cores with the deploy. Asking every 20 ms would prolong it by seconds. */
-const askEveryMs = 200;
+const appFiles = 15_000;
+const largeFileMegabytes = 200;
 
-/** A release of 100 MB for eight nodes with encryption, compared with copying, hashing and unpacking it eight times, two at a time. */
+/** Packages with larger files are native tools, which an app would not ship. */
+const fileLimitBytes = 3_000_000;
+
+interface Sources {
+  readonly app: string;
+  readonly large: string;
+}
+
+type Costs = Readonly<Record<'first' | 'second' | 'large', Cost>>;
+
+/** Deploys an app of 15,000 files to four nodes, then a change of one line, then one large file, side by side with rsync over SSH. */
 export const deploy: Benchmark = async ({ tserf }) => {
-  const folder = mkdtempSync(join(tmpdir(), 'tserf-bench-'));
+  const dir = mkdtempSync(join(tmpdir(), 'tserf-bench-'));
   try {
-    const archive = await packRelease(folder);
-    const copies: number[] = [];
-    const results: Awaited<ReturnType<typeof measure>>[] = [];
+    const sources = { app: writeApp(join(dir, 'app')), large: writeLargeFile(join(dir, 'large')) };
+    const { port, key } = await startSshd(dir);
+    const ssh = `ssh -F none -p ${port} -i ${key} -o StrictHostKeyChecking=no -o UserKnownHostsFile=${dir}/known_hosts`;
+    const base: Costs[] = [];
+    const own: Awaited<ReturnType<typeof withTserf>>[] = [];
     for (let index = 0; index < runs; index += 1) {
-      // Otherwise the kernel writes the files of one measurement to the disk during the next one.
-      await succeed('sync', []);
-      copies.push(await copyEightTimes(archive, join(folder, 'copies')));
-      await succeed('sync', []);
-      results.push(await measure(tserf, archive, join(folder, 'nodes')));
+      base.push(await withRsync(ssh, sources, join(dir, 'nodes')));
+      rmSync(join(dir, 'nodes'), { recursive: true });
+      own.push(await withTserf(tserf, sources, join(dir, 'nodes')));
+      rmSync(join(dir, 'nodes'), { recursive: true });
     }
-    const figure = (
-      what: string,
-      unit: string,
-      against: string,
-      base: number[],
-      own: number[],
-    ) => ({
+    const againstRsync = (what: string, release: keyof Costs, measure: keyof Cost): Figure => ({
       what,
-      unit,
-      against,
-      base,
-      tserf: own,
+      unit: measure === 'seconds' ? 's' : 'MB',
+      against: 'rsync',
+      base: base.map((costs) => costs[release][measure]),
+      tserf: own.map((costs) => costs[release][measure]),
     });
     return [
-      figure(
-        `deploy 100 MB to ${nodes} nodes`,
-        's',
-        'cp, sha256sum, tar',
-        copies,
-        results.map(({ seconds }) => seconds),
-      ),
-      figure(
-        'most memory of an agent meanwhile',
-        'MiB',
-        'idle',
-        results.map(({ idleMiB }) => idleMiB),
-        results.map(({ mostMiB }) => mostMiB),
-      ),
-      figure(
-        'sent by the first node',
-        'MB',
-        'one copy',
-        results.map(() => statSync(archive).size / 1e6),
-        results.map(({ sentMB }) => sentMB),
-      ),
-      figure(
-        'slowest answer of its plugin meanwhile',
-        'ms',
-        'idle',
-        results.map(({ idleMs }) => idleMs),
-        results.map(({ slowestMs }) => slowestMs),
-      ),
+      againstRsync(`first release to ${nodes} nodes`, 'first', 'seconds'),
+      againstRsync('its traffic', 'first', 'megabytes'),
+      againstRsync('second release, with one file changed', 'second', 'seconds'),
+      againstRsync('its traffic', 'second', 'megabytes'),
+      againstRsync(`one file of ${largeFileMegabytes} MB`, 'large', 'seconds'),
+      {
+        what: 'most memory of an agent meanwhile',
+        unit: 'MiB',
+        against: 'idle',
+        base: own.map(({ idleMiB }) => idleMiB),
+        tserf: own.map(({ mostMiB }) => mostMiB),
+      },
+      {
+        what: 'slowest answer of its plugin meanwhile',
+        unit: 'ms',
+        against: 'idle',
+        base: own.map(({ idleMs }) => idleMs),
+        tserf: own.map(({ slowestMs }) => slowestMs),
+      },
     ];
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 };
 
-/** Half of a release does not get smaller, such as images. The rest is text in many files. */
-async function packRelease(folder: string): Promise<string> {
-  const content = join(folder, 'content');
-  const words = Array.from({ length: 4_096 }, () => randomBytes(4).toString('base64url'));
-  const word = () => words[Math.floor(words.length * Math.random() ** 3)];
-  for (let index = 0; index < 60; index += 1) {
-    const part = join(content, String(index));
-    mkdirSync(part, { recursive: true });
-    writeFileSync(join(part, 'image'), randomBytes(1_000_000));
-    for (let file = 0; file < 50; file += 1)
-      writeFileSync(join(part, `${file}.js`), Array.from({ length: 6_000 }, word).join(' '));
-  }
-  const archive = join(folder, 'release.tar.gz');
-  await succeed('tar', ['-czf', archive, '-C', content, '.']);
-  return archive;
+async function withTserf(line: CommandLine, sources: Sources, dir: string) {
+  await using cluster = await DeployCluster.start(line, dir, nodes);
+  const idleMiB = Math.max(...cluster.agents.map((agent) => agent.residentMiB()));
+  const idleMs = await cluster.slowestAnswer(sleep(3_000));
+  const deployed = deployAll(sources, (version, source) => cluster.deploy(version, source));
+  const slowestMs = await cluster.slowestAnswer(deployed);
+  const mostMiB = Math.max(...cluster.agents.map(peakMiB));
+  return { ...(await deployed), idleMiB, mostMiB, idleMs, slowestMs };
 }
 
-/** Resolves to the duration in seconds. */
-async function copyEightTimes(archive: string, folder: string): Promise<number> {
-  mkdirSync(folder);
-  const one = 'cp $0 $1.tgz && sha256sum $1.tgz && mkdir $1 && tar -xzf $1.tgz -C $1';
-  const all = `seq ${nodes} | xargs -P 2 -I@ sh -c '${one}' ${archive} ${folder}/@`;
-  const seconds = await succeed('sh', ['-c', all]);
-  rmSync(folder, { recursive: true });
-  return seconds;
-}
-
-async function measure(line: CommandLine, archive: string, folder: string) {
-  const agents: Agent[] = [];
-  const key = randomBytes(32).toString('base64');
-  for (let index = 1; index <= nodes; index += 1) {
-    const node = `bench-${index}`;
-    mkdirSync(join(folder, node), { recursive: true });
-    const config = join(folder, `${node}.json`);
-    const apps = { shop: { dir: join(folder, node, 'shop') } };
-    const settings = {
-      data_dir: join(folder, node),
-      encrypt_key: key,
-      retry_join: agents.slice(0, 1).map(({ gossip }) => gossip),
-      handlers: [{ use: '@tserf/handlers/deploy', with: { apps, unsigned: true } }],
-    };
-    writeFileSync(config, JSON.stringify(settings));
-    // As on real servers, each member has an address of its own, and does not log each request.
-    const flags = [`-config-file=${config}`, '-log-level=info'];
-    agents.push(await Agent.start(line, { node, host: `127.0.0.${index}`, flags }));
-  }
-  const [first] = agents as [Agent];
-  while ((await first.members()).length < nodes) await sleep(100);
-  await sleep(5_000);
-  const idleMiB = Math.max(...agents.map((agent) => agent.residentMiB()));
-  const idleMs = await slowestAnswer(first, sleep(5_000));
-  const release = ['deploy', 'shop', '1.0', `-artifact=${archive}`, '-canary=0', '-batch=100%'];
-  const deployed = succeed(line.command, [...line.before, ...release, `-rpc-addr=${first.rpc}`]);
-  const slowestMs = await slowestAnswer(first, deployed);
-  const mostMiB = Math.max(...agents.map(peakMiB));
-  const sentMB = await sentChunks(first);
-  await Promise.all(agents.map((agent) => agent.kill()));
-  rmSync(folder, { recursive: true });
-  return { seconds: await deployed, idleMiB, mostMiB, sentMB, idleMs, slowestMs };
-}
-
-/** A chunk has one megabyte. */
-async function sentChunks({ rpc }: Agent): Promise<number> {
-  await using client = await Client.connect({ address: rpc });
-  const [handler] = await client.handlers();
-  return handler?.counters['sent_chunks'] ?? Number.NaN;
-}
-
-/** Asks the plugin of an agent again and again until `end`, and resolves to the longest wait in milliseconds. */
-async function slowestAnswer({ rpc }: Agent, end: Promise<unknown>): Promise<number> {
-  await using client = await Client.connect({ address: rpc });
-  let isOver = false;
-  const over = end.finally(() => {
-    isOver = true;
+/** All nodes at once. Unlike tserf, rsync links unchanged files instead of copying them, and does not wait for the disk. */
+function withRsync(ssh: string, sources: Sources, dir: string): Promise<Costs> {
+  for (let node = 1; node <= nodes; node += 1) mkdirSync(join(dir, `${node}`), { recursive: true });
+  return deployAll(sources, (version, source) => {
+    const previous = version === '1' ? [] : [`--link-dest=../${Number(version) - 1}`];
+    const rsync = ['rsync', '-az', ...previous, '-e', ssh, `${source}/`];
+    const script = `seq ${nodes} | xargs -P ${nodes} -I@ "$@" 127.0.0.1:${dir}/@/${version}`;
+    return costOf('sh', ['-c', script, 'sh', ...rsync]);
   });
-  let slowestMs = 0;
-  while (!isOver) {
-    const fromMs = performance.now();
-    await client.call(kind.protocol.requests.signing, { resource: 'shop' });
-    slowestMs = Math.max(slowestMs, performance.now() - fromMs);
-    await sleep(askEveryMs);
-  }
-  await over;
-  return slowestMs;
 }
 
-/** Runs a command, and resolves to its duration in seconds. */
-async function succeed(command: string, args: readonly string[]): Promise<number> {
-  const fromMs = performance.now();
-  const { code, stdout, stderr } = await run(command, args);
-  if (code !== 0) throw new Error(`${command} ${args.join(' ')} failed: ${stdout}${stderr}`);
-  return (performance.now() - fromMs) / 1_000;
+async function deployAll(
+  { app, large }: Sources,
+  deployOne: (version: string, source: string) => Promise<Cost>,
+): Promise<Costs> {
+  const first = await deployOne('1', app);
+  // Servers are idle between releases, so tserf has to start its threads again.
+  await sleep(12_000);
+  appendFileSync(join(app, 'server.js'), '// One more line.\n');
+  const second = await deployOne('2', app);
+  return { first, second, large: await deployOne('3', large) };
+}
+
+/** Real packages: as many of this repository's dependencies as make 15,000 files. */
+function writeApp(dir: string): string {
+  const modules = fileURLToPath(new URL('../../node_modules', import.meta.url));
+  let count = 0;
+  for (const name of readdirSync(modules).filter((each) => !/^(\.|@?tserf)/.test(each))) {
+    const entries = readdirSync(join(modules, name), { recursive: true, withFileTypes: true });
+    const files = entries.filter((entry) => entry.isFile());
+    const isLarge = files.some(
+      (file) => statSync(join(file.parentPath, file.name)).size > fileLimitBytes,
+    );
+    if (isLarge || count + files.length > appFiles) continue;
+    if (entries.some((entry) => entry.isSymbolicLink())) continue;
+    cpSync(join(modules, name), join(dir, 'node_modules', name), { recursive: true });
+    count += files.length;
+  }
+  writeFileSync(join(dir, 'server.js'), "console.log('shop');\n");
+  return dir;
+}
+
+function writeLargeFile(dir: string): string {
+  mkdirSync(dir);
+  for (let count = 0; count < largeFileMegabytes; count += 1)
+    appendFileSync(join(dir, 'model.bin'), randomBytes(1_000_000));
+  return dir;
 }

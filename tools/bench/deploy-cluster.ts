@@ -1,0 +1,103 @@
+import { randomBytes } from 'node:crypto';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Client } from '@tserf/client';
+import { kind } from '../../packages/handlers/src/deploy/protocol.ts';
+import { Agent, type CommandLine } from '../../test/harness/agents.ts';
+import { run } from '../../test/harness/processes.ts';
+
+/** The requests share two cores with the deploy. Asking every 20 ms would prolong it by seconds. */
+const askEveryMs = 200;
+
+export interface Cost {
+  readonly seconds: number;
+  /** All traffic on the loopback interface meanwhile, with its headers. */
+  readonly megabytes: number;
+}
+
+/** Real agents with encryption, which all have the app `shop`. */
+export class DeployCluster implements AsyncDisposable {
+  readonly agents: readonly Agent[];
+  readonly #line: CommandLine;
+
+  static async start(line: CommandLine, dir: string, size: number): Promise<DeployCluster> {
+    const agents: Agent[] = [];
+    const key = randomBytes(32).toString('base64');
+    for (let index = 1; index <= size; index += 1) {
+      const node = `bench-${index}`;
+      mkdirSync(join(dir, node), { recursive: true });
+      const config = join(dir, `${node}.json`);
+      const apps = { shop: { dir: join(dir, node, 'shop') } };
+      const settings = {
+        data_dir: join(dir, node),
+        encrypt_key: key,
+        retry_join: agents.slice(0, 1).map(({ gossip }) => gossip),
+        handlers: [{ use: '@tserf/handlers/deploy', with: { apps, unsigned: true } }],
+      };
+      writeFileSync(config, JSON.stringify(settings));
+      // As on real servers, each member has an address of its own, and does not log each request.
+      const flags = [`-config-file=${config}`, '-log-level=info'];
+      agents.push(await Agent.start(line, { node, host: `127.0.0.${index}`, flags }));
+    }
+    const cluster = new DeployCluster(line, agents);
+    while ((await cluster.#first.members()).length < size) await sleep(100);
+    await sleep(5_000);
+    return cluster;
+  }
+
+  private constructor(line: CommandLine, agents: readonly Agent[]) {
+    this.#line = line;
+    this.agents = agents;
+  }
+
+  /** Changes all nodes at once, as rsync does. */
+  deploy(version: string, source: string): Promise<Cost> {
+    const { command, before } = this.#line;
+    const flags = ['-canary=0', '-batch=100%', '-allow-downtime', `-rpc-addr=${this.#first.rpc}`];
+    return costOf(command, [...before, 'deploy', 'shop', version, source, ...flags]);
+  }
+
+  /** Asks the plugin of the coordinator again and again until `end`, and resolves to the longest wait in milliseconds. */
+  async slowestAnswer(end: Promise<unknown>): Promise<number> {
+    await using client = await Client.connect({ address: this.#first.rpc });
+    let isOver = false;
+    const over = end.finally(() => {
+      isOver = true;
+    });
+    let slowestMs = 0;
+    while (!isOver) {
+      const fromMs = performance.now();
+      await client.call(kind.protocol.requests.signing, { resource: 'shop' });
+      slowestMs = Math.max(slowestMs, performance.now() - fromMs);
+      await sleep(askEveryMs);
+    }
+    await over;
+    return slowestMs;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.agents.map((agent) => agent.kill()));
+  }
+
+  get #first(): Agent {
+    return this.agents[0] as Agent;
+  }
+}
+
+/** Runs a command that must succeed. The disk is synced first, so that it does not pay for the writes of the last one. */
+export async function costOf(command: string, args: readonly string[]): Promise<Cost> {
+  await run('sync', []);
+  const fromBytes = loopbackBytes();
+  const fromMs = performance.now();
+  const { code, stdout, stderr } = await run(command, args);
+  if (code !== 0) throw new Error(`${command} ${args.join(' ')} failed: ${stdout}${stderr}`);
+  return {
+    seconds: (performance.now() - fromMs) / 1_000,
+    megabytes: (loopbackBytes() - fromBytes) / 1e6,
+  };
+}
+
+function loopbackBytes(): number {
+  return Number(/^\s*lo:\s*(\d+)/m.exec(readFileSync('/proc/net/dev', 'utf8'))?.[1]);
+}
