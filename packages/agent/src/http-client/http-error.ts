@@ -38,7 +38,9 @@ export function toHttpError(error: unknown, code: HttpErrorCode = 'CONNECTION'):
   }
   if (errorText(error) === 'socket hang up')
     return new HttpError(code, 'connection closed without a response');
-  return new HttpError(code, printable(systemErrorText(error)));
+  // Newer versions of Node.js suggest a flag for the system's trust store, which is in use already.
+  const reason = systemErrorText(error).replace(/; if the root CA .*/, '');
+  return new HttpError(code, printable(reason));
 }
 
 export function incompleteResponse(): HttpError {

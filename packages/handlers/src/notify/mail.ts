@@ -65,7 +65,9 @@ export function mail(options: MailOptions, node: string): Channel {
         });
       } catch (error) {
         const { responseCode = 0 } = error as { responseCode?: number };
-        const reason = password ? reasonOf(error).replaceAll(password, '…') : reasonOf(error);
+        // Newer versions of Node.js suggest a flag that has no effect here.
+        const text = reasonOf(error).replace(/; if the root CA .*/, '');
+        const reason = password ? text.replaceAll(password, '…') : text;
         throw new (responseCode >= 500 ? RefusedError : Error)(reason);
       } finally {
         socket.destroy();
