@@ -258,6 +258,7 @@ export class Participant implements PlanNode {
     const isGuarded = stateBefore !== undefined;
     let isPolling = isGuarded && isRepeated;
     let wasStarted = false;
+    let isVoid = false;
     let silentSinceMs: number | undefined;
     while (!this.#isStopped && this.step === step) {
       const { reply } = isPolling
@@ -286,8 +287,12 @@ export class Participant implements PlanNode {
         if (wasStarted && step !== 'prepare') this.#finish(step, { status: 'failed', reason });
         else this.skip();
       } else if (reply?.status === 'not-started' && isGuarded) {
-        isPolling = false;
-        if (!(await this.#context.canSpare(this)) && this.step === step) this.state = stateBefore;
+        // The step is withdrawn only if it had not started by the time that its proof became void.
+        if (await this.#context.canSpare(this)) {
+          isPolling = false;
+          isVoid = false;
+        } else if (!isVoid) isVoid = await this.#replaceLease();
+        else if (this.step === step) this.state = stateBefore;
       } else {
         isPolling = isGuarded || (isPolling && reply === undefined);
         if (reply?.status === 'busy') this.#phase = 'finishing an earlier change';
@@ -297,6 +302,15 @@ export class Participant implements PlanNode {
     }
     this.refresh();
     this.#context.changed();
+  }
+
+  /** Gets a new fencing token, so that a delayed or recorded step cannot start anymore. Resolves to whether that has worked. */
+  async #replaceLease(): Promise<boolean> {
+    await this.lease.release();
+    if (!this.#isStopped) await this.keepLease();
+    if (this.lease.isFresh) return true;
+    await this.#context.host.pause(retryMs);
+    return false;
   }
 
   #finish(step: StepName, outcome: StepOutcome): void {

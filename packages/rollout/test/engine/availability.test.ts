@@ -211,6 +211,25 @@ describe('a decision is not acted on after its facts have changed', () => {
     expect(web[0].service().started).toEqual(['1']);
   });
 
+  test('a step that was withdrawn does not start when its message arrives after all', async () => {
+    const { world, web, begin, latest } = await runningCluster(2);
+    const heldBack: Query[] = [];
+    world.network.drops = (query) =>
+      isApply(query) && query.to === web[0] && heldBack.push(query) > 0;
+    const progress = begin('shop', '2');
+    await world.until(() => latest()?.nodes[0]?.state === 'applying');
+    web[1].service().sicken('until restarted');
+    await world.until(() => latest()?.nodes[0]?.state === 'waiting');
+
+    const late = await world.finish(
+      Promise.all(heldBack.map((query) => world.network.deliver(query))),
+    );
+    world.network.drops = () => false;
+
+    expect(late.at(-1)?.reply).toMatchObject({ status: 'rejected', code: 'lease-expired' });
+    expect((await world.finish(progress)).end?.result).toBe('succeeded');
+  });
+
   test('a restarted coordinator does not overlook a bystander that has yet to answer', async () => {
     const { world, clock, web, ops, begin, latest } = await runningCluster(2);
     world.isContentEverywhere = true;
