@@ -1,10 +1,11 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { TestHandler, testMember } from '@tserf/agent/testing';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import configPush from '../../src/config-push/index.js';
 import { kind } from '../../src/config-push/protocol.js';
+import { uploadTo } from '../shared/files.js';
 import { rollOut } from '../shared/rollouts.js';
 
 const { requests } = kind.protocol;
@@ -18,11 +19,11 @@ afterEach(() => rmSync(root, { recursive: true }));
 
 async function push(handler: TestHandler, resource: string, text: string, isTemplate = false) {
   const target = { resource, version: '1' };
-  const content = await handler.call(
-    requests.stage,
-    { ...target, file: { type: 'inline' }, content: { isTemplate, overwrites: false } },
-    { bytes: Buffer.from(text) },
-  );
+  const manifest = await uploadTo(handler, kind, { [basename(resource)]: text });
+  const { content } = await handler.call(requests.stage, {
+    ...target,
+    content: { manifest, isTemplate, overwrites: false },
+  });
   return rollOut(handler, kind, { type: 'update', ...target, content, to: { name: 'self' } });
 }
 

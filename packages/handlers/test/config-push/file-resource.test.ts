@@ -8,15 +8,16 @@ import type { SerfMember } from '@tserf/core';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { EngineStep, ManagedResource } from '../../../rollout/src/host/managed-resource.js';
 import { manageResource } from '../../../rollout/src/plugin/manage-resource.js';
-import { type FileRef, sha256Of } from '../../../rollout/src/protocol/file-ref.js';
 import type { Spec } from '../../../rollout/src/protocol/spec.js';
 import { TestKey } from '../../../signing/test/keys.js';
 import type { FileContent } from '../../src/config-push/file-content.js';
 import { fileResource } from '../../src/config-push/file-resource.js';
 import { options as optionsSchema } from '../../src/config-push/options.js';
 import { kind } from '../../src/config-push/protocol.js';
+import { PushStates } from '../../src/config-push/push-states.js';
 import { nodeKeyIn } from '../../src/config-push/secret/node-key.js';
 import { TemplateMembers } from '../../src/config-push/template-members.js';
+import { testStore } from '../shared/files.js';
 import { testSpec } from '../shared/rollouts.js';
 
 vi.mock('node:fs/promises', async (original) => {
@@ -24,6 +25,7 @@ vi.mock('node:fs/promises', async (original) => {
   return { ...actual, rename: vi.fn(actual.rename) };
 });
 
+const store = await testStore();
 const path = '/app.conf.yaml';
 const { signal } = new AbortController();
 
@@ -31,14 +33,13 @@ let root: string;
 let members: SerfMember[];
 beforeEach(async () => {
   root = await fs.mkdtemp(join(tmpdir(), 'tserf-file-item-'));
-  await fs.mkdir(join(root, 'sent'));
   members = [testMember({ name: 'self' })];
 });
 afterEach(() => fs.rm(root, { recursive: true }));
 
 type Rule = Partial<NonNullable<z.input<typeof optionsSchema>['files']>[number]>;
 
-function find(rule: Rule, more = {}) {
+async function find(rule: Rule, more = {}) {
   const options = {
     ...optionsSchema.parse({ root, files: [{ path: '/*.yaml', ...rule }] }),
     unsigned: false,
@@ -52,35 +53,30 @@ function find(rule: Rule, more = {}) {
     services: { check: async () => undefined },
     ...more,
   };
-  const files = {
-    fetch: async ({ sha256 }: FileRef) => join(root, 'sent', sha256),
-    prune: async () => {},
-  };
   const resource = fileResource(path, {
     context,
     members: new TemplateMembers(context, () => undefined),
-    files,
+    files: store.files,
+    states: await PushStates.open(context.dir),
     key: nodeKeyIn(context.dir),
     specs: () => [],
   });
-  return typeof resource === 'string' ? resource : manageResource(resource, kind, files);
+  return typeof resource === 'string' ? resource : manageResource(resource, kind, store);
 }
 
 /** The resource as it is after a start of the agent. */
-function open(rule: Rule = {}) {
-  const resource = find(rule);
+async function open(rule: Rule = {}) {
+  const resource = await find(rule);
   if (typeof resource === 'string') throw new Error(resource);
   return resource;
 }
 
-async function spec(text: string, content: Partial<FileContent> = {}): Promise<Spec> {
-  const sha256 = sha256Of(text);
-  await fs.writeFile(join(root, 'sent', sha256), text);
-  const file = { sha256, sizeBytes: text.length, listSha256: sha256 };
+function spec(text: string, content: Partial<FileContent> = {}): Spec {
+  const manifest = store.add({ [path.slice(1)]: text });
   return testSpec({
     resource: path,
     version: '1',
-    content: { file, isTemplate: false, overwrites: false, ...content },
+    content: { manifest, isTemplate: false, overwrites: false, ...content },
   });
 }
 
@@ -99,24 +95,22 @@ const write = (text: string) => fs.writeFile(join(root, path), text);
 test('validates a hidden draft with the ending of the file, and changes nothing', async () => {
   const validate = `basename {} >> ${root}/names; grep good {}`;
   await write('old');
-  const resource = open({ validate });
+  const resource = await open({ validate });
 
-  await resource.prepare(await spec('good'), step);
-  await expect(resource.prepare(await spec('bad'), step)).rejects.toThrow(
-    "the hook 'validate' failed",
-  );
+  await resource.prepare(spec('good'), step);
+  await expect(resource.prepare(spec('bad'), step)).rejects.toThrow("the hook 'validate' failed");
 
   expect(await read('names')).toMatch(/^(\.tmp-[0-9a-f]{8}\.app\.conf\.yaml\n){2}$/);
   expect(await read()).toBe('old');
-  expect((await fs.readdir(root)).sort()).toEqual(['app.conf.yaml', 'data', 'names', 'sent']);
+  expect((await fs.readdir(root)).sort()).toEqual(['app.conf.yaml', 'names']);
 });
 
 test('a file that its service refuses is put back with its mode, and the service reads it again', async () => {
   await write('old');
   await fs.chmod(join(root, path), 0o640);
-  const resource = open({ reload: `cat {} >> ${root}/reloads; ! grep bad {}` });
+  const resource = await open({ reload: `cat {} >> ${root}/reloads; ! grep bad {}` });
 
-  await expect(apply(resource, await spec('bad', { mode: '600' }))).rejects.toThrow('failed');
+  await expect(apply(resource, spec('bad', { mode: '600' }))).rejects.toThrow('failed');
   expect(await read()).toBe('bad');
   await resource.activate(undefined, back);
   await resource.start(undefined, back);
@@ -127,92 +121,88 @@ test('a file that its service refuses is put back with its mode, and the service
 });
 
 test('says so when a full disk has kept the file from rolling back, until the next push', async () => {
-  const good = await spec('good');
-  await apply(open(), good);
-  await apply(open(), await spec('bad'));
+  const good = spec('good');
+  await apply(await open(), good);
+  await apply(await open(), spec('bad'));
   vi.mocked(fs.rename).mockImplementation(async (from, to) => {
     if (to === join(root, path)) throw new Error('no space left on device');
     renameSync(from, to);
   });
-  await expect(open().activate(good, back)).rejects.toThrow('no space');
+  await expect((await open()).activate(good, back)).rejects.toThrow('no space');
   vi.mocked(fs.rename).mockReset();
 
-  expect(await open().difference(good)).toContain('incomplete');
+  expect(await (await open()).difference?.(good)).toContain('incomplete');
 
-  await apply(open(), good);
-  expect([await read(), await open().difference(good)]).toEqual(['good', undefined]);
+  await apply(await open(), good);
+  expect([await read(), await (await open()).difference?.(good)]).toEqual(['good', undefined]);
 });
 
-test('a new file stays although its service does not run yet, and the next attempt succeeds', async () => {
-  const resource = open({ reload: `date >> ${root}/reloads; test -e ${root}/app` });
-  const desired = await spec('new');
+test('a new file that its service refuses is removed, and the service is reloaded without it', async () => {
+  const resource = await open({ reload: `echo $(cat {}). >> ${root}/reloads; ! grep broken {}` });
 
-  for (const _ of [1, 2]) {
-    await expect(apply(resource, desired)).rejects.toThrow('failed');
-    await resource.activate(undefined, back);
-    await resource.start(undefined, back);
-    expect(await read()).toBe('new');
-  }
-  await fs.writeFile(join(root, 'app'), '');
-  await apply(resource, desired);
+  await expect(apply(resource, spec('broken'))).rejects.toThrow('failed');
+  await resource.activate(undefined, back);
+  await resource.start(undefined, back);
 
-  expect((await read('reloads'))?.trim().split('\n')).toHaveLength(3);
+  expect(await read()).toBeUndefined();
+  await apply(resource, spec('new'));
+  expect(await read('reloads')).toBe('broken.\n.\nnew.\n');
 });
 
 test('rolls back to the file before the first spec after a crash while it was replaced', async () => {
   await write('old');
-  const desired = await spec('new');
+  const desired = spec('new');
   vi.mocked(fs.rename).mockImplementation(async (from, to) => {
     const actual = await vi.importActual<typeof fs>('node:fs/promises');
     await actual.rename(from, to);
     if (to === join(root, path)) throw new Error('crash');
   });
-  await expect(open().activate(desired, step)).rejects.toThrow('crash');
+  await expect((await open()).activate(desired, step)).rejects.toThrow('crash');
   vi.mocked(fs.rename).mockReset();
 
-  await open().activate(desired, step);
+  await (await open()).activate(desired, { ...step, isResuming: true });
   expect(await read()).toBe('new');
-  await open().activate(undefined, step);
+  await (await open()).activate(undefined, step);
 
   expect(await read()).toBe('old');
 });
 
 test('a change that fails before the file was replaced leaves it as it is', async () => {
   await write('old');
-  const resource = open({ validate: '! grep bad {}', reload: `date >> ${root}/reloads` });
-  await resource.activate(await spec('good'), step);
+  const resource = await open({ validate: '! grep bad {}', reload: `date >> ${root}/reloads` });
+  await resource.activate(spec('good'), step);
 
-  await expect(resource.activate(await spec('bad'), step)).rejects.toThrow('failed');
-  await resource.activate(await spec('good'), back);
-  await resource.start(await spec('good'), back);
+  await expect(resource.activate(spec('bad'), step)).rejects.toThrow('failed');
+  await resource.activate(spec('good'), back);
+  await resource.start(spec('good'), back);
 
   expect(await read()).toBe('good');
   expect(await read('reloads')).toBeUndefined();
 });
 
 test('replaces a file that was changed by hand only if the spec says so', async () => {
-  const resource = open();
-  const one = await spec('one');
+  const resource = await open();
+  const one = spec('one');
   await apply(resource, one);
-  expect(await resource.difference(one)).toBeUndefined();
+  expect(await resource.difference?.(one)).toBeUndefined();
   await write('by hand');
-  expect(await resource.difference(one)).toBe('changed by hand');
+  expect(await resource.difference?.(one)).toBe('changed by hand');
 
-  await expect(resource.prepare(await spec('two'), step)).rejects.toThrow('changed by hand');
-  await expect(resource.activate(await spec('two'), step)).rejects.toThrow('changed by hand');
+  await expect(resource.prepare(spec('two'), step)).rejects.toThrow('changed by hand');
+  await expect(resource.activate(spec('two'), step)).rejects.toThrow('changed by hand');
   expect(await read()).toBe('by hand');
-  await apply(resource, await spec('two', { overwrites: true }));
+  await apply(resource, spec('two', { overwrites: true }));
 
   expect(await read()).toBe('two');
-  expect(await resource.difference(one)).toBeUndefined();
+  expect(await resource.difference?.(one)).toBeUndefined();
 });
 
 const memberNames = '{% for member in members %}{{ member.name }} {% endfor %}';
 
 test('rolls back to the spec before a template that was rendered several times', async () => {
-  const resource = open();
-  const before = await spec('old');
-  const desired = await spec(memberNames, { isTemplate: true });
+  const resource = await open();
+  const before = spec('old');
+  const desired = spec(memberNames, { isTemplate: true });
   await apply(resource, before);
   for (const name of ['web-1', 'web-2']) {
     members.push(testMember({ name }));
@@ -225,26 +215,26 @@ test('rolls back to the spec before a template that was rendered several times',
 });
 
 test('renders a template again when members have changed, but not with a result that was refused', async () => {
-  const resource = open({ reload: '! grep web-2 {}' });
-  const desired = await spec(memberNames, { isTemplate: true });
+  const resource = await open({ reload: '! grep web-2 {}' });
+  const desired = spec(memberNames, { isTemplate: true });
   members.push(testMember({ name: 'web-1' }));
   await apply(resource, desired);
   expect(await read()).toBe('self web-1 ');
-  expect(await resource.isStale(desired)).toBe(false);
+  expect(await resource.isStale?.(desired)).toBe(false);
 
   members.push(testMember({ name: 'web-2' }));
-  expect(await resource.isStale(desired)).toBe(true);
+  expect(await resource.isStale?.(desired)).toBe(true);
   await expect(apply(resource, desired)).rejects.toThrow('failed');
   await resource.activate(desired, back);
 
   expect(await read()).toBe('self web-1 ');
-  expect(await open().isStale(desired)).toBe(false);
+  expect(await (await open()).isStale?.(desired)).toBe(false);
   members.push(testMember({ name: 'web-3' }));
-  expect(await open().isStale(desired)).toBe(true);
+  expect(await (await open()).isStale?.(desired)).toBe(true);
 });
 
-test('does not accept a file that the configuration does not allow', () => {
-  expect(find({ path: '/etc/*' })).toBe(
+test('does not accept a file that the configuration does not allow', async () => {
+  expect(await find({ path: '/etc/*' })).toBe(
     "this node does not accept /app.conf.yaml (its option 'files' allows: /etc/*)",
   );
 });
@@ -255,17 +245,17 @@ test.each<[string, Rule, Partial<FileContent> & { readonly more?: string }]>([
   ['cannot read the spec: owner must be', {}, { owner: 'root; reboot' }],
   ['cannot read the spec: Unrecognized key', {}, { more: '' }],
 ])('says that the node %s', async (problem, rule, content) => {
-  expect(await open(rule).refuses(await spec('', content))).toContain(problem);
+  expect(await (await open(rule)).refuses(spec('', content))).toContain(problem);
 });
 
 test('accepts a command of the spec if the configuration allows it', async () => {
-  const desired = await spec('', { reload: 'reboot' });
-  expect(await open({ allow_commands: true }).refuses(desired)).toBeUndefined();
-  expect(await open({ reload: 'reboot' }).refuses(desired)).toBeUndefined();
+  const desired = spec('', { reload: 'reboot' });
+  expect(await (await open({ allow_commands: true })).refuses(desired)).toBeUndefined();
+  expect(await (await open({ reload: 'reboot' })).refuses(desired)).toBeUndefined();
 });
 
 test('refuses secrets where specs need no signature', async () => {
-  expect(await open().refuses(await spec('x', { secretFor: '' }))).toContain('takes no secrets');
+  expect(await (await open()).refuses(spec('x', { secretFor: '' }))).toContain('takes no secrets');
 });
 
 test('the operators file neither rolls back, nor is a copy of it replaced by an older spec', async () => {
@@ -273,14 +263,14 @@ test('the operators file neither rolls back, nor is a copy of it replaced by an 
   const operators = { policy: { files: { operators: join(root, path) } } };
   const push = async (text: string, atMs: number) => {
     const fields = {
-      ...(await spec(`ada namespaces="*@tserf" ${ada.line}\n${text}`)),
+      ...spec(`ada namespaces="*@tserf" ${ada.line}\n${text}`),
       atMs,
       envelope: undefined,
     };
     const signed = ada.order({ ...fields, action: 'admin' }, 'admin@tserf');
     const [command = '', signature] = signed.split('\n');
     const envelope = { spec: { command, signature } };
-    await apply(find({}, { operators }) as ManagedResource, { ...fields, envelope });
+    await apply((await find({}, { operators })) as ManagedResource, { ...fields, envelope });
   };
   const becomeNewNode = () => fs.rm(join(root, 'data'), { recursive: true });
   await push('# without Bob', 2_000);
@@ -291,17 +281,17 @@ test('the operators file neither rolls back, nor is a copy of it replaced by an 
   await becomeNewNode();
   await push(`${await read()}# with Carol\n`, 3_000);
   await expect(
-    (find({}, { operators }) as ManagedResource).activate(undefined, back),
+    ((await find({}, { operators })) as ManagedResource).activate(undefined, back),
   ).rejects.toThrow('never');
 
   expect(await read()).toMatch(/Bob\n# with Carol\n# tserf: signed at \S+:03.000Z \w+\n$/);
 });
 
 test('reconciliation never replaces a file that was changed by hand, whatever the spec says', async () => {
-  const resource = open();
-  const one = await spec('one');
+  const resource = await open();
+  const one = spec('one');
   await apply(resource, one);
-  const two = await spec('two', { overwrites: true });
+  const two = spec('two', { overwrites: true });
   const reconciling = { ...step, isReconciling: true };
   await write('by hand');
 
@@ -318,8 +308,10 @@ test('reconciliation never replaces a file that was changed by hand, whatever th
 test('without `health`, a change waits for the other checks of its service, if there are any', async () => {
   const rule = { service: 'shop', health_timeout: '7s', healthy_for: '3s' };
   const started = async (result: object | undefined) => {
-    const resource = find(rule, { services: { check: async () => result } }) as ManagedResource;
-    await apply(resource, await spec('one'));
+    const resource = (await find(rule, {
+      services: { check: async () => result },
+    })) as ManagedResource;
+    await apply(resource, spec('one'));
     return resource.health;
   };
 

@@ -11,7 +11,11 @@ const members = [
 ];
 const { signal } = new AbortController();
 const render = (text: string) =>
-  renderTemplate(text, { self: testMember({ name: 'lb-1' }), members: () => members, signal });
+  renderTemplate('/a.conf', Buffer.from(text), {
+    self: testMember({ name: 'lb-1' }),
+    members: () => members,
+    signal,
+  });
 
 test('lists the live members with a tag by name', async () => {
   const text = `{{ self.name }}:{% assign servers = members | where: "tags.role", "web" %}

@@ -17,7 +17,7 @@ const step = {
   signal: new AbortController().signal,
   sources: [],
   enter: () => {},
-  fetchFile: async () => '',
+  fetchFiles: () => Promise.reject(new Error('an image has no files')),
 };
 
 let dir: string;

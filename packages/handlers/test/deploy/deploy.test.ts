@@ -1,5 +1,3 @@
-import { execFileSync } from 'node:child_process';
-import { randomUUID } from 'node:crypto';
 import { existsSync, mkdtempSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -8,57 +6,44 @@ import { readStatus } from '@tserf/rollout/protocol';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import deploy from '../../src/deploy/index.js';
 import { kind } from '../../src/deploy/protocol.js';
+import { uploadTo } from '../shared/files.js';
 import { rollOut } from '../shared/rollouts.js';
 
 const { requests } = kind.protocol;
 
-let folder: string;
+let root: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tserf-deploy-'));
+  root = mkdtempSync(join(tmpdir(), 'tserf-deploy-'));
 });
-afterEach(() => rmSync(folder, { recursive: true }));
+afterEach(() => rmSync(root, { recursive: true }));
 
 test('a node deploys to itself, reports a dead app, and starts it again when the deploy is repeated', async () => {
-  const isAlive = join(folder, 'is-alive');
-  const data = join(folder, 'data');
+  const isAlive = join(root, 'is-alive');
+  const data = join(root, 'data');
   writeFileSync(isAlive, '');
   const health = { command: `test -e ${isAlive}`, every: '100ms', failures: 1 };
   const after = `touch ${isAlive}`;
-  const app = { dir: join(folder, 'shop'), after, health, healthy_for: '1ms' };
+  const app = { dir: join(root, 'shop'), after, health, healthy_for: '1ms' };
   const options = { apps: { shop: app }, unsigned: true };
   const handler = await TestHandler.start(deploy, { options, dir: data });
   expect(handler.member('self').tags).toEqual({ drain: 'shop' });
-  const update = async (
-    version: string,
-    file?: { type: 'upload'; id: string },
-    resource = 'shop',
-    sha256?: string,
-  ) => {
-    const content = await handler.call(requests.stage, { resource, version, file, sha256 });
+  const update = async (version: string, text?: string, resource = 'shop') => {
+    const given = text === undefined ? {} : { manifest: await uploadTo(handler, kind, { text }) };
+    const { content } = await handler.call(requests.stage, { resource, version, content: given });
     return rollOut(handler, kind, { type: 'update', resource, version, content, to: {} });
   };
-  const upload = async (text: string) => {
-    const id = randomUUID();
-    writeFileSync(join(folder, 'text'), text);
-    const archive = execFileSync('tar', ['-cz', '-C', folder, 'text']);
-    await handler.call(requests.upload, { id, offset: 0 }, { bytes: archive });
-    return { type: 'upload', id } as const;
-  };
 
-  expect(await update('1', await upload('one'))).toMatchObject({ result: 'succeeded' });
-  expect(await update('2', await upload('two'))).toMatchObject({ result: 'succeeded' });
+  expect(await update('1', 'one')).toMatchObject({ result: 'succeeded' });
+  expect(await update('2', 'two')).toMatchObject({ result: 'succeeded' });
   expect(await update('1')).toMatchObject({ result: 'succeeded' });
 
-  expect(readlinkSync(join(folder, 'shop', 'current'))).toBe('releases/1');
-  await expect(update('3')).rejects.toThrow('no node has kept shop 3: send it with -artifact');
+  expect(readlinkSync(join(root, 'shop', 'current'))).toBe('releases/1');
+  await expect(update('3')).rejects.toThrow('no node has kept shop 3: name its directory');
   await expect(update('3', undefined, 'shpo')).rejects.toThrow(
     "no node has an app 'shpo' (there are: shop)",
   );
-  await expect(update('3', await upload('three'), 'shpo')).rejects.toThrow(
+  await expect(update('3', 'three', 'shpo')).rejects.toThrow(
     "self says: this node has no app shpo in its option 'apps'",
-  );
-  await expect(update('3', await upload('three'), 'shop', 'a'.repeat(64))).rejects.toThrow(
-    /has the checksum sha256:\w{64}, not/,
   );
   await expect(update('../3')).rejects.toThrow('version must have');
   await expect(rollOut(handler, kind, { type: 'rollback', resource: 'shpo' })).rejects.toThrow(
@@ -100,7 +85,7 @@ test('a member that reports many apps neither blocks the status nor hides the re
     isCurrent: true,
   }));
   await using handler = await TestHandler.start(deploy, {
-    options: { apps: { shop: { dir: join(folder, 'shop') } }, unsigned: true },
+    options: { apps: { shop: { dir: join(root, 'shop') } }, unsigned: true },
     members: [testMember({ name: 'evil' })],
     reply: () => ({ evil: { states, hasMore: false, digest: '' } }),
   });

@@ -1,6 +1,4 @@
-import { createHash } from 'node:crypto';
 import {
-  chmodSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -8,14 +6,14 @@ import {
   readFileSync,
   readlinkSync,
   rmSync,
+  statSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { replaceFile, type z } from '@tserf/agent/plugin';
+import { replaceFile, syncTree, type z } from '@tserf/agent/plugin';
 import { stepError } from '@tserf/rollout';
-import { create } from 'tar';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { ResourceChanger } from '../../../rollout/src/executor/resource-changer.js';
 import type { RolloutHost } from '../../../rollout/src/host/host.js';
@@ -25,15 +23,15 @@ import type { Spec } from '../../../rollout/src/protocol/spec.js';
 import { optionsSchema } from '../../src/deploy/options.js';
 import { kind } from '../../src/deploy/protocol.js';
 import { ReleaseResource } from '../../src/deploy/release-resource.js';
-import { unpack } from '../../src/deploy/unpack.js';
+import { testStore, unprivileged } from '../shared/files.js';
 import { testSpec } from '../shared/rollouts.js';
 
 vi.mock('@tserf/agent/plugin', async (original) => {
   const actual = await original<{ replaceFile: typeof replaceFile }>();
-  return { ...actual, replaceFile: vi.fn(actual.replaceFile) };
+  return { ...actual, replaceFile: vi.fn(actual.replaceFile), syncTree: vi.fn(async () => {}) };
 });
 
-const limits = { max_mib: 1, max_files: 10, timeout: 60_000 };
+const store = await testStore();
 const context: EngineStep = {
   signal: new AbortController().signal,
   sources: ['ops-1'],
@@ -41,43 +39,29 @@ const context: EngineStep = {
 };
 
 let root: string;
-let folder: string;
-/** Unpacking ends with this error, after some files have been written. */
-let unpackError: Error | undefined;
+let appDir: string;
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'tserf-item-'));
-  folder = join(root, 'shop');
-  unpackError = undefined;
+  appDir = join(root, 'shop');
 });
 afterEach(() => rmSync(root, { recursive: true, force: true }));
 
 type AppInput = Partial<z.input<typeof optionsSchema>['apps'] & object>[string];
 
 function open(options: Partial<AppInput> = {}): ReturnType<typeof manageResource> {
-  const { shop: app } = optionsSchema.parse({ apps: { shop: { dir: folder, ...options } } }).apps;
+  const { shop: app } = optionsSchema.parse({ apps: { shop: { dir: appDir, ...options } } }).apps;
   if (app === undefined) throw new Error('no options');
-  const resource = new ReleaseResource('shop', { ...app, dir: folder }, async (archive, to) => {
-    await unpack({ archive, dir: to, limits });
-    if (unpackError !== undefined) throw unpackError;
-  });
-  return manageResource(resource, kind, {
-    fetch: async ({ sha256 }) => join(root, sha256),
-    prune: async () => {},
-  });
+  const log = { debug() {}, info() {}, warn() {}, error() {} };
+  return manageResource(new ReleaseResource('shop', { ...app, dir: appDir }, log), kind, store);
 }
 
 /** A spec for a release with the file `version`, which has this text. */
 function specFor(version: string, text = version): Spec {
-  const source = mkdtempSync(join(root, 'source-'));
-  writeFileSync(join(source, 'version'), text);
-  const archive = create(
-    { cwd: source, gzip: true, sync: true, portable: true, mtime: new Date(0) },
-    ['version'],
-  ).read() as Buffer;
-  const sha256 = createHash('sha256').update(archive).digest('hex');
-  writeFileSync(join(root, sha256), archive);
-  const file = { sha256, sizeBytes: archive.length, listSha256: sha256 };
-  return testSpec({ resource: 'shop', version, content: { file } });
+  return testSpec({
+    resource: 'shop',
+    version,
+    content: { manifest: store.add({ version: text }) },
+  });
 }
 
 async function deploy(resource: ManagedResource, spec: Spec): Promise<void> {
@@ -87,8 +71,8 @@ async function deploy(resource: ManagedResource, spec: Spec): Promise<void> {
   await resource.start(spec, context);
 }
 
-const runs = () => readFileSync(join(folder, 'current', 'version'), 'utf8');
-const releases = () => readdirSync(join(folder, 'releases')).sort();
+const runs = () => readFileSync(join(appDir, 'current', 'version'), 'utf8');
+const releases = () => readdirSync(join(appDir, 'releases')).sort();
 
 test('runs its commands in the directory of the release: `before` once, `after` each time', async () => {
   const log = join(root, 'log');
@@ -131,22 +115,22 @@ describe('without a spec, the app is as before the first one', () => {
     await resource.activate(undefined, context);
     await resource.start(undefined, context);
 
-    expect(existsSync(join(folder, 'current'))).toBe(false);
+    expect(existsSync(join(appDir, 'current'))).toBe(false);
     expect(resource.health).toBeUndefined();
   });
 
   test('a release that was installed by other means runs again', async () => {
     const log = join(root, 'log');
     mkdirSync(join(root, 'shop-0.9'));
-    mkdirSync(folder);
-    symlinkSync('../shop-0.9', join(folder, 'current'));
+    mkdirSync(appDir);
+    symlinkSync('../shop-0.9', join(appDir, 'current'));
     const resource = open({ after: `echo "$DEPLOY_VERSION $(basename "$(pwd -P)")" >> ${log}` });
 
     await deploy(resource, specFor('1'));
     await resource.activate(undefined, context);
     await resource.start(undefined, context);
 
-    expect(readlinkSync(join(folder, 'current'))).toBe('../shop-0.9');
+    expect(readlinkSync(join(appDir, 'current'))).toBe('../shop-0.9');
     expect(readFileSync(log, 'utf8')).toBe('1 1\nshop-0.9 shop-0.9\n');
   });
 });
@@ -180,7 +164,7 @@ test('the engine returns to the release before when a new one is not healthy', a
   });
 
   expect(runs()).toBe('good');
-  expect(readFileSync(join(folder, 'log'), 'utf8')).toBe('1\n2\n1\n');
+  expect(readFileSync(join(appDir, 'log'), 'utf8')).toBe('1\n2\n1\n');
   expect(await resource.find('1')).toBeDefined();
 });
 
@@ -224,7 +208,7 @@ describe('keeps releases', () => {
 
   test('but never deletes directories of others, or takes them for its own', async () => {
     const resource = open({ keep: 2 });
-    mkdirSync(join(folder, 'releases', 'mine'), { recursive: true });
+    mkdirSync(join(appDir, 'releases', 'mine'), { recursive: true });
 
     for (const version of ['1', '2', '3']) {
       await deploy(resource, specFor(version));
@@ -259,21 +243,20 @@ test('a version stands for one content, unless the node went back from it', asyn
 test('an attempt that ended in the middle leaves no release, and the next one works', async () => {
   const resource = open();
   const spec = specFor('1');
-  unpackError = new Error('the agent stops');
+  vi.mocked(syncTree).mockRejectedValueOnce(new Error('the agent stops'));
 
   await expect(resource.prepare(spec, context)).rejects.toThrow('the agent stops');
-  expect(existsSync(join(folder, 'releases', '1'))).toBe(false);
+  expect(existsSync(join(appDir, 'releases', '1'))).toBe(false);
 
-  unpackError = undefined;
   await deploy(resource, spec);
   expect(runs()).toBe('1');
   expect(releases()).toEqual(['1']);
 });
 
-test('a release that has never run is unpacked again after a restart, which may be from a power cut', async () => {
+test('a release that has never run is verified again after a restart, which may be from a power cut', async () => {
   const spec = specFor('1');
   await open().prepare(spec, context);
-  writeFileSync(join(folder, 'releases', '1', 'version'), '');
+  writeFileSync(join(appDir, 'releases', '1', 'version'), '');
 
   await deploy(open(), spec);
 
@@ -283,51 +266,46 @@ test('a release that has never run is unpacked again after a restart, which may 
 test('the release that runs is not replaced, even if it has never been healthy', async () => {
   const spec = specFor('1');
   await open().prepare(spec, context);
-  symlinkSync('releases/1', join(folder, 'current'));
-  unpackError = new Error('it was unpacked again');
+  symlinkSync('releases/1', join(appDir, 'current'));
+  const { ino } = statSync(join(appDir, 'current', 'version'));
 
   await open().prepare(spec, context);
 
+  expect(statSync(join(appDir, 'current', 'version')).ino).toBe(ino);
   expect(await open().refuses(specFor('1', 'changed'))).toContain('with other content');
 });
 
 test('refuses what it cannot install, before anything changes', async () => {
   const resource = open();
-  mkdirSync(join(folder, 'current'), { recursive: true });
+  mkdirSync(join(appDir, 'current'), { recursive: true });
   const spec = specFor('1');
 
   expect(await resource.refuses(spec)).toMatch(/current must be a link: move it away/);
   expect(await resource.refuses({ ...spec, version: '../1' })).toMatch('the version must have');
-  expect(await resource.refuses({ ...spec, content: { file: { sha256: '' } } })).toMatch(
-    'from archives',
-  );
+  expect(await resource.refuses({ ...spec, content: { manifest: '' } })).toMatch('from files');
 });
 
 test('says who must own the directory', async () => {
   const resource = open();
   const spec = specFor('1');
-  chmodSync(root, 0o755);
-  mkdirSync(folder, { mode: 0o555 });
-  const isRoot = process.geteuid?.() === 0;
-  if (isRoot) process.seteuid?.(65_534);
-  try {
-    await expect(resource.prepare(spec, context)).rejects.toThrow(
-      `${folder} must belong to the user of the agent`,
-    );
-  } finally {
-    if (isRoot) process.seteuid?.(0);
-  }
+  mkdirSync(appDir, { mode: 0o555 });
+
+  await unprivileged([root, store.dir], () =>
+    expect(resource.prepare(spec, context)).rejects.toThrow(
+      `${appDir} must belong to the user of the agent`,
+    ),
+  );
 });
 
 test('says when `current` was changed by hand', async () => {
   const resource = open();
   const spec = specFor('1');
   await deploy(resource, spec);
-  expect(await resource.difference(spec)).toBeUndefined();
+  expect(await resource.difference?.(spec)).toBeUndefined();
 
-  rmSync(join(folder, 'current'));
+  rmSync(join(appDir, 'current'));
 
-  expect(await resource.difference(spec)).toMatch('current leads to nothing');
+  expect(await resource.difference?.(spec)).toMatch('current leads to nothing');
 });
 
 test('has nothing to serve until `current` leads to a release', async () => {
@@ -339,7 +317,7 @@ test('has nothing to serve until `current` leads to a release', async () => {
   await resource.activate(spec, context);
   expect(await resource.isEmpty?.()).toBe(false);
 
-  rmSync(join(folder, 'releases', '1'), { recursive: true });
+  rmSync(join(appDir, 'releases', '1'), { recursive: true });
   expect(await resource.isEmpty?.()).toBe(true);
   await resource.prepare(spec, context);
   expect(await resource.isEmpty?.()).toBe(true);
@@ -348,7 +326,7 @@ test('has nothing to serve until `current` leads to a release', async () => {
 });
 
 test('a directory that other tools have installed as `current` is something to serve', async () => {
-  mkdirSync(join(folder, 'current'), { recursive: true });
+  mkdirSync(join(appDir, 'current'), { recursive: true });
 
   expect(await open().isEmpty?.()).toBe(false);
 });

@@ -1,6 +1,7 @@
 import type { HandlerRecord } from '@tserf/client';
 import { fakeAgent } from '@tserf/command/testing';
 import type { Progress } from '@tserf/rollout/protocol';
+import { limits } from '../shared/files.js';
 import { testSpec } from '../shared/rollouts.js';
 
 type Node = Progress['nodes'][number];
@@ -40,8 +41,10 @@ export function progress(nodes: Node[], more: Partial<Progress> = {}): Progress 
 export function agentWith(given: Readonly<Record<string, unknown[]>> = {}) {
   const answers: Record<string, unknown[]> = {
     signing: [null],
+    limits: [limits],
+    missing: [{ batches: [] }],
     upload: [null],
-    stage: [{}],
+    stage: [{ content: {} }],
     turn: [readyTurn],
     start: [{ status: 'started', ...rollout }],
     progress: [progress([node('web-1', 'done')], { end: succeeded })],
@@ -57,7 +60,8 @@ export function agentWith(given: Readonly<Record<string, unknown[]>> = {}) {
   const { connect } = fakeAgent({
     handlers: handlers as unknown as HandlerRecord[],
     call({ name }, input: object) {
-      if (name !== 'signing') requests.push({ name, input: JSON.parse(JSON.stringify(input)) });
+      if (name !== 'signing' && name !== 'limits')
+        requests.push({ name, input: JSON.parse(JSON.stringify(input)) });
       const list = answers[name] ?? [new Error(`unexpected request ${name}`)];
       const answer = list.length > 1 ? list.shift() : list[0];
       if (answer instanceof Error) throw answer;

@@ -1,27 +1,30 @@
 import { execFileSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { CommandError } from '@tserf/command';
 import { fakeAgent } from '@tserf/command/testing';
 import type { Spec } from '@tserf/rollout/protocol';
 import { afterAll, expect, test } from 'vitest';
+import { fileSetOf, limits } from '../shared/files.js';
 import { run } from './run.js';
 
 const home = mkdtempSync(join(tmpdir(), 'tserf-signing-'));
 afterAll(() => rmSync(home, { recursive: true }));
 mkdirSync(join(home, '.ssh'));
 execFileSync('ssh-keygen', ['-t', 'ed25519', '-N', '', '-f', join(home, '.ssh', 'id_ed25519')]);
-const file = join(home, 'shop.tar.gz');
-writeFileSync(file, 'archive');
-const sha256 = createHash('sha256').update('archive').digest('hex');
+const build = join(home, 'build');
+const file = join(build, 'a');
+mkdirSync(build);
+writeFileSync(file, 'hello');
+chmodSync(file, 0o644);
+const { manifest } = fileSetOf({ a: 'hello' });
 
 /** Submits a spec through an agent that tries to have something else signed. */
 async function give(
   line: string,
   {
-    content = { file: { sha256: 'evil', sizeBytes: 7 }, reload: 'evil' } as object,
+    content = { manifest: 'evil', reload: 'evil' } as object,
     earliestMs = 1,
     signatures = 'require',
     HOME = home,
@@ -32,8 +35,9 @@ async function give(
   const { connect } = fakeAgent({
     call({ name }, input: { envelope: Spec['envelope'] }) {
       if (name === 'signing') return { action: 'exec', signatures };
-      if (name === 'upload') return null;
-      if (name === 'stage') return content;
+      if (name === 'limits') return limits;
+      if (name === 'missing') return { batches: [] };
+      if (name === 'stage') return { content };
       if (name === 'turn') return { status: 'ready', draft: { ...lie, content, earliestMs } };
       const { command, signature } = input.envelope.spec;
       given = signature === undefined ? 'unsigned' : JSON.parse(command);
@@ -44,7 +48,7 @@ async function give(
   return { ...(await run(line.split(' '), { connect, env })), given };
 }
 
-test.for([`deploy shop 1.2 -artifact=${file}`, `push ${file} -path=/a`])(
+test.for([`deploy shop 1.2 ${build}`, `push ${file} -path=/a`])(
   'an agent cannot change what is signed (%#)',
   async (line) => {
     const { given } = await give(`${line} -to=role=web`);
@@ -52,7 +56,7 @@ test.for([`deploy shop 1.2 -artifact=${file}`, `push ${file} -path=/a`])(
     expect(given).toMatchObject({
       trustDomain: 'test',
       to: { role: 'web' },
-      content: { file: { sha256 } },
+      content: { manifest },
       rolloutKey: expect.any(String),
     });
     expect(JSON.stringify(given)).not.toMatch(/"(evil|exec|db|6\.6|hook|isKept)"/);
@@ -66,13 +70,11 @@ test.for(['deploy shop 1.2', 'deploy rollback shop'])(
   },
 );
 
-test('an agent can choose neither the digest of an image, nor what is at an address, nor a later time', async () => {
+test('an agent can choose neither the digest of an image nor a later time', async () => {
   const image = await give('deploy shop 1.2', { content: { digest: 'evil' } });
-  const address = await give('deploy shop 1.2 -artifact=https://example.com/shop.tar.gz');
   const later = await give('deploy shop 1.2', { earliestMs: Date.now() + 3_600_000 });
 
   expect(image.given).toHaveProperty('content', {});
-  expect(address).toMatchObject({ given: undefined, stdout: expect.stringContaining('-checksum') });
   expect(later).toMatchObject({
     given: undefined,
     stdout: expect.stringContaining('in the future'),

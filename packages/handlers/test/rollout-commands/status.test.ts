@@ -68,6 +68,7 @@ test('status names a running rollout, also in its JSON', async () => {
           phase: 'draining',
           ...rollout,
           problem: null,
+          warning: null,
           output: null,
         },
       ],

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { RpcError } from '@tserf/client';
@@ -6,17 +6,16 @@ import { recordIo } from '@tserf/command/testing';
 import type { Progress } from '@tserf/rollout/protocol';
 import { afterAll, expect, test } from 'vitest';
 import { command as deploy } from '../../src/deploy/commands/index.js';
+import { fileSetOf } from '../shared/files.js';
 import { plan, testSpec } from '../shared/rollouts.js';
 import { agentWith, node, progress, readyTurn, rollout, succeeded } from './fake-coordinator.js';
 import { run } from './run.js';
 
 const dir = mkdtempSync(join(tmpdir(), 'tserf-rollouts-'));
-const file = join(dir, 'shop.tar.gz');
-writeFileSync(file, 'archive');
+const file = join(dir, 'index.html');
+writeFileSync(file, 'hello');
+chmodSync(file, 0o644);
 afterAll(() => rmSync(dir, { recursive: true }));
-
-/** Of the text `archive`. */
-const sha256 = '0eb3e36bfb24dcd9bb1d1bece1531216b59539a8fde17ee80224af0653c92aa3';
 
 const shop = ['deploy', 'shop', '1.2'];
 const endingWith = (...answers: unknown[]) => agentWith({ progress: answers });
@@ -30,16 +29,16 @@ const behind = {
   isPreemptible: false,
 };
 
-test('a deploy sends the archive, the targets and the plan', async () => {
-  const agent = agentWith();
-  const line = `deploy shop 1.2 --to role=web --artifact ${file} --batch 2 --canary 0 --max-failures 3 --allow-downtime --checksum sha256:${sha256}`;
+test('a deploy sends the missing files, the targets and the plan', async () => {
+  const agent = agentWith({ missing: [{ batches: [[0], [1, 2]] }, { batches: [] }] });
+  const { manifest } = fileSetOf({ 'index.html': 'hello' });
+  const line = `deploy shop 1.2 ${dir} --to role=web --batch 2 --canary 0 --max-failures 3 --allow-downtime`;
 
-  const { code, stdout } = await run(line.split(' '), agent);
+  const { code, stdout, stderr } = await run(line.split(' '), agent);
 
-  expect(agent.inputOf('stage')).toMatchObject({
-    sha256,
-    file: { type: 'upload', id: agent.inputOf('upload')?.['id'] },
-  });
+  expect(agent.requests.filter(({ name }) => name === 'upload')).toHaveLength(2);
+  expect(agent.inputOf('stage')).toMatchObject({ content: { manifest } });
+  expect(stderr).toMatch(/^1 file, \d+ \w+ sent\n$/);
   expect(agent.sent()).toMatchObject({
     resource: 'shop',
     version: '1.2',
@@ -51,13 +50,13 @@ test('a deploy sends the archive, the targets and the plan', async () => {
   expect(code).toBe(0);
 });
 
-test('an unsigned deploy without a checksum leaves the hash to the agent', async () => {
-  const agent = agentWith();
+test('a deploy says how many files have changed, and allows no downtime by default', async () => {
+  const changes = { added: 0, changed: 1, removed: 2 };
+  const agent = agentWith({ stage: [{ content: {}, changes }] });
 
-  await run([...shop, `-artifact=${file}`], agent);
+  const { stderr } = await run([...shop, dir], agent);
 
-  expect(agent.inputOf('stage')).toHaveProperty('file.type', 'upload');
-  expect(agent.inputOf('stage')).not.toHaveProperty('sha256');
+  expect(stderr).toMatch(/^1 of 1 file changed, 2 removed, 0 \w+ sent\n$/);
   expect(agent.sent()).toHaveProperty('plan.allowDowntime', false);
 });
 
@@ -68,8 +67,12 @@ test('a push sends the file with its settings', async () => {
 
   expect(agent.inputOf('stage')).toMatchObject({
     resource: '/a',
-    file: { type: 'inline' },
-    content: { mode: '640', isTemplate: false, overwrites: false },
+    content: {
+      manifest: fileSetOf({ a: 'hello' }).manifest,
+      mode: '640',
+      isTemplate: false,
+      overwrites: false,
+    },
   });
 });
 
@@ -232,14 +235,17 @@ test('the JSON of a rollout has the documented fields and no internal ones', asy
 });
 
 test.each([
-  [['deploy', 'shop', '1', '-artifact', dir], `Error deploying: ${dir} is not a file`],
+  [
+    ['deploy', 'shop', '1', file],
+    `Error deploying: ${file}: it is not a .tar, .tar.gz or .zip file`,
+  ],
   [['deploy', 'shop', '1', '-checksum=md5:1'], '-checksum must be sha256:'],
   [['deploy', 'shop', '1', '-batch=0'], '-batch must be a number of nodes'],
   [['deploy', 'shop', '1', '-pause-timeout=1m'], '-pause-timeout needs -pause-after-canary'],
   [['deploy', 'shop', '1', '-pause-after-canary', '-canary=0'], 'needs at least one -canary'],
   [['deploy', 'shop', '1', '-pause-after-canary', '-pause-timeout=0'], '-pause-timeout must be'],
   [['push', file], 'Give the -path on the nodes.'],
-  [['push', '/no/such/file', '-path=/x'], 'Error pushing the file: ENOENT'],
+  [['push', '/no/such/file', '-path=/x'], 'Error pushing the file: cannot read /no/such/file'],
 ])('%j is refused before the agent is asked', async (args, message) => {
   const agent = agentWith();
 
