@@ -1,6 +1,6 @@
 // @module-tag slow
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { readFile, rm, writeFile } from 'node:fs/promises';
+import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { defineProtocol, z } from '@tserf/agent/plugin';
 import { TestCluster, TestHandler, TestOperator, waitFor } from '@tserf/agent/testing';
@@ -8,8 +8,8 @@ import { text } from '@tserf/command';
 import { invokeCommand } from '@tserf/command/testing';
 import { expect, test } from 'vitest';
 import { command as history } from '../src/commands/history.js';
-import { defineRolloutCommand } from '../src/commands.js';
-import { defineRolloutKind, defineRolloutPlugin, fileRefSchema } from '../src/index.js';
+import { defineRolloutCommand, FileSet } from '../src/commands.js';
+import { defineRolloutKind, defineRolloutPlugin, sha256Schema } from '../src/index.js';
 import { RolloutKey } from '../src/protocol/rollout-key.js';
 import { readProgress, readStatus, requestsOf } from '../src/protocol.js';
 
@@ -17,18 +17,19 @@ const kind = defineRolloutKind({
   plugin: 'banners',
   command: 'banner',
   noun: 'banner',
-  content: z.strictObject({ color: z.enum(['red', 'blue']), file: fileRefSchema }),
+  content: z.strictObject({ color: z.enum(['red', 'blue']), manifest: sha256Schema }),
 });
 
 const plugin = defineRolloutPlugin({
   kind,
   options: z.strictObject({ dir: z.string() }),
-  files: { limitBytes: 2_000_000 },
+  files: { maxEntries: 1, maxBytes: 2_000_000 },
   resource: (name, { options }) => ({
     async activate(spec, step) {
       const path = join(options.dir, name);
       if (spec === undefined) return rm(path, { force: true });
-      const banner = await readFile(await step.fetchFile(), 'utf8');
+      const [file] = await (await step.fetchFiles()).read();
+      const banner = new TextDecoder().decode(file?.bytes);
       await writeFile(path, `${spec.content.color} ${banner.trim()}`);
       if (banner === 'broken') throw new Error('the banner is broken');
     },
@@ -37,7 +38,10 @@ const plugin = defineRolloutPlugin({
 
 const command = defineRolloutCommand(kind, {
   flags: { color: text('COLOR', 'The color.', 'red'), file: text('FILE', 'The text.', '') },
-  update: ({ flags }) => ({ content: { color: flags.color as 'red' }, file: { path: flags.file } }),
+  update: ({ flags }, { limits }) => ({
+    content: { color: flags.color as 'red' },
+    files: FileSet.of(new Map([['banner', readFileSync(flags.file)]]), limits),
+  }),
 });
 
 test('a kind with only `activate` gets signed rollouts, files, rollback, status and history', async () => {
@@ -139,11 +143,11 @@ test('a signed spec with content cannot become the desired state without a rollo
 test('a plugin without `files` accepts no upload, and has only the option `unsigned`', async () => {
   const plain = defineRolloutPlugin({ kind, resource: () => ({ activate() {} }) });
   await using handler = await TestHandler.start(plain, { options: { unsigned: true } });
-  const part = { id: crypto.randomUUID(), offset: 0 };
+  const { missing, upload } = kind.protocol.requests;
+  const manifest = '0'.repeat(64);
 
-  await expect(handler.call(kind.protocol.requests.upload, part)).rejects.toThrow(
-    'accepts no files',
-  );
+  await expect(handler.call(missing, { manifest })).rejects.toThrow('accepts no files');
+  await expect(handler.call(upload, { manifest, batch: [0] })).rejects.toThrow('accepts no files');
   await expect(TestHandler.start(plain, { options: { unsigned: true, other: 1 } })).rejects.toThrow(
     'other',
   );

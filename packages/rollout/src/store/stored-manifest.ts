@@ -25,7 +25,10 @@ export function loadManifest(
   limits: ManifestLimits,
 ): StoredManifest {
   const key = `${id} ${limits.maxEntries} ${limits.maxBytes}`;
-  const stored = cache.get(key) ?? decode(store, id, limits);
+  const cached = cache.get(key);
+  // The cache serves the stores of all plugins, and outlives garbage collection.
+  const isHere = cached?.chunks.slice(0, cached.ownChunks).every(({ sha256 }) => store.has(sha256));
+  const stored = cached !== undefined && isHere ? cached : decode(store, id, limits);
   if (stored.manifest === undefined) return stored;
   cache.delete(key);
   cache.set(key, stored);

@@ -1,89 +1,88 @@
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { randomBytes } from 'node:crypto';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { ContentStore } from '../../src/content/content-store.js';
-import { FileTransfer } from '../../src/content/file-transfer.js';
-import { sha256Of } from '../../src/protocol/file-ref.js';
+import type { ContentStore } from '../../src/content/content-store.js';
+import type { FileSet } from '../../src/source/file-set.js';
 import { FakeNetwork } from './fake-network.js';
+import { batchBytes, fileSet, limits, packsIn, upload } from './test-store.js';
 
-const { signal } = new AbortController();
-const content = Buffer.from('good'.repeat(100));
-
-let dir: string;
+let network: FakeNetwork;
 let store: ContentStore;
-let needed: () => string[];
+let needed: () => string[] | Promise<string[]>;
 beforeEach(async () => {
-  dir = mkdtempSync(join(tmpdir(), 'tserf-content-'));
+  network = new FakeNetwork();
   needed = () => [];
-  const options = { dir, limitBytes: 1_000_000, mayRead: () => true, isAnnounced: () => true };
-  store = new ContentStore({
-    transfer: await FileTransfer.open(new FakeNetwork().host('ops'), options),
-    checkStart(part) {
-      if (part[0] !== content[0]) throw new Error('wrong format');
-    },
-    needed: async () => needed(),
-  });
+  store = await network.start('ops', { needed: async () => needed() });
 });
-afterEach(() => rmSync(dir, { recursive: true }));
+afterEach(() => void vi.useRealTimers());
 
-test('assembles an upload from its parts', async () => {
-  await store.upload('id', 0, content.subarray(0, 101));
-  await store.upload('id', 101, content.subarray(101));
+const randomFiles = () => fileSet({ file: randomBytes(5_000) });
+const has = ({ manifest }: FileSet) => store.transfer.has(manifest);
+const packs = () => packsIn(network.storeDir('ops'));
 
-  const file = await store.finishUpload('id');
+test('an upload can be read, and repeating it sends nothing', async () => {
+  const files = fileSet({ 'a/b': 'text', empty: '' });
 
-  expect(file).toMatchObject({ sha256: sha256Of(content), sizeBytes: content.length });
-  expect(readFileSync(await store.fetch(file, { from: [], signal }))).toEqual(content);
+  await upload(store, files);
+
+  const entries = await store.files(files.manifest).read();
+  expect(entries.map(({ path, bytes }) => `${path}=${Buffer.from(bytes)}`)).toEqual([
+    'a=',
+    'a/b=text',
+    'empty=',
+  ]);
+  expect(await upload(store, files)).toBe(0);
 });
 
-test('a file stays until its spec is known, and then as long as it may be needed', async () => {
-  const { sha256 } = await store.add([content]);
-  const isHere = () => existsSync(join(dir, sha256));
+test('files stay until their spec is known, and then as long as they may be needed', async () => {
+  const files = randomFiles();
+  await upload(store, files);
 
   await store.prune();
   await store.prune();
-  expect(isHere()).toBe(true);
+  expect(await has(files)).toBe(true);
 
-  needed = () => [sha256];
+  needed = () => [files.manifest];
   await store.prune();
-  needed = () => {
-    throw new Error('dead disk');
-  };
+  needed = () => Promise.reject(new Error('dead disk'));
   await store.prune();
-  expect(isHere()).toBe(true);
+  expect(await has(files)).toBe(true);
 
   needed = () => [];
   await store.prune();
-  expect(isHere()).toBe(false);
+  expect(packs()).toEqual([]);
 });
 
-test('an upload that was abandoned or restarted is deleted when another one starts', async () => {
+test('an abandoned upload is deleted when another one starts, unless its command is still waiting', async () => {
   vi.useFakeTimers({ toFake: ['performance'] });
-  await store.upload('first', 0, content);
-  await store.upload('next', 0, content);
-  await store.upload('next', 0, content);
-  expect(readdirSync(dir)).toHaveLength(2);
+  const abandoned = randomFiles();
+  const waiting = randomFiles();
+  await upload(store, abandoned);
+  await upload(store, waiting);
+  expect(await has(abandoned)).toBe(true);
 
-  vi.advanceTimersByTime(3_600_000);
-  await store.upload('last', 0, content);
-  vi.useRealTimers();
+  vi.advanceTimersByTime(400_000);
+  store.keepUpload(waiting.manifest);
+  vi.advanceTimersByTime(400_000);
+  await upload(store, randomFiles());
 
-  expect(readdirSync(dir)).toHaveLength(1);
+  expect(await has(abandoned)).toBe(false);
+  expect(await has(waiting)).toBe(true);
 });
 
-test('rejects an upload with a missing part', async () => {
-  await store.upload('id', 0, content.subarray(0, 10));
+test('rejects a batch that does not match its manifest, and keeps nothing of the upload', async () => {
+  const files = randomFiles();
+  const { manifest } = files;
+  for (const batch of [[0], [1]])
+    await store.receive({ manifest, batch }, batchBytes(files, batch));
 
-  await expect(store.upload('id', 20, content.subarray(20))).rejects.toThrow(
-    'a part of the upload is missing',
-  );
-  await expect(store.finishUpload('other')).rejects.toThrow('the agent has restarted');
+  const wrong = store.receive({ manifest, batch: [2] }, batchBytes(randomFiles(), [2]));
+
+  await expect(wrong).rejects.toThrow('does not match its manifest');
+  expect(packs()).toEqual([]);
 });
 
-test('rejects a file by its first part, and keeps nothing of it', async () => {
-  await expect(store.upload('id', 0, Buffer.from('bad'))).rejects.toThrow('wrong format');
-  await expect(store.add([Buffer.from('bad'), content])).rejects.toThrow('wrong format');
+test('rejects files above the limit before their content is sent', async () => {
+  const files = fileSet({ large: Buffer.alloc(limits.maxBytes + 1) });
 
-  expect(readdirSync(dir)).toEqual([]);
+  await expect(upload(store, files)).rejects.toThrow('large exceeds the limit of 16 MiB');
 });

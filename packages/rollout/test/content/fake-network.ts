@@ -1,62 +1,94 @@
+import { setMaxListeners } from 'node:events';
+import { join } from 'node:path';
+import type { HandlerLog, runJob } from '@tserf/agent/plugin';
 import { testMember } from '@tserf/agent/testing';
-import type { TransferHost } from '../../src/content/fetch.js';
-import type { FileTransfer } from '../../src/content/file-transfer.js';
-import type { Chunk, ChunkRequest, FileState } from '../../src/protocol/file-ref.js';
+import { onTestFinished } from 'vitest';
+import { ContentStore, type ContentStoreOptions } from '../../src/content/content-store.js';
+import { StoreJobs } from '../../src/content/store-jobs.js';
+import type { TransferHost } from '../../src/content/transfer.js';
+import type { BatchReply, BatchRequest, ContentState } from '../../src/protocol/content.js';
+import { limits, runInline, tempDir } from './test-store.js';
 
-type Responder = (request: ChunkRequest, from: string) => Promise<Chunk | undefined>;
+type Responder = (request: BatchRequest, from: string) => Promise<BatchReply | undefined>;
 
-/** Members in one process that only exchange chunks. */
+interface MemberOptions
+  extends Partial<Pick<ContentStoreOptions, 'mayRead' | 'isAnnounced' | 'needed'>> {
+  readonly run?: typeof runJob;
+}
+
+/** Is never aborted. */
+export const { signal } = new AbortController();
+// Every waiting fetch listens.
+setMaxListeners(0, signal);
+
+/** Members in one process that only exchange files. Create it inside a test. */
 export class FakeNetwork {
-  /** The requests that members got, as `web-1: {"sha256":…}`. */
-  readonly asked: string[] = [];
-  /** Members whose next reply to the question for a file gets lost. */
+  /** The requests for batches. */
+  readonly asked: (BatchRequest & { readonly to: string })[] = [];
+  /** Members whose next reply to the question for a manifest gets lost. */
   readonly losesReply = new Set<string>();
+  readonly #dir = tempDir();
   readonly #sentBytes = new Map<string, number>();
   readonly #responders = new Map<string, Responder>();
-  readonly #transfers = new Map<string, FileTransfer>();
+  readonly #stores = new Map<string, ContentStore>();
   readonly #dead = new Set<string>();
 
-  /** The size of all chunks that a member has sent. */
-  sentBytes(node: string): number {
-    return this.#sentBytes.get(node) ?? 0;
+  /** Starts a member, or restarts it with what it has stored. */
+  async start(name: string, options: MemberOptions = {}): Promise<ContentStore> {
+    const { run = runInline, ...rules } = options;
+    const store = new ContentStore(this.#host(name), {
+      jobs: await StoreJobs.open({ dir: this.storeDir(name), limits: () => limits, signal, run }),
+      log: { debug() {} } as unknown as HandlerLog,
+      mayRead: () => true,
+      isAnnounced: () => false,
+      needed: async () => [],
+      ...rules,
+    });
+    onTestFinished(() => store.stop());
+    this.#stores.set(name, store);
+    this.answer(name, (request, from) => store.transfer.read(request, from));
+    return store;
   }
 
-  host(node: string): TransferHost {
+  storeDir(name: string): string {
+    return join(this.#dir, name);
+  }
+
+  /** The size of all batches that a member has sent. */
+  sentBytes(name: string): number {
+    return this.#sentBytes.get(name) ?? 0;
+  }
+
+  answer(name: string, responder: Responder): void {
+    this.#responders.set(name, responder);
+  }
+
+  kill(name: string): void {
+    this.#dead.add(name);
+  }
+
+  #host(self: string): TransferHost {
     const member = (name: string) =>
       testMember({ name, status: this.#dead.has(name) ? 'failed' : 'alive' });
     return {
-      count: () => {},
-      self: member(node),
+      count: (_, bytes = 0) => void this.#sentBytes.set(self, this.sentBytes(self) + bytes),
+      self: member(self),
       members: () => [...this.#responders.keys()].map(member),
-      askHolders: async (members, file) => {
-        const states = new Map<string, FileState>();
+      askHolders: async (members, manifest) => {
+        const states = new Map<string, ContentState>();
         for (const name of members) {
-          const state = await this.#transfers.get(name)?.stateFor(file, node);
+          const state = await this.#stores.get(name)?.transfer.stateFor(manifest, self);
           if (state !== undefined && !this.losesReply.delete(name)) states.set(name, state);
         }
         return states;
       },
-      askChunk: async (to, request) => {
-        this.asked.push(`${to}: ${JSON.stringify(request)}`);
+      askBatch: async (to, request) => {
+        this.asked.push({ ...request, to });
         if (this.#dead.has(to)) return undefined;
-        const chunk = await this.#responders.get(to)?.(request, node);
-        if (chunk?.status === 'sent')
-          this.#sentBytes.set(to, this.sentBytes(to) + chunk.bytes.length);
-        return chunk;
+        return this.#responders
+          .get(to)?.(request, self)
+          .catch(() => undefined);
       },
     };
-  }
-
-  connect(node: string, files: FileTransfer): void {
-    this.#transfers.set(node, files);
-    this.answer(node, (request, from) => files.read(request, from));
-  }
-
-  answer(node: string, responder: Responder): void {
-    this.#responders.set(node, responder);
-  }
-
-  kill(node: string): void {
-    this.#dead.add(node);
   }
 }
