@@ -40,6 +40,8 @@ describe.each(['bookworm', 'trixie'] as const)('on %s', (release) => {
     inside(plain, "ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519");
     const invitation = /echo (\S+)/.exec(inside(plain, 'tserf init -trust-domain test'))?.[1];
     inside(strict, `echo ${invitation} | tserf init -join`);
+    // On a busy machine, a restart takes longer than the default profile waits for a member.
+    onBoth("echo 'profile: wan' > /etc/tserf/patient.yaml");
     onBoth('install -d -o tserf /srv/shop; systemctl restart tserf');
     for (const block of serviceGuide('Confinement')) inside(strict, block);
     await untilJoined();
@@ -111,7 +113,7 @@ END
     await untilJoined();
     const deploy = (version: string, code: string) =>
       `cd /root; echo '${code}' > server.cjs; tar -czf shop.tar.gz server.cjs
-      tserf deploy shop ${version} --artifact shop.tar.gz`;
+      tserf deploy shop ${version} shop.tar.gz`;
 
     inside(plain, deploy('1', 'require("http").createServer((_, r) => r.end("1")).listen(8080)'));
     const failure = failureOf(plain, deploy('2', 'console.log("no database")'));
