@@ -7,7 +7,7 @@ export interface Period {
 }
 
 /** A node that has run for this long has fetched the specs that it missed. A rollout that is running has ended by then. */
-export const catchUpMs = 3_600_000;
+const catchUpMs = 3_600_000;
 
 /** What a node knows by itself about one signature. Only `signedMs` is the signer's claim. */
 export interface ExpiryFacts {
