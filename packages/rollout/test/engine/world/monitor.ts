@@ -1,3 +1,4 @@
+import type { LeaseHolder } from '@tserf/agent/plugin';
 import type { EngineStep } from '../../../src/host/managed-resource.js';
 import type { HistoryEntry } from '../../../src/protocol/history.js';
 import { batchSize, type Envelope, type Spec, specIdOf } from '../../../src/protocol/spec.js';
@@ -48,6 +49,8 @@ export class Monitor {
   readonly #abortedMs = new Map<string, number>();
   /** The rollout that has changed each service last. */
   readonly #lastRollouts = new Map<string, Trace>();
+  /** The nodes that have granted their lease to each rollout. */
+  readonly #leased = new Map<string, Set<Machine>>();
   readonly #steps = new Set<string>();
   /** Files that went to a node without a release. They may be committed without any check. */
   readonly #unchecked = new Set<string | undefined>();
@@ -68,6 +71,12 @@ export class Monitor {
 
   hasFetched(service: Service, { id }: Spec): boolean {
     return this.#fetched.get(service)?.has(id) ?? false;
+  }
+
+  /** A node has granted a lease. */
+  leased({ to, input }: Query): void {
+    const { id, isPreemptible } = input['holder'] as LeaseHolder;
+    if (!isPreemptible) this.#leased.set(id, (this.#leased.get(id) ?? new Set<Machine>()).add(to));
   }
 
   /** A target has admitted a rollout. */
@@ -174,7 +183,7 @@ export class Monitor {
     const undoesFirstRelease = plugin === 'deploy' && spec === undefined;
     if (!rollout.plan.allowDowntime && !undoesFirstRelease)
       this.#checkAvailability(change, decidedMs - blindMs);
-    if (this.splitMs < trace.beganMs - minute) this.#checkBatch(rollout, trace);
+    if (this.splitMs < trace.beganMs - minute) this.#checkBatch(change, rollout, trace);
     this.#checkExclusion(service.name, trace);
     if (isBad(spec?.version) && rollout.plan.canary === 1)
       this.#checkCanary(change, trace, decidedMs);
@@ -202,9 +211,16 @@ export class Monitor {
     return !isStranger && (node.disk.peers?.includes(`"${machine.name}"`) ?? false);
   }
 
-  #checkBatch({ id, plan }: Spec, { targets }: Trace): void {
+  #checkBatch({ service, plugin }: Change, { id, plan, to }: Spec, { targets }: Trace): void {
+    // A target that has granted its lease counts, even if it then restarts and misses the admission.
+    const leased = [...(this.#leased.get(id) ?? [])].filter(
+      (machine) =>
+        machine.matches(to) &&
+        machine.plugins.includes(plugin) &&
+        machine.services.has(service.name),
+    );
     const out = [...this.#changes.values()].flat().filter(({ rollout }) => rollout === id);
-    if (out.length > batchSize(plan, targets.size))
+    if (out.length > batchSize(plan, new Set([...targets, ...leased]).size))
       this.#world.violate(
         'more than a batch is out',
         out.map(({ service }) => nameOf(service)).join(),

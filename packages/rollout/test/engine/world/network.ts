@@ -71,6 +71,7 @@ export class Network {
       const text = encode({ ...input, protocol: protocolVersion }, sizeLimits.queryBytes);
       const handler = Reflect.get(handlers, name);
       const reply = await handler(decode(schemas.input, text), { from: from.name });
+      if (reply?.status === 'granted') this.#world.monitor.leased(query);
       if (reply?.status === 'admitted') this.#world.monitor.admitted(query);
       if (reply?.status === 'started') this.#world.monitor.started(query);
       const replyText = encode(reply, sizeLimits.replyBytes);
