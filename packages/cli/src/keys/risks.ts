@@ -3,7 +3,7 @@ import { showValue } from '@tserf/command';
 import type { KeyStorage } from './key-storage.js';
 
 /** Why a member may end up without the new key. */
-export type RiskCode = 'read_only_keyring' | 'failed' | 'no_keyring' | 'unknown_keyring' | 'left';
+type RiskCode = 'read_only_keyring' | 'failed' | 'no_keyring' | 'unknown_keyring' | 'left';
 
 export interface Risk {
   readonly code: RiskCode;
