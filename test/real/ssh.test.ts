@@ -11,6 +11,7 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
+import { readdir, readFile } from 'node:fs/promises';
 import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -102,9 +103,13 @@ beforeAll(async () => {
   agent = await Agent.start(tserf, { node: 'web', flags: [`-config-file=${dir}/agent.json`] });
 });
 
-/** The clients of ssh that this file has started. */
+/** The command lines of the ssh clients that this file has started. */
 async function sshProcesses(): Promise<string> {
-  return (await run('pgrep', ['-af', `${dir}/ssh_config`])).stdout;
+  const pids = (await readdir('/proc')).filter((name) => /^\d+$/.test(name));
+  const lines = await Promise.all(
+    pids.map((pid) => readFile(`/proc/${pid}/cmdline`, 'utf8').catch(() => '')),
+  );
+  return lines.filter((line) => line.includes(`${dir}/ssh_config`)).join('\n');
 }
 
 afterEach(() =>

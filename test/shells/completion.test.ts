@@ -39,7 +39,7 @@ afterAll(async () => {
 describe.each(shells)('%s', (shell) => {
   test.each([
     ['tserf mem', ['members']],
-    ['tserf re', ['reachability', 'reload']],
+    ['tserf re', ['reachability', 'relay', 'reload']],
     ['tserf members -det', ['-detailed']],
     ['tserf members -format=', ['json', 'text']],
     ['tserf members -format ', ['json', 'text']],
