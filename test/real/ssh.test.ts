@@ -1,4 +1,3 @@
-import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import {
@@ -141,15 +140,8 @@ test('uploads a large release, signed with the key that is configured for the ho
   const content = randomBytes(20_000_000);
   mkdirSync(join(dir, 'large'));
   writeFileSync(join(dir, 'large/data'), content);
-  execFileSync('tar', ['-czf', 'large.tgz', '-C', 'large', '.'], { cwd: dir });
 
-  const { stdout, stderr } = await via(
-    'balancer',
-    'deploy',
-    'shop',
-    '1',
-    `-artifact=${dir}/large.tgz`,
-  );
+  const { stdout, stderr } = await via('balancer', 'deploy', 'shop', '1', join(dir, 'large'));
 
   expect(stdout, stderr).toContain('shop 1 succeeded on 1 node');
   expect(readFileSync(join(dir, 'shop/current/data')).equals(content)).toBe(true);
@@ -235,21 +227,14 @@ test('the GitHub Actions job deploys with a restricted key, but only with its to
   const permissions = '-permissions=read,plugin:deploy';
   const token = await call(tserf, 'token', 'temporary', permissions, `-rpc-addr=${socket}`);
   const runStep = (TSERF_RPC_AUTH: string) =>
-    run(
-      'bash',
-      [
-        '-ec',
-        `cd; tar czf dist.tgz -C dist .; ${step.run.replace(/ dist$/m, ' -artifact=dist.tgz')}`,
-      ],
-      {
-        ...env,
-        ...step.env,
-        TSERF_RPC_ADDR: step.env.TSERF_RPC_ADDR.replace('ci@', ''),
-        TSERF_RPC_AUTH,
-        DEPLOY_KEY: readFileSync(ci.path, 'utf8').trim().replaceAll('\n', '\r\n'),
-        GITHUB_SHA: 'f'.repeat(40),
-      },
-    );
+    run('bash', ['-ec', `cd; ${step.run}`], {
+      ...env,
+      ...step.env,
+      TSERF_RPC_ADDR: step.env.TSERF_RPC_ADDR.replace('ci@', ''),
+      TSERF_RPC_AUTH,
+      DEPLOY_KEY: readFileSync(ci.path, 'utf8').trim().replaceAll('\n', '\r\n'),
+      GITHUB_SHA: 'f'.repeat(40),
+    });
 
   const refused = await runStep('');
   const { code, stdout, stderr } = await runStep(token.stdout.trim());

@@ -123,8 +123,8 @@ export class Connection implements Link {
   #lastSeq = 0;
   readonly #reader = new ObjectReader(objectLimitBytes);
 
-  /** Runs while slices are waiting to be written. */
-  #writeTimer: NodeJS.Timeout | undefined;
+  /** Defined while slices are waiting to be written. */
+  #stopWriteTimer: (() => void) | undefined;
 
   private constructor(socket: Duplex, replyTimeoutMs: number | undefined) {
     this.#socket = socket;
@@ -249,21 +249,20 @@ export class Connection implements Link {
   }
 
   #write(message: Uint8Array): void {
-    this.#writeTimer ??= setTimeout(() => {
-      const silence = `the agent has read nothing for ${writeTimeoutMs / 1000} s`;
-      this.#fail(timeout(`cannot send the request: ${silence}`));
-    }, writeTimeoutMs);
-    const onWritten = () => {
-      if (this.#socket.writableLength > 0) this.#writeTimer?.refresh();
-      else this.#stopWriteTimer();
-    };
     for (let offset = 0; offset < message.length; offset += sliceBytes)
-      this.#socket.write(message.subarray(offset, offset + sliceBytes), onWritten);
+      this.#socket.write(message.subarray(offset, offset + sliceBytes), () => this.#watchWrites());
+    if (this.#stopWriteTimer === undefined) this.#watchWrites();
   }
 
-  #stopWriteTimer(): void {
-    clearTimeout(this.#writeTimer);
-    this.#writeTimer = undefined;
+  /** Restarts the write timeout, or stops it if nothing is waiting. */
+  #watchWrites(): void {
+    this.#stopWriteTimer?.();
+    this.#stopWriteTimer = undefined;
+    if (this.#socket.destroyed || this.#socket.writableLength === 0) return;
+    this.#stopWriteTimer = limit({ timeoutMs: writeTimeoutMs }, () => {
+      const silence = `the agent has read nothing for ${writeTimeoutMs / 1000} s`;
+      this.#fail(timeout(`cannot send the request: ${silence}`));
+    });
   }
 
   async #unsubscribe(command: string, seq: number): Promise<void> {
@@ -337,7 +336,7 @@ export class Connection implements Link {
   /** Ends the connection and everything that waits for it. Without an error, the client was closed. */
   #fail(error: RpcError | undefined): void {
     this.#socket.destroy();
-    this.#stopWriteTimer();
+    this.#stopWriteTimer?.();
     this.#tellEnded();
     const cutShort = this.#expected?.waiting;
     const waiting = [...this.#waiting.values()];

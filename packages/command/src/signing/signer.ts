@@ -124,7 +124,7 @@ function keyOrCertificate(
 /**
  * The keys that may sign for the role, in the order in which to try them.
  *
- * @throws {NoKeyError} If there is none. It names every key, and why it does not do.
+ * @throws {NoKeyError} If there is none. It names every key, and why it cannot be used.
  */
 async function withRole(keys: Keys, role: string, trust: Trust | undefined): Promise<Identity[]> {
   const identities = [...keys.identities];

@@ -9,7 +9,7 @@ import { openRelay, type RelayOptions } from './open-relay.js';
  * (RFC 9113 §8.5). Unlike `ssh -L`, this works where port forwarding is forbidden, and leaves no listener in a master connection.
  */
 
-export interface HttpForwarding {
+interface HttpForwarding {
   /** On 127.0.0.1. */
   readonly port: number;
   /** Aborted when the relay is gone. */

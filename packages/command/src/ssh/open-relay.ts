@@ -1,6 +1,6 @@
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { Duplex, type Readable, type Writable } from 'node:stream';
-import { errorCode, shellWord } from '@tserf/core/internal';
+import { after, errorCode, shellWord, type Timer } from '@tserf/core/internal';
 import { CommandError, showValue } from '../output/output.js';
 import { parseSshAddress, type SshAddress } from './address.js';
 import { findGreeting, type Greeting, type RelayService } from './greeting.js';
@@ -65,7 +65,7 @@ export async function openRelay(
     const { greeting, rest } = await readGreeting(ssh, timeoutMs);
     if (greeting.status === 'failed') throw new CommandError(showValue(greeting.reason));
     if (greeting.status !== service)
-      throw new CommandError(`the server forces another command than "${command.join(' ')}"`);
+      throw new CommandError(`the server forces a command other than "${command.join(' ')}"`);
     return streamOf(ssh, rest);
   } catch (error) {
     ssh.child.kill();
@@ -137,23 +137,23 @@ function killOnSignal({ child }: Ssh): () => void {
 
 /** Leaves the output of ssh paused. */
 function readGreeting({ child, exited }: Ssh, timeoutMs: number) {
-  let timer: NodeJS.Timeout | undefined;
+  let timer: Timer | undefined;
   return new Promise<{ greeting: Greeting; rest: Buffer }>((resolve, reject) => {
     const fail = (reason: string) => reject(new CommandError(reason));
     if (timeoutMs > 0)
-      timer = setTimeout(fail, timeoutMs, `no login within ${timeoutMs / 1_000} s`);
+      timer = after(timeoutMs, () => fail(`no login within ${timeoutMs / 1_000} s`));
     let output = Buffer.alloc(0);
     const onData = (chunk: Buffer) => {
       output = Buffer.concat([output, chunk]);
       const found = findGreeting(output);
       if (found === undefined && output.length <= preambleLimitBytes) return;
       child.stdout.pause().off('data', onData);
-      if (found === undefined) fail('the server prints something else than "tserf relay" does');
+      if (found === undefined) fail('the server prints a lot, but does not start "tserf relay"');
       else resolve(found);
     };
     child.stdout.on('data', onData);
     child.stdout.once('close', async () => fail(exitReason(await exited, output)));
-  }).finally(() => clearTimeout(timer));
+  }).finally(() => timer?.cancel());
 }
 
 function exitReason(status: number | string, output: Buffer): string {
@@ -188,8 +188,8 @@ function streamOf(ssh: Ssh, start: Buffer): Duplex {
 async function stop({ child, exited }: Ssh): Promise<void> {
   child.stdin.destroy();
   child.stdout.removeAllListeners('data').resume();
-  const timer = setTimeout(() => child.kill('SIGKILL'), exitGraceMs);
+  const timer = after(exitGraceMs, () => child.kill('SIGKILL'));
   await exited;
-  clearTimeout(timer);
+  timer.cancel();
   child.stdout.destroy();
 }
