@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { parseTrust, verifyCommand } from '@tserf/signing';
+import { type OperatorsReport, parseTrust, verifyCommand } from '@tserf/signing';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import type { RpcClient } from '../../src/connection/rpc-client.js';
 import { signCommand } from '../../src/signing/signer.js';
@@ -63,7 +63,13 @@ async function signer({ identity = '', passphrase = '' } = {}): Promise<string |
   };
   const texts = { operators, revoked: '' };
   const files = { operators: 'operators', revoked: 'revoked' };
-  const report = { cluster: 'test', signatures: 'require', pluginRoles: [], texts, files };
+  const report: OperatorsReport = {
+    trustDomain: 'test',
+    signatures: 'require',
+    pluginRoles: [],
+    texts,
+    files,
+  };
   const client = {
     stats: async () => ({ signing: {} }),
     query: async () => [{ type: 'response', text: JSON.stringify(report) }],
