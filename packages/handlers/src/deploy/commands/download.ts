@@ -1,6 +1,6 @@
 import { createWriteStream } from 'node:fs';
 import { pipeline } from 'node:stream/promises';
-import { httpRequest, reasonOf, redactUrl } from '@tserf/agent/plugin';
+import { after, httpRequest, reasonOf, redactUrl } from '@tserf/agent/plugin';
 import { CommandError, showBytes } from '@tserf/command';
 import type { ProgressBar } from '@tserf/command/terminal';
 
@@ -33,7 +33,8 @@ export async function download(url: string, path: string, options: DownloadOptio
       throw new Error('plain HTTP can be tampered with, so give the -checksum of the archive');
   };
   const stalled = new AbortController();
-  const timer = setTimeout(() => stalled.abort(new Error('the server has stalled')), stallMs);
+  const watch = () => after(stallMs, () => stalled.abort(new Error('the server has stalled')));
+  let timer = watch();
   try {
     refuseUnprotected(url);
     const response = await httpRequest(url, { signal: stalled.signal, redirects: 'follow' });
@@ -43,7 +44,8 @@ export async function download(url: string, path: string, options: DownloadOptio
       if (response.status !== 200) throw new Error(`the server answers with ${response.status}`);
       let bytes = 0;
       for await (const part of response.body) {
-        timer.refresh();
+        timer.cancel();
+        timer = watch();
         bytes += part.length;
         if (bytes > limitBytes) throw new Error(`it is larger than ${showBytes(limitBytes)}`);
         progress.show(`downloading, ${showBytes(bytes)}`, totalBytes && bytes / totalBytes);
@@ -54,6 +56,6 @@ export async function download(url: string, path: string, options: DownloadOptio
   } catch (error) {
     throw new CommandError(`cannot download ${redactUrl(url)}: ${reasonOf(error)}`);
   } finally {
-    clearTimeout(timer);
+    timer.cancel();
   }
 }
