@@ -51,7 +51,7 @@ test('before tserf init, another user of the machine cannot join the agent', () 
   const agent = 'tserf agent -node=intruder -bind=127.0.0.1:7947 -rpc-addr=127.0.0.1:7374';
   const join = `runuser -u nobody -- timeout 20 ${agent} -join=127.0.0.1:7946 2>&1 || true`;
 
-  expect(inside(one, join)).toContain('Failed to join');
+  expect(inside(one, join)).toContain('remote state is encrypted');
   expect(membersOf(one)).toEqual([`${one} alive`]);
 });
 
