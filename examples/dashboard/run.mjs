@@ -58,8 +58,7 @@ await until('the check fails', () => members('-tag down=db'));
 console.log(`\nFind all three on the dashboard. Ctrl-C stops the cluster.\n${address}`);
 
 async function deploy(version) {
-  await first.read('tar -czf shop.tar.gz -C release .');
   await first.run(
-    `tserf deploy shop ${version} -artifact shop.tar.gz -to role=web -batch 50% | grep "^shop .* on "`,
+    `tserf deploy shop ${version} ./release -to role=web -batch 50% | grep "^shop .* on "`,
   );
 }

@@ -32,8 +32,7 @@ await balancer.run('tserf history');
 process.exit();
 
 async function deploy(version, options = '') {
-  await balancer.run('tar -czf shop.tar.gz -C shop .');
-  await balancer.run(`tserf deploy shop ${version} --artifact shop.tar.gz ${options}`.trim());
+  await balancer.run(`tserf deploy shop ${version} ./shop ${options}`.trim());
 }
 
 async function showReleases(...machines) {

@@ -19,7 +19,7 @@ const context: StepContext = {
   signal,
   sources: [],
   enter: () => {},
-  fetchFile: () => Promise.reject(new Error('an image has no file')),
+  fetchFiles: () => Promise.reject(new Error('an image has no file')),
 };
 let image: string;
 let port: number;

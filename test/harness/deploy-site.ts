@@ -43,12 +43,12 @@ export class DeploySite {
     return agent;
   }
 
-  /** Packs a small release. Resolves to the arguments of `tserf` that deploy it. */
+  /** Writes a small release. Resolves to the arguments of `tserf` that deploy it. */
   async release(version: string): Promise<string[]> {
-    const archive = join(this.#dir, 'release.tar.gz');
-    writeFileSync(join(this.#dir, 'version'), version);
-    await run('tar', ['-czf', archive, '-C', this.#dir, 'version']);
-    return ['deploy', 'shop', version, `-artifact=${archive}`, `-identity=${this.#dir}/ada`];
+    const source = join(this.#dir, 'release');
+    mkdirSync(source, { recursive: true });
+    writeFileSync(join(source, 'version'), version);
+    return ['deploy', 'shop', version, source, `-identity=${this.#dir}/ada`];
   }
 
   async close(): Promise<void> {

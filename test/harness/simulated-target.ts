@@ -56,6 +56,7 @@ export async function simulatedTarget(
     signal,
     saved: new Map([['history', JSON.stringify(history)]]),
     action: () => plugin,
+    isSensitive: () => false,
     members: () => [self],
     member: (name) => (name === self.name ? self : undefined),
     resources: () => ['shop'],

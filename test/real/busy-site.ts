@@ -1,6 +1,5 @@
-import { execFileSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
-import { closeSync, constants, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
+import { randomBytes } from 'node:crypto';
+import { readdirSync, writeFileSync } from 'node:fs';
 import { createServer, type ServerResponse } from 'node:http';
 import { join } from 'node:path';
 import type { HistoryEntry } from '@tserf/rollout/protocol';
@@ -19,7 +18,7 @@ const balancer = 'web-2';
 /** What a node does during a rollout, in this order. */
 export type Phase =
   | 'fetching'
-  | 'unpacking'
+  | 'installing'
   | 'draining'
   | 'before'
   | 'after'
@@ -37,8 +36,6 @@ export const patient = { ...generous, everyMs: 250 };
 /** Three web servers behind HAProxy, under steady load. A test can hold a node in each phase of a rollout. */
 export class BusySite extends Site {
   #traffic: Traffic | undefined;
-  /** That of the last release. */
-  #archive = '';
   /** By the path that a command requests. */
   readonly #holds = new Map<string, ((response: ServerResponse) => void)[]>();
   /** The commands of the app report here, and wait for the answer. */
@@ -86,20 +83,27 @@ export class BusySite extends Site {
 
   /** Deploys a new release to one node after another. Resolves when the command exits. */
   release(version: string, about?: object) {
-    this.#archive = this.pack(version, about);
-    const flags = ['-artifact', this.#archive, '-to=role=web', '-batch=1'];
-    return this.run(coordinator, 'deploy', 'shop', version, ...flags);
+    const source = this.pack(version, about);
+    // These files make fetching and installing last long enough to be interrupted.
+    for (let file = 0; file < 1_000; file += 1)
+      writeFileSync(join(source, `asset-${file}`), randomBytes(10_000));
+    const flags = ['-to=role=web', '-batch=1'];
+    return this.run(coordinator, 'deploy', 'shop', version, source, ...flags);
   }
 
-  /** Call it before the node gets there. Resolves when it is in this phase. It stays there, except in `draining`, which ends by itself. */
+  /** Call it before the node gets there. Resolves when it is in this phase. It stays there if the phase runs a command. */
   async hold(name: string, phase: Phase, version: string): Promise<Resume> {
     switch (phase) {
       case 'fetching': {
-        const pipe = await blockAt(`${this.#copyOn(name)}.list`);
-        return () => closeSync(pipe);
+        const store = join(this.folder, name, 'data', name, 'deploy', 'content');
+        const known = readdirSync(store);
+        // The root and the pages of the manifest come first.
+        return untilListed(store, (packs) => packs.filter((id) => !known.includes(id)).length > 2);
       }
-      case 'unpacking':
-        return this.#holdUnpacking(name, version);
+      case 'installing':
+        return untilListed(join(this.folder, name, 'shop', 'releases'), (dirs) =>
+          dirs.some((dir) => dir.startsWith('.tserf-new-') || dir === version),
+        );
       case 'draining':
         await eventually(async () => {
           const members = await this.agent(balancer).members();
@@ -224,38 +228,9 @@ export class BusySite extends Site {
     );
     return (status = 200) => held?.writeHead(status).end();
   }
-
-  /** The node fetches into a file that has lost its name, and unpacks from a pipe, which lacks the last byte. */
-  async #holdUnpacking(name: string, version: string): Promise<Resume> {
-    const copy = this.#copyOn(name);
-    const content = readFileSync(this.#archive);
-    const fetch = await this.hold(name, 'fetching', version);
-    const others = webs.filter((each) => each !== name).map((each) => this.agent(each));
-    for (const agent of others) agent.freeze();
-    fetch();
-    await eventually(() => rmSync(copy), { ...generous, everyMs: 5 });
-    const blocked = blockAt(copy);
-    for (const agent of others) agent.thaw();
-    const pipe = await blocked;
-    writeSync(pipe, content.subarray(0, -1));
-    return () => {
-      if (this.agent(name).process.alive) writeSync(pipe, content.subarray(-1));
-      closeSync(pipe);
-    };
-  }
-
-  /** Where a node keeps the archive. Before it fetches it, it looks for the list of its chunks. */
-  #copyOn(name: string): string {
-    const sha256 = createHash('sha256').update(readFileSync(this.#archive)).digest('hex');
-    return join(this.folder, name, 'data', name, 'deploy', 'files', sha256);
-  }
 }
 
-/** Puts a pipe at this path until a process opens it. That process waits until the returned file is closed. */
-async function blockAt(path: string): Promise<number> {
-  execFileSync('mkfifo', [path]);
-  const open = () => openSync(path, constants.O_WRONLY | constants.O_NONBLOCK);
-  const pipe = await eventually(open, generous);
-  rmSync(path);
-  return pipe;
+async function untilListed(dir: string, isThere: (names: string[]) => boolean): Promise<Resume> {
+  await eventually(() => expect(readdirSync(dir)).toSatisfy(isThere), { ...generous, everyMs: 5 });
+  return () => {};
 }

@@ -1,6 +1,8 @@
-import { existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
+import { sha256Of } from '../../packages/rollout/src/manifest/manifest.ts';
+import { ChunkStore } from '../../packages/rollout/src/store/chunk-store.ts';
 import { call, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { generous, type NodeSettings, Site } from './site.ts';
@@ -75,15 +77,14 @@ export class Fleet extends Site {
 
   /** Deploys a new release of the shop through the balancer, whatever the result. */
   release(version: string, ...flags: readonly string[]) {
-    const artifact = `-artifact=${this.pack(version)}`;
-    return this.run(balancer, 'deploy', 'shop', version, artifact, '-to=role=web', ...flags);
+    const source = this.pack(version);
+    return this.run(balancer, 'deploy', 'shop', version, source, '-to=role=web', ...flags);
   }
 
-  /** How many archives a node stores. */
-  archiveCount(name: string): number {
-    const dir = this.path(name, 'data', name, 'deploy', 'files');
-    const files = readdirSync(dir).filter((file) => /^[\da-f]{64}$/.test(file));
-    return files.filter((file) => statSync(join(dir, file)).size > 0).length;
+  /** Whether the content store of a node has the files of a release. */
+  stores(name: string, version: string): boolean {
+    const store = ChunkStore.at(this.path(name, 'data', name, 'deploy', 'content'));
+    return store.has(sha256Of(JSON.stringify({ version })));
   }
 
   /** Deletes the state and the releases of a node that is not running. */

@@ -112,8 +112,8 @@ async function acquire(node: string, id: string) {
 }
 
 function deploy(coordinator: string, version: string, ...flags: readonly string[]) {
-  const artifact = `-artifact=${fleet.pack(version)}`;
-  return fleet.run(coordinator, 'deploy', 'shop', version, artifact, ...flags);
+  const source = fleet.pack(version);
+  return fleet.run(coordinator, 'deploy', 'shop', version, source, ...flags);
 }
 
 /** Starts a deploy through web-3, and resolves when it has paused after web-1. */
@@ -314,16 +314,20 @@ test('a file can be read by its targets only', async () => {
 
   const ids = await ask('web-1', 'config-push/specIds', { offset: 0 });
   const known = await ask('web-1', 'config-push/specs', { ids });
-  const [, sha256] = /sha256\W+([0-9a-f]{64})/.exec(JSON.stringify(known)) ?? [];
+  const [, manifest] = /manifest\W+([0-9a-f]{64})/.exec(JSON.stringify(known)) ?? [];
 
-  const part = { sha256, index: 0, bytes: 6 };
+  // The root and the only page come before the file. It is so short that compression leaves it readable.
+  const request = { manifest, batch: [2] };
   const chunks = () =>
-    Promise.all(names.map((node) => askWithBytes(node, 'config-push/chunk', part)));
+    Promise.all(names.map((node) => askWithBytes(node, 'config-push/batch', request)));
   expect(await chunks()).toEqual(names.map(() => ({ output: 'missing', attached: '' })));
 
   await evil.updateTags({ set: { role: 'web' } });
   await fleet.until(async () =>
-    expect(await chunks()).toContainEqual({ output: 'sent', attached: 'secret' }),
+    expect(await chunks()).toContainEqual({
+      output: 'sent',
+      attached: expect.stringContaining('secret'),
+    }),
   );
   await evil.updateTags({ delete: ['role'] });
 });

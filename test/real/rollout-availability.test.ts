@@ -39,8 +39,8 @@ function kill(name: string, pidFile: string): void {
 }
 
 function releaseBlog(agent: string, version: string, ...flags: readonly string[]) {
-  const artifact = `-artifact=${fleet.pack(version)}`;
-  return fleet.run(agent, 'deploy', 'blog', version, artifact, '-to=role=web', ...flags);
+  const source = fleet.pack(version);
+  return fleet.run(agent, 'deploy', 'blog', version, source, '-to=role=web', ...flags);
 }
 
 beforeAll(async () => {

@@ -30,7 +30,7 @@ test.concurrent('a node is killed in each phase, and no request is lost', async 
   let desired = 'first';
 
   for (const [version, phases] of [
-    ['second', ['fetching', 'unpacking', 'draining']],
+    ['second', ['fetching', 'installing', 'draining']],
     ['third', ['before', 'after', 'first health check', 'health check in use']],
   ] as const) {
     const [{ code }] = await Promise.all([
@@ -84,7 +84,7 @@ test.concurrent('the coordinator is killed in each phase, and goes on, and no re
   site.fail('web-2', 'bad');
   const bad = await resultAfterKills(
     'bad',
-    ['web-1', 'unpacking', 'bad'],
+    ['web-1', 'installing', 'bad'],
     ['web-1', 'draining', 'bad'],
     ['web-2', 'after', 'good'],
     ['web-1', 'after', 'good'],

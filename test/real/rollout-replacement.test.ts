@@ -30,13 +30,13 @@ test('a rollback works after every node was replaced, and a fleet can be scaled 
   await fleet.deploy(balancer, '1.0', toWeb);
   await fleet.deploy(balancer, '1.1', toWeb);
 
-  // Only the balancer has the archives now.
+  // Only the balancer has the releases now.
   await fleet.retire('web-1');
   await fleet.startWeb('web-2', quick);
   await fleet.serves('1.1 hello', 'web-2');
 
   // Only web-2 has them now, and it has never run 1.0.
-  await fleet.until(() => expect(fleet.archiveCount('web-2')).toBe(2));
+  await fleet.until(() => expect(fleet.stores('web-2', '1.0')).toBe(true));
   await fleet.agent(balancer).leave();
   const done = await fleet.run('web-2', 'deploy', 'rollback', 'shop');
 

@@ -1,10 +1,10 @@
 import { randomUUID } from 'node:crypto';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { leaseProtocol } from '@tserf/agent/plugin';
 import { Cluster } from '@tserf/core';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { sha256Of } from '../../packages/rollout/src/protocol/file-ref.ts';
+import { sha256Of } from '../../packages/rollout/src/manifest/manifest.ts';
 import { RolloutKey } from '../../packages/rollout/src/protocol/rollout-key.ts';
 import { type Envelope, specIdOf } from '../../packages/rollout/src/protocol/spec.ts';
 import { TestKey } from '../../packages/signing/test/keys.ts';
@@ -79,7 +79,7 @@ function envelopeOf(signedText: string): Envelope {
 }
 
 const byAda = (fields: object, atMs?: number) => envelopeOf(site.ada.order(backTo(fields, atMs)));
-const otherFile = { content: { file: { sha256: 'e'.repeat(64) } }, isKept: true };
+const otherFiles = { content: { manifest: 'e'.repeat(64) }, isKept: true };
 const unchanged = { states: [{ version: '1.1', desired: '1.1' }] };
 const status = () => ask('status', { resource: 'shop', limit: 1 });
 
@@ -90,7 +90,7 @@ test.for<[string, () => Envelope]>([
   ["for the trust domain 'staging'", () => byAda({ trustDomain: 'staging' })],
   ['for something else', () => byAda({ action: 'event' })],
   ['in the future', () => byAda({}, Date.now() + 3_600_000)],
-  ['has signed the content', () => ({ ...byAda(otherFile), original: first.spec })],
+  ['has signed the content', () => ({ ...byAda(otherFiles), original: first.spec })],
   ['for these nodes', () => ({ ...byAda({ isRollback: true, to: {} }), undoes: first.spec })],
 ])('a member can have a spec neither admitted nor committed: %s', async ([reason, envelope]) => {
   expect(await admit(envelope())).toContain(reason);
@@ -120,16 +120,9 @@ test('a member cannot use real specs to bring an old release back, also after a 
 });
 
 test('a spec that has failed stays failed, whatever a member says', async () => {
-  const broken = join(site.folder, 'broken.tar.gz');
-  writeFileSync(broken, readFileSync(site.pack('1.2')).subarray(0, 100));
-  const { result } = await site.run(
-    'web-1',
-    'deploy',
-    'shop',
-    '1.2',
-    `-artifact=${broken}`,
-    ...everywhere,
-  );
+  const broken = site.pack('1.2');
+  symlinkSync('/etc/passwd', join(broken, 'forbidden'));
+  const { result } = await site.run('web-1', 'deploy', 'shop', '1.2', broken, ...everywhere);
 
   expect(result.result).toBe('failed');
   const { spec } = await ask('progress', { rollout: result.id, offset: 0 }, { node: 'web-1' });

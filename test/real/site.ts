@@ -1,4 +1,3 @@
-import { execFileSync } from 'node:child_process';
 import {
   copyFileSync,
   existsSync,
@@ -112,15 +111,13 @@ export class Site {
     return `cd ${root}; kill $(cat pid); ${process.execPath} shop/current/shop.mjs ${ports.shop} greeting > log 2>&1 & echo $! > ${root}/pid`;
   }
 
-  /** Packs a release of the shop. One with `livesMs` ends so long after its start; with 0, it does not start. */
+  /** Writes a release of the shop, and returns its directory. One with `livesMs` exits so long after its start; with 0, it does not start. */
   pack(version: string, about: object = {}): string {
     const content = join(this.folder, `content-${version}`);
     mkdirSync(content);
     copyFileSync(shop, join(content, 'shop.mjs'));
     writeFileSync(join(content, 'release.json'), JSON.stringify({ version, ...about }));
-    const archive = `${content}.tar.gz`;
-    execFileSync('tar', ['-czf', archive, '-C', content, '.']);
-    return archive;
+    return content;
   }
 
   /** Runs `deploy` or `push` against an agent. */
@@ -138,15 +135,7 @@ export class Site {
 
   /** Deploys a new release, and expects that it succeeds. */
   async deploy(name: string, version: string, ...args: readonly string[]): Promise<void> {
-    const done = await this.run(
-      name,
-      'deploy',
-      'shop',
-      version,
-      '-artifact',
-      this.pack(version),
-      ...args,
-    );
+    const done = await this.run(name, 'deploy', 'shop', version, this.pack(version), ...args);
     expect(done.code, this.report(done)).toBe(0);
   }
 

@@ -320,26 +320,13 @@ describe.concurrent('on Windows', () => {
         },
       ],
     });
-    windows.write('release/index.html', 'hello');
-    execFileSync('tar', [
-      '-czf',
-      windows.hostPath('my release.tar.gz'),
-      '-C',
-      windows.hostPath('release'),
-      '.',
-    ]);
+    windows.write('my release/index.html', 'hello');
     const linux = await Agent.start(tserf, { node: 'linux', flags: [`-config-dir=${target}`] });
     const at = [`-rpc-addr=${linux.rpc}`, '-rpc-auth=secret'];
 
     const [deployed, pushed] = await Promise.all([
-      windows.tserf(
-        'deploy',
-        'shop',
-        '1.0',
-        `-artifact=${windows.path('my release.tar.gz')}`,
-        ...at,
-      ),
-      windows.tserf('push', 'release\\index.html', '-path=/motd', ...at),
+      windows.tserf('deploy', 'shop', '1.0', windows.path('my release'), ...at),
+      windows.tserf('push', 'my release\\index.html', '-path=/motd', ...at),
     ]);
 
     expect(deployed).toMatchObject({ code: 0 });
