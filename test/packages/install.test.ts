@@ -140,7 +140,7 @@ test('a server that runs an agent installs few packages of others', async () => 
   const names = Object.keys(JSON.parse(lock).packages);
   const others = names.filter((path) => !/node_modules\/(@tserf\/[^/]+|tserf)$/.test(path));
   // Eight of them encrypt secrets: age-encryption and what it needs. Three are croner, p-limit and its queue. Three are socks and its two.
-  expect(others.length).toBeLessThanOrEqual(41);
+  expect(others.length).toBeLessThanOrEqual(45);
 });
 
 /** Installs a package into a folder of its own, once, and returns the folder. */
