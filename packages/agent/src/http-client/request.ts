@@ -39,6 +39,7 @@ export async function request(
     const next = nextHop(hop, response, options);
     if (next === undefined) return { ...response, responseMs, certificateExpiresAtMs: expiresAtMs };
     response.close();
+    options.onRedirect?.(next.url.href);
     hop = next;
   }
   throw new HttpError('TOO_MANY_REDIRECTS', `more than ${redirectLimit} redirects`);

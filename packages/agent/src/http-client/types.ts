@@ -14,6 +14,8 @@ export interface HttpRequestOptions extends TrustOptions {
    * the response. Another origin never gets the login, `Authorization` or `Cookie`.
    */
   readonly redirects?: 'follow' | 'same-host' | 'none' | undefined;
+  /** Called before a redirect is followed, with its URL. If it throws, the request fails with that error. */
+  readonly onRedirect?: ((url: string) => void) | undefined;
   /** Statuses for which it returns true are never followed. */
   readonly stopsAt?: ((status: number) => boolean) | undefined;
   /** Ignores the proxy variables. */

@@ -107,6 +107,7 @@ export class ReleaseDirs {
       await this.#delete(draft);
       throw error;
     }
+    this.#leftovers.delete(this.pathOf(version));
     await syncDir(this.releasesDir);
   }
 
@@ -125,7 +126,13 @@ export class ReleaseDirs {
   async remove(version: string): Promise<void> {
     if (await this.exists(this.pathOf(version))) {
       const trash = this.#newPath(`${trashPrefix}${version}-`);
-      await rename(this.pathOf(version), trash);
+      try {
+        await rename(this.pathOf(version), trash);
+      } catch (error) {
+        // For example, it is immutable, or a mount point.
+        this.#leftovers.set(this.pathOf(version), reasonOf(error));
+        return;
+      }
       await syncDir(this.releasesDir);
       await this.#delete(trash);
     }
@@ -141,7 +148,8 @@ export class ReleaseDirs {
   /** Names the old releases that could not be deleted; undefined if there are none. */
   async leftovers(): Promise<string | undefined> {
     // Until the first sweep, the reasons are unknown, but the directories are still there.
-    const paths = this.#isSwept ? [...this.#leftovers.keys()] : await this.#temporaryPaths();
+    const unswept = this.#isSwept ? [] : await this.#temporaryPaths();
+    const paths = new Set([...this.#leftovers.keys(), ...unswept]);
     const present: string[] = [];
     for (const path of paths) if (await this.exists(path)) present.push(path);
     const [first] = present;

@@ -1,14 +1,25 @@
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync } from 'node:fs';
+import {
+  chmodSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  realpathSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, relative } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { brotliCompressSync } from 'node:zlib';
 import type { runJob } from '@tserf/agent/plugin';
 import type { TestHandler } from '@tserf/agent/testing';
 import type { RpcClient } from '@tserf/command';
 import type { RolloutKind } from '@tserf/rollout';
 import { FileSet } from '@tserf/rollout/commands';
-import { afterAll } from 'vitest';
+import { afterAll, onTestFinished } from 'vitest';
 import { upload } from '../../../rollout/src/commands/upload.js';
 import { StoreJobs } from '../../../rollout/src/content/store-jobs.js';
 import { StoredFiles } from '../../../rollout/src/content/stored-files.js';
@@ -26,6 +37,26 @@ export type Texts = Readonly<Record<string, string | Uint8Array>>;
 export function fileSetOf(texts: Texts): FileSet {
   const files = Object.entries(texts).map(([path, text]) => [path, Buffer.from(text)] as const);
   return FileSet.of(new Map(files), limits);
+}
+
+/** Writes files with the mode 644, and a link for each text of the form `→ TARGET`. */
+export function writeTree(dir: string, texts: Readonly<Record<string, string>>): void {
+  for (const [name, text] of Object.entries(texts)) {
+    const path = join(dir, name);
+    mkdirSync(dirname(path), { recursive: true });
+    if (text.startsWith('→ ')) symlinkSync(text.slice(2), path);
+    else {
+      writeFileSync(path, text);
+      chmodSync(path, 0o644);
+    }
+  }
+}
+
+/** A directory that is deleted when the test has finished. */
+export function testDir(): string {
+  const dir = realpathSync(mkdtempSync(join(tmpdir(), 'tserf-test-')));
+  onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
+  return dir;
 }
 
 /** The files below a directory with their texts, and the links as `→ TARGET`. */

@@ -12,7 +12,7 @@ export function isUrl(source: string): boolean {
 }
 
 /** Whether anyone on the way could replace what this URL delivers. */
-export function isUnprotected(source: string): boolean {
+function isUnprotected(source: string): boolean {
   if (!URL.canParse(source)) return false;
   const { protocol, hostname } = new URL(source);
   return protocol === 'http:' && !/^(localhost|127(\.\d+){3}|\[::1\])$/.test(hostname);
@@ -37,10 +37,12 @@ export async function download(url: string, path: string, options: DownloadOptio
   let timer = watch();
   try {
     refuseUnprotected(url);
-    const response = await httpRequest(url, { signal: stalled.signal, redirects: 'follow' });
+    const response = await httpRequest(url, {
+      signal: stalled.signal,
+      onRedirect: refuseUnprotected,
+    });
     const totalBytes = Number(response.headers['content-length']) || undefined;
     async function* body() {
-      refuseUnprotected(response.url);
       if (response.status !== 200) throw new Error(`the server answers with ${response.status}`);
       let bytes = 0;
       for await (const part of response.body) {

@@ -19,7 +19,8 @@ export async function versionFromGit(source: string): Promise<(manifest: string)
     (await promisify(execFile)('git', args, { cwd, maxBuffer: 2 ** 28 })).stdout.trim();
   try {
     const commit = (await git('rev-parse', '--verify', 'HEAD')).slice(0, 12);
-    const isDirty = (await git('--no-optional-locks', 'status', '--porcelain')) !== '';
+    const status = ['status', '--porcelain', '--untracked-files=normal'];
+    const isDirty = (await git('--no-optional-locks', ...status)) !== '';
     return (manifest) => (isDirty ? `${commit}-dirty-${manifest.slice(0, 8)}` : commit);
   } catch {
     const problem =

@@ -2,6 +2,7 @@ import { open } from 'node:fs/promises';
 import { errorText } from '@tserf/agent/plugin';
 import { CommandError } from '@tserf/command';
 import { type Entry, FileSet, type ManifestLimits } from '@tserf/rollout/commands';
+import { Header } from 'tar/header';
 import { ArchiveEntries } from './archive-entries.js';
 import { readTar } from './read-tar.js';
 import { readZip } from './read-zip.js';
@@ -56,11 +57,22 @@ function inside(dir: string, entries: readonly Entry[]): Entry[] {
     .map((entry) => ({ ...entry, path: entry.path.slice(dir.length + 1) }));
 }
 
+/** The format v7 has no signature, but it has the checksum. */
+function isTarHeader(block: Buffer): boolean {
+  if (block.toString('latin1', 257, 262) === 'ustar') return true;
+  try {
+    return new Header(block).cksumValid;
+  } catch {
+    // A field is not a number.
+    return false;
+  }
+}
+
 async function formatOf(path: string): Promise<'zip' | 'gzip' | 'tar'> {
   const file = await open(path);
   const { buffer, bytesRead } = await file.read(Buffer.alloc(512)).finally(() => file.close());
   const start = buffer.toString('hex', 0, 8);
-  if (buffer.toString('latin1', 257, 262) === 'ustar') return 'tar';
+  if (isTarHeader(buffer)) return 'tar';
   if (/^504b(0304|0506)/.test(start)) return 'zip';
   if (start.startsWith('1f8b')) return 'gzip';
   const [, other] = Object.entries(otherFormats).find(([magic]) => start.startsWith(magic)) ?? [];

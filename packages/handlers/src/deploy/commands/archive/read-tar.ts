@@ -7,6 +7,7 @@ import { errorCode, errorText } from '@tserf/agent/plugin';
 import type { ReadEntry } from 'tar';
 import { Parser } from 'tar/parse';
 import type { ArchiveEntries } from './archive-entries.js';
+import { SparseFile } from './sparse-file.js';
 import type { Spool } from './spool.js';
 
 /** The parser can decompress too, but in pieces of 16 KiB, which is slower. */
@@ -28,14 +29,22 @@ export async function readTar(
   const file = createReadStream(path, { highWaterMark: blockBytes });
   const parser = new Parser({ strict: true, brotli: false, zstd: false });
   let last: string | undefined;
+  /** The extended header of the next entry. */
+  let header = '';
   let isFirst = true;
   let isOver = false;
   const damaged = (reason: string) =>
     new Error(`the archive is damaged${last === undefined ? '' : ` at ${last}`} (${reason})`);
   const onEntry = (entry: ReadEntry) => {
     last = entry.path;
-    readEntry(entry, output);
+    const sparse = sparseFields(header);
+    header = '';
+    if (entry.type === 'SparseFile' || sparse.size > 0) readSparseFile(entry, sparse, output);
+    else readEntry(entry, output);
   };
+  parser.on('meta', (text) => {
+    header = text;
+  });
   parser.on('entry', onEntry).on('ignoredEntry', onEntry);
   parser.on('error', ({ message }) => {
     throw damaged(message);
@@ -72,12 +81,7 @@ export async function readTar(
 function readEntry(entry: ReadEntry, { entries, spool }: ArchiveOutput): void {
   const { path, type, size, mode = 0o644, linkpath = '' } = entry;
   entries.reserve(path, size);
-  // The parser returns other content for sparse files, without an error. The format `pax` shows them only by their path.
-  if (type === 'SparseFile' || /(^|\/)GNUSparseFile\.\d+\//.test(path))
-    throw new Error(
-      `${path} is a sparse file: deploy the directory, or pack it without --sparse (on macOS, with --no-read-sparse)`,
-    );
-  if (entry.ignore) return;
+  if (type === 'TapeVolumeHeader' || type === 'SolarisACL') return;
   if (type === 'File' || type === 'OldFile' || type === 'ContiguousFile') {
     entry.on('end', () => entries.addFile(path, mode, spool.endFile()));
     entry.on('data', (bytes) => spool.write(bytes));
@@ -86,4 +90,30 @@ function readEntry(entry: ReadEntry, { entries, spool }: ArchiveOutput): void {
   else if (type === 'Link') entries.addHardLink(path, linkpath);
   else throw new Error(`${path} is not a file, directory or link (${type})`);
   entry.resume();
+}
+
+/** The parser drops these fields of a pax header, and would return the packed form of a sparse file as its content. */
+function sparseFields(header: string): ReadonlyMap<string | undefined, string | undefined> {
+  const fields = header.matchAll(/^\d+ GNU\.sparse\.(\w+)=(.*)$/gm);
+  return new Map([...fields].map(([, key, value]) => [key, value]));
+}
+
+function readSparseFile(
+  entry: ReadEntry,
+  fields: ReturnType<typeof sparseFields>,
+  { entries, spool }: ArchiveOutput,
+): void {
+  const name = fields.get('name');
+  const size = fields.get('realsize') ?? '';
+  if (name === undefined || fields.get('major') !== '1' || !/^\d{1,15}$/.test(size))
+    throw new Error(
+      `${name ?? entry.path} is a sparse file in an old format: pack it without --sparse, or with --format=pax`,
+    );
+  entries.reserve(name, Math.max(entry.size, Number(size)));
+  const file = new SparseFile(name, Number(size), (bytes) => spool.write(bytes));
+  entry.on('end', () => {
+    file.end();
+    entries.addFile(name, entry.mode ?? 0o644, spool.endFile());
+  });
+  entry.on('data', (bytes) => file.write(bytes));
 }

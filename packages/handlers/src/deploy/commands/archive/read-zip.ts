@@ -1,5 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import { constants } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { crc32 } from 'node:zlib';
 import { errorText } from '@tserf/agent/plugin';
 import { type Entry, getFileNameLowLevel, openPromise, type ZipFile } from 'yauzl';
@@ -7,6 +8,9 @@ import type { ArchiveOutput } from './read-tar.js';
 
 /** The systems whose archives have Unix modes: Unix and OS X (APPNOTE.TXT, section 4.4.2.2). */
 const unixSystems = [3, 19];
+
+/** The first bytes of each entry in the central directory (APPNOTE.TXT, section 4.3.12). */
+const listEntrySignature = '504b0102';
 
 /** Longer than any target that a manifest accepts. */
 const linkLimitBytes = 4_096;
@@ -22,9 +26,26 @@ export async function readZip(path: string, output: ArchiveOutput): Promise<void
       await readEntry(zip, entry, output);
       output.onProgress(zip.entriesRead / zip.entryCount);
     }
+    await checkEndOfList(path, Number(zip.readEntryCursor));
   } finally {
     zip.close();
   }
+}
+
+/** The count of the entries has no checksum, and without zip64 it overflows at 65,536. Files would be left out silently. */
+async function checkEndOfList(path: string, position: number): Promise<void> {
+  const file = await open(path);
+  const { buffer } = await file.read(Buffer.alloc(4), { position }).finally(() => file.close());
+  if (buffer.toString('hex') === listEntrySignature)
+    throw damaged('it has more entries than it says');
+}
+
+/** The list of entries has no checksum, but each name is also in front of the content. */
+async function checkName(zip: ZipFile, entry: Entry, name: string): Promise<void> {
+  const { fileName } = await zip.readLocalFileHeaderPromise(entry).catch((error) => {
+    throw damaged(error, name);
+  });
+  if (!fileName.equals(entry.fileNameRaw)) throw damaged('it has two names', name);
 }
 
 async function readEntry(zip: ZipFile, entry: Entry, { entries, spool }: ArchiveOutput) {
@@ -33,9 +54,12 @@ async function readEntry(zip: ZipFile, entry: Entry, { entries, spool }: Archive
   const mode = isUnix ? entry.externalFileAttributes >>> 16 : 0;
   const type = mode & constants.S_IFMT;
   entries.reserve(name, entry.uncompressedSize);
+  await checkName(zip, entry, name);
   if (name.endsWith('/') || type === constants.S_IFDIR)
     return entries.addDirectory(name, mode & 0o777 || 0o755);
   if (entry.isEncrypted()) throw new Error(`${name} is encrypted`);
+  if (!entry.canDecodeFileData())
+    throw new Error(`${name} is not compressed with Deflate: extract it, and deploy the directory`);
   if (type === constants.S_IFLNK && entry.uncompressedSize <= linkLimitBytes) {
     const parts: Buffer[] = [];
     for await (const part of contentOf(zip, entry, name)) parts.push(part);

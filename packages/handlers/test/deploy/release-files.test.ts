@@ -1,0 +1,258 @@
+import * as fs from 'node:fs';
+import { rename } from 'node:fs/promises';
+import { join } from 'node:path';
+import { removeDir } from '@tserf/agent/plugin';
+import type { Spec } from '@tserf/rollout';
+import { readDirectory } from '@tserf/rollout/commands';
+import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { manageResource } from '../../../rollout/src/plugin/manage-resource.js';
+import { type AppOptions, optionsSchema } from '../../src/deploy/options.js';
+import { kind } from '../../src/deploy/protocol.js';
+import { ReleaseResource } from '../../src/deploy/release-resource.js';
+import { limits, readTree, testDir, testStore, unprivileged, writeTree } from '../shared/files.js';
+import { testSpec } from '../shared/rollouts.js';
+
+vi.mock('@tserf/agent/plugin', async (original) => {
+  const actual = await original<{ removeDir: typeof removeDir }>();
+  return { ...actual, removeDir: vi.fn(actual.removeDir), syncTree: async () => {} };
+});
+vi.mock('node:fs/promises', async (original) => {
+  const actual = await original<{ rename: typeof rename }>();
+  return { ...actual, rename: vi.fn(actual.rename) };
+});
+
+const store = await testStore();
+const { signal } = new AbortController();
+const step = { signal, sources: [], enter() {} };
+const log = { debug() {}, info() {}, warn: vi.fn(), error() {} };
+const files = { 'app.js': 'app', 'lib/a.js': 'a', 'lib/b.js': 'b', start: '→ app.js' };
+
+let root: string;
+let dir: string;
+beforeEach(() => {
+  vi.resetAllMocks();
+  root = testDir();
+  dir = join(root, 'srv', 'shop');
+});
+
+/** The app as it is after a start of the agent. */
+function open(options: object = {}) {
+  const { shop } = optionsSchema.parse({ apps: { shop: { dir, ...options } } }).apps;
+  const resource = manageResource(
+    new ReleaseResource('shop', shop as AppOptions, log),
+    kind,
+    store,
+  );
+  return {
+    ...resource,
+    async deploy(spec: Spec): Promise<void> {
+      expect(await resource.refuses(spec)).toBeUndefined();
+      await resource.prepare(spec, step);
+      await resource.activate(spec, step);
+      await resource.prune([spec]);
+    },
+  };
+}
+
+function specFor(version: string, texts: Record<string, string> = files): Spec {
+  const source = fs.mkdtempSync(join(root, 'source-'));
+  writeTree(source, texts);
+  const manifest = store.add(readDirectory(source, limits));
+  return testSpec({ resource: 'shop', version, content: { manifest }, atMs: 1e12 });
+}
+
+const current = (path = '') => join(dir, 'current', path);
+const releases = () => fs.readdirSync(join(dir, 'releases')).sort();
+
+test('a release and the directories above it are readable whatever the umask, and its files have the time of the spec', async () => {
+  const spec = specFor('1');
+  const umask = process.umask(0o077);
+
+  await open()
+    .deploy(spec)
+    .finally(() => process.umask(umask));
+
+  for (const path of [join(root, 'srv'), dir, join(dir, 'releases'), current(), current('lib')])
+    expect(fs.statSync(path).mode & 0o777, path).toBe(0o755);
+  expect(fs.statSync(current('app.js'))).toMatchObject({ mode: 0o100644, mtimeMs: 1e12 });
+});
+
+describe('links', () => {
+  const through = `${'a/'.repeat(15)}${'../'.repeat(15)}etc/passwd`;
+
+  test.for([
+    ['leak', '/etc/passwd'],
+    ['leak', '../../secret'],
+    ['leak', 'a/../../secret'],
+    ['leak', '../../shared-not/x'],
+    ['leak', through],
+    ['...', through],
+  ])('%s → %s is refused before anything is written', async ([name = '', target]) => {
+    const spec = specFor('1', { 'etc/passwd': '', a: '→ .', [name]: `→ ${target}` });
+    const app = open({ links: ['shared'] });
+    const message = `the link ${name} leads out of the release`;
+
+    await expect(app.prepare(spec, step)).rejects.toThrow(message);
+    expect(`${(await app.preview?.(spec, step))?.problem}`).toContain(message);
+    expect(fs.existsSync(dir)).toBe(false);
+  });
+
+  test('may lead to the places in the option, or to nothing inside the release', async () => {
+    const links = { uploads: `→ ${dir}/shared/uploads`, all: '→ ../../shared', later: '→ none' };
+    const spec = specFor('1', links);
+
+    await expect(open({ links: ['shared/uploads'] }).deploy(spec)).rejects.toThrow('the link all');
+    await open({ links: ['shared'] }).deploy(spec);
+
+    expect(readTree(current())).toEqual(links);
+  });
+
+  test('are judged from the real directory of the app', async () => {
+    fs.mkdirSync(join(root, 'disk', 'shop'), { recursive: true });
+    writeTree(root, { 'srv/shop': '→ ../disk/shop' });
+    const spec = specFor('1', { data: '→ ../../../data' });
+
+    await expect(open({ links: ['../data'] }).deploy(spec)).rejects.toThrow(`${root}/disk/data`);
+  });
+});
+
+describe('a damaged release', () => {
+  test('is found and repaired; added files stay, and replaced ones are kept', async () => {
+    const app = open();
+    const spec = specFor('1');
+    await app.deploy(spec);
+    writeTree(current(), { 'lib/added': 'added', '__pycache__/a.pyc': '' });
+    expect(await app.verify?.(spec, signal)).toBeUndefined();
+    fs.rmSync(current('lib/a.js'));
+    fs.rmSync(current('start'));
+    writeTree(current(), { 'app.js': 'ppa', 'start/data': 'precious' });
+    fs.chmodSync(current('lib/b.js'), 0o666);
+    const damaged = readTree(current());
+
+    expect(await app.verify?.(spec, signal)).toBe(
+      'the release is damaged: app.js was changed, lib/a.js is missing, lib/b.js has another mode, and 1 more',
+    );
+    expect((await app.preview?.(spec, step))?.changes).toHaveLength(4);
+    await app.prepare(spec, step);
+    expect(readTree(current()), 'the node is not drained yet').toEqual(damaged);
+    await app.activate(spec, step);
+
+    expect(await app.verify?.(spec, signal)).toBeUndefined();
+    expect(readTree(current())).toEqual({
+      ...files,
+      'lib/added': 'added',
+      '__pycache__/a.pyc': '',
+    });
+    const [, aside = ''] = /kept in (.*)/.exec(log.warn.mock.lastCall?.[0]) ?? [];
+    expect(readTree(aside)).toEqual({ 'app.js': 'ppa', 'start/data': 'precious' });
+  });
+
+  test('is not repaired through a link that has replaced a directory', async () => {
+    const spec = specFor('1');
+    await open().deploy(spec);
+    fs.rmSync(current('lib'), { recursive: true });
+    writeTree(root, { 'other/a.js': 'other', 'srv/shop/current/lib': `→ ${root}/other` });
+
+    await open().deploy(spec);
+
+    expect(readTree(current())).toEqual(files);
+    expect(readTree(join(root, 'other'))).toEqual({ 'a.js': 'other' });
+  });
+
+  test('does not infect the next one, and is repaired before it runs again', async () => {
+    const app = open();
+    await app.deploy(specFor('1'));
+    writeTree(current(), { 'app.js': 'ppa' });
+
+    for (const version of ['2', '1']) {
+      await app.deploy(specFor(version));
+      expect(readTree(current())).toEqual(files);
+    }
+  });
+
+  test('keeps what `before` has changed, which is not drift', async () => {
+    const before = 'echo built >> app.js; rm -r lib; mkdir out; touch out/x';
+    const spec = specFor('1', { ...files, other: 'other' });
+    await open({ before }).deploy(spec);
+    const built = readTree(current());
+    expect(await open().verify?.(spec, signal)).toBeUndefined();
+
+    fs.rmSync(current('other'));
+    await open({ before }).deploy(spec);
+
+    expect(readTree(current())).toEqual(built);
+    expect(built['app.js']).toBe('appbuilt\n');
+  });
+
+  test('that a failed `before` has left is restored before it runs again', async () => {
+    const spec = specFor('1');
+    await expect(open({ before: 'echo half >> app.js; false' }).deploy(spec)).rejects.toThrow();
+
+    await open({ before: 'true' }).deploy(spec);
+
+    expect(readTree(current())).toEqual(files);
+  });
+});
+
+test('a dry run lists the changed files, and writes nothing', async () => {
+  const app = open();
+  await app.deploy(specFor('1', { same: '', changed: '1', removed: '' }));
+  const before = readTree(dir);
+
+  const preview = await app.preview?.(specFor('2', { same: '', changed: '2', added: '' }), step);
+
+  expect(preview?.changes.map(({ type, path }) => `${type} ${path}`).sort()).toEqual([
+    'added added',
+    'changed changed',
+    'removed removed',
+  ]);
+  expect(readTree(dir)).toEqual(before);
+});
+
+describe('an old release', () => {
+  const small = { 'cache/x': '' };
+
+  test('is deleted although it has read-only directories', async () => {
+    const app = open({ keep: 2 });
+    const specs = ['1', '2', '3'].map((version) => specFor(version, small));
+
+    await unprivileged([root, store.dir], async () => {
+      for (const spec of specs) {
+        await app.deploy(spec);
+        if (spec.version === '1') fs.chmodSync(current('cache'), 0o555);
+      }
+    });
+
+    expect(releases()).toEqual(['2', '3']);
+    expect(await app.warning?.()).toBeUndefined();
+  });
+
+  test('that cannot be deleted blocks nothing, and is named until a later deploy deletes it', async () => {
+    const app = open({ keep: 2 });
+    vi.mocked(removeDir).mockRejectedValue(new Error('permission denied'));
+
+    for (const version of ['1', '2', '3', '1']) await app.deploy(specFor(version, small));
+
+    expect(await app.warning?.()).toMatch(/\.tserf-old-1-\w+ and 1 more .*permission denied/);
+    expect(await open().warning?.()).toContain('left over');
+    vi.mocked(removeDir).mockReset();
+    await app.deploy(specFor('4', small));
+    expect(await app.warning?.()).toBeUndefined();
+    expect(releases()).toEqual(['1', '4']);
+  });
+
+  test('that cannot even be renamed blocks nothing either', async () => {
+    const app = open({ keep: 2 });
+    const stuck = join(dir, 'releases', '1');
+    onTestFinished(() => void vi.mocked(rename).mockReset());
+    vi.mocked(rename).mockImplementation(async (from, to) => {
+      if (from === stuck) throw new Error('resource busy');
+      fs.renameSync(from, to);
+    });
+
+    for (const version of ['1', '2', '3', '4']) await app.deploy(specFor(version, small));
+
+    expect(releases()).toEqual(['1', '3', '4']);
+    expect(await app.warning?.()).toContain(`left over: ${stuck}`);
+  });
+});
