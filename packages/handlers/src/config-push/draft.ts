@@ -62,15 +62,23 @@ export class Draft {
   static async write(target: string, content: NewContent, host: DraftHost): Promise<Draft> {
     const file = await realpath(target).catch(() => refuseBrokenLink(target));
     if (content.isSecret) for (const path of [target, file]) await refusePublicDir(dirname(path));
-    // Several agents may share a directory. An agent never reads `.tmp-ID.NAME` as configuration (docs/agent-options.md).
-    const id = sha256Of(JSON.stringify([host.dir, host.purpose ?? '', file])).slice(0, 8);
-    const name = `.tmp-${id}.${basename(file)}`;
+    const name = draftName(file, host);
     const writeIn = (dir: string) => new Draft(join(dir, name), file, content, host).#write();
     if (host.createsDirs && (await statOf(dirname(file))) === undefined) return writeIn(host.dir);
     return writeIn(dirname(file)).catch((error) => {
       if (!isDirRefusal(error)) throw error;
       return writeIn(host.dir);
     });
+  }
+
+  /** Deletes a draft of this target that a crash has left behind. Never rejects, because a draft does no harm. */
+  static async discardLeftover(target: string, host: DraftHost): Promise<void> {
+    const discard = async () => {
+      const file = await realpath(target).catch(() => target);
+      for (const dir of [host.dir, dirname(file)])
+        await rm(join(dir, draftName(file, host)), { force: true });
+    };
+    await fromDisk(dirname(target), discard).catch(() => undefined);
   }
 
   private constructor(path: string, target: string, content: NewContent, host: DraftHost) {
@@ -172,6 +180,11 @@ export class Draft {
     const { signal } = this.#host;
     return runCommand(command, { signal, timeoutMs: commandLimitMs, file: this.path, environment });
   }
+}
+
+/** Several agents may share a directory. An agent never reads `.tmp-ID.NAME` as configuration (docs/agent-options.md). */
+function draftName(file: string, { dir, purpose = '' }: DraftHost): string {
+  return `.tmp-${sha256Of(JSON.stringify([dir, purpose, file])).slice(0, 8)}.${basename(file)}`;
 }
 
 const statOf = (path: string) => unlessMissing(stat(path));

@@ -112,6 +112,7 @@ class FileResource implements Resource {
 
   async activate(spec: Spec | undefined, step: StepContext): Promise<void> {
     const files = this.#files;
+    await files.sweep();
     const { applied, journal } = files.state;
     const key = spec && keyOf(spec);
     if (step.isRollingBack) {

@@ -1,5 +1,5 @@
 import { mkdir, readFile, rm, rmdir, stat, writeFile } from 'node:fs/promises';
-import { dirname, join, relative } from 'node:path';
+import { dirname, join } from 'node:path';
 import { createPublicDir, fromDisk, syncDir, writingTo } from '@tserf/agent/plugin';
 import { sha256Of } from '@tserf/rollout';
 import { unlessMissing } from '../shared/unless-missing.js';
@@ -111,30 +111,44 @@ export class ManagedFiles {
 
   /** Validates all files, and then replaces them. */
   async replace(change: Change): Promise<void> {
-    const createdDirs = await this.#createDirs(change.writes);
+    const paths = change.writes.map(({ path }) => path);
+    const createdDirs = await this.#missingDirs(paths);
     try {
+      await this.#remember({ staging: { paths, dirs: createdDirs } });
+      await this.#createDirs(createdDirs);
       await this.#withDrafts(change.writes, '', (drafts) =>
         this.#commit(change, drafts, createdDirs),
       );
     } catch (error) {
-      await this.#removeDirs(createdDirs);
       const refused = fingerprintOf(filesOf(change.writes));
       if (!this.#host.signal.aborted) await this.#remember({ refused });
       throw error;
+    } finally {
+      await this.sweep();
     }
+  }
+
+  /** Deletes the drafts and the empty directories that `replace` has left, also if it has crashed. */
+  async sweep(): Promise<void> {
+    const { staging } = this.state;
+    if (staging === undefined) return;
+    for (const path of staging.paths)
+      await Draft.discardLeftover(this.locate(path), this.#draftHost(''));
+    await this.#removeDirs(staging.dirs);
+    await this.#remember({ staging: undefined });
   }
 
   /** Undoes the last change: replaced and removed files come back, and new ones are removed. */
   async putBack(): Promise<void> {
     const { journal, applied, refused } = this.state;
-    if (journal === undefined) return;
+    if (journal === undefined || journal.isUndone) return;
     await this.#remember({ journal: { ...journal, isComplete: false } });
     for (const [path, backup] of Object.entries(journal.backups))
       await (backup === null ? this.#remove(path) : this.#restore(path, backup, journal));
     await this.#removeDirs(journal.createdDirs);
     await this.#remember({
       applied: journal.previous,
-      journal: { ...journal, isComplete: true },
+      journal: { ...journal, isComplete: true, isUndone: true },
       refused: journal.isComplete ? fingerprintOf(applied?.files ?? {}) : refused,
     });
   }
@@ -150,7 +164,7 @@ export class ManagedFiles {
     purpose: string,
     use: (drafts: ReadonlyMap<string, Draft>) => Promise<void>,
   ): Promise<void> {
-    const host = { ...this.#host, purpose };
+    const host = this.#draftHost(purpose);
     const drafts: Draft[] = [];
     const differing = new Map<string, Draft>();
     try {
@@ -180,6 +194,10 @@ export class ManagedFiles {
     const journal = await this.#writeJournal([...drafts.keys(), ...removals], change, createdDirs);
     for (const draft of drafts.values()) await draft.replaceTarget();
     for (const path of removals) await this.#remove(path);
+    // An interrupted change may have replaced files that are not part of this one.
+    const covered = new Set([...change.writes.map(({ path }) => path), ...removals]);
+    for (const [path, backup] of Object.entries(journal.backups))
+      if (backup !== null && !covered.has(path)) await this.#restore(path, backup, journal);
     const dirs = await this.#removeDirs([
       ...new Set([...(old?.dirs ?? []), ...journal.createdDirs]),
     ]);
@@ -240,13 +258,13 @@ export class ManagedFiles {
     const now = await this.read(path);
     const isOwned = now?.uid === uid && now.gid === gid;
     if (isOwned && now.mode === mode && now.content.equals(content)) return;
-    await this.#createDirs([{ path }]);
+    await this.#createDirs(await this.#missingDirs([path]));
     const owner = isOwned ? undefined : `${uid}:${gid}`;
     const isSecret = journal.previous?.files[path]?.isSecret;
     const draft = await Draft.write(
       this.locate(path),
       { content, mode, owner, isSecret },
-      this.#host,
+      this.#draftHost(''),
     );
     await draft.replaceTarget().finally(() => draft.discard());
   }
@@ -256,12 +274,23 @@ export class ManagedFiles {
     await unlessMissing(syncDir(dirname(this.locate(path))));
   }
 
-  async #createDirs(writes: readonly Pick<FileWrite, 'path'>[]): Promise<string[]> {
-    const { createsDirs, root } = this.#host;
-    const created: string[] = [];
-    for (const dir of new Set(createsDirs ? writes.map(({ path }) => dirname(path)) : []))
-      created.push(...(await createPublicDir(this.locate(dir))));
-    return created.map((dir) => join('/', relative(root, dir)));
+  /** Two resources may prepare the same file before one of them is refused, and must not replace each other's drafts. */
+  #draftHost(purpose: string): DraftHost {
+    return { ...this.#host, purpose: `${purpose} ${this.#resource}` };
+  }
+
+  /** The directories that have to be created for these files, outermost first. */
+  async #missingDirs(paths: readonly string[]): Promise<string[]> {
+    const missing = new Set<string>();
+    const isMissing = async (dir: string) =>
+      dir !== '/' && !missing.has(dir) && !(await unlessMissing(stat(this.locate(dir))));
+    for (const path of this.#host.createsDirs ? paths : [])
+      for (let dir = dirname(path); await isMissing(dir); dir = dirname(dir)) missing.add(dir);
+    return [...missing].sort();
+  }
+
+  async #createDirs(dirs: readonly string[]): Promise<void> {
+    for (const dir of dirs) await createPublicDir(this.locate(dir));
   }
 
   /** Removes those that are empty, and returns the others. */

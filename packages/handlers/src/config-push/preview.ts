@@ -1,4 +1,6 @@
 import { isUtf8 } from 'node:buffer';
+import { realpath, stat } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import { runJob } from '@tserf/agent/plugin';
 import { type Preview, sha256Of } from '@tserf/rollout';
 import type { diffLines } from './diff-lines.js';
@@ -27,7 +29,7 @@ export async function previewChanges(
       ...(owner !== undefined ? [`owner ${owner}`] : []),
     ];
     // Saying that a secret is unchanged would confirm a guess.
-    const isHidden = write.isSecret || (old !== undefined && !isPublic(files, path, old));
+    const isHidden = write.isSecret || (old !== undefined && !(await isPublic(files, path, old)));
     if (isSameContent && !isHidden && attributes.length === 0) continue;
     const type = old === undefined ? 'added' : 'changed';
     const before = old?.content ?? Buffer.alloc(0);
@@ -46,10 +48,22 @@ export async function previewChanges(
 }
 
 /** The role to write a file does not include reading it. So its lines are shown only if anyone may read them, or a push has brought them. */
-function isPublic(files: ManagedFiles, path: string, { content, mode }: FileOnDisk): boolean {
+async function isPublic(files: ManagedFiles, path: string, { content, mode }: FileOnDisk) {
   const pushed = files.state.applied?.files[path];
   if (pushed?.isSecret) return false;
-  return (mode & 0o004) !== 0 || pushed?.sha256 === sha256Of(content);
+  if (pushed?.sha256 === sha256Of(content)) return true;
+  return (mode & 0o004) !== 0 && isReachable(files, path);
+}
+
+/** Whether anyone may enter the directories above a file, up to the option `root`. Keys are often protected only by their directory. */
+async function isReachable(files: ManagedFiles, path: string): Promise<boolean> {
+  const root = await realpath(files.locate('/'));
+  let place = await realpath(files.locate(path));
+  while (dirname(place) !== root && dirname(place) !== place) {
+    place = dirname(place);
+    if (((await stat(place)).mode & 0o001) === 0) return false;
+  }
+  return true;
 }
 
 function hiddenReason({ isSecret }: FileWrite): string {

@@ -19,6 +19,8 @@ const appliedSchema = z.object({
 const journalSchema = z.object({
   /** False while the files may be any mix of old and new. */
   isComplete: z.boolean(),
+  /** The files are as before the change. Undoing it again would destroy what has happened to them since. */
+  isUndone: z.boolean().optional(),
   previous: appliedSchema.optional(),
   /** The files that the change writes or removes, by path, with their earlier attributes. Null: there was no file. */
   backups: z.record(z.string(), z.object({ mode: z.int(), uid: z.int(), gid: z.int() }).nullable()),
@@ -32,6 +34,8 @@ const stateSchema = z.object({
   applied: appliedSchema.optional(),
   /** How to undo the last change. It is on the disk before the first file is touched. */
   journal: journalSchema.optional(),
+  /** The files that may have drafts, and the directories that are created for them. Present only during a change, or after a crash. */
+  staging: z.object({ paths: z.array(z.string()), dirs: z.array(z.string()) }).optional(),
   /** Identifies the last contents that a command or the service has refused. */
   refused: z.string().optional(),
 });

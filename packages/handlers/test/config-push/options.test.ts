@@ -8,6 +8,8 @@ test.each([
   ['/etc/nginx/*', '/etc/nginx/shop.conf'],
   ['/etc/nginx/*', '/etc/nginx/*.conf'],
   ['/etc/shop.conf', '/etc/shop.conf'],
+  ['/etc/**', '/etc/nginx/**/*.conf'],
+  ['/etc/**/*.conf', '/etc/shop.conf'],
 ])('an entry of files that could never apply is an error: %s, then %s', (earlier, later) => {
   expect(issuesOf('/other', earlier, later)).toMatchObject([
     {
@@ -21,6 +23,7 @@ test.each([
   ['/etc/nginx/shop.conf', '/etc/nginx/*'],
   ['/etc/nginx/*.conf', '/etc/nginx/*'],
   ['/etc/*', '/etc/nginx/shop.conf'],
+  ['/etc/*', '/etc/**'],
 ])('entries of files may overlap: %s, then %s', (earlier, later) => {
   expect(issuesOf(earlier, later)).toBeUndefined();
 });

@@ -28,6 +28,15 @@ test('a member cannot add lines or statements by its tags', async () => {
   expect(await render('{{ members[0].tags | json }}')).toBe('{"d":"eu/1 a"}');
 });
 
+test('the tags of the node itself are filtered, too', async () => {
+  const self = testMember({ name: 'lb-1', tags: { a: '80\nuser root', b: '1' } });
+  const cluster = { self, members: () => members, signal };
+
+  expect(await renderTemplate('/a', Buffer.from('{{ self.tags | json }}'), cluster)).toBe(
+    '{"b":"1"}',
+  );
+});
+
 test.each([
   ['{% for member in members %}', 'not closed, line:1'],
   ['{{ nodes }}', "unknown variable 'nodes' (there are: self, members)"],

@@ -1,0 +1,85 @@
+import { mkdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { testMember } from '@tserf/agent/testing';
+import type { Spec } from '@tserf/rollout';
+import type { EngineStep } from '../../../rollout/src/host/managed-resource.js';
+import { manageResource } from '../../../rollout/src/plugin/manage-resource.js';
+import type { FileContent } from '../../src/config-push/file-content.js';
+import { type FileResourceHost, fileResource } from '../../src/config-push/file-resource.js';
+import { options as optionsSchema } from '../../src/config-push/options.js';
+import { kind } from '../../src/config-push/protocol.js';
+import { PushStates } from '../../src/config-push/push-states.js';
+import { nodeKeyIn } from '../../src/config-push/secret/node-key.js';
+import { readTree, type Texts, testDir, testStore, writeTree } from '../shared/files.js';
+import { testSpec } from '../shared/rollouts.js';
+
+const store = await testStore();
+const { signal } = new AbortController();
+
+export const step: EngineStep = { signal, sources: [], enter() {} };
+
+/** `texts` are relative to the directory of the resource. */
+export function specFor(resource: string, texts: Texts, given: Partial<FileContent> = {}): Spec {
+  const content = { manifest: store.add(texts), isTemplate: false, overwrites: false, ...given };
+  return testSpec({ resource, version: '1', content });
+}
+
+/** A node with these files in `/etc`. In the commands of its rules, `$LOG` is a file for their output. */
+export async function testNode(
+  rules: readonly object[],
+  texts: Readonly<Record<string, string>> = {},
+  operators?: FileResourceHost['context']['operators'],
+) {
+  const root = testDir();
+  const etc = join(root, 'etc');
+  const dir = join(root, 'data');
+  for (const each of [etc, dir]) mkdirSync(each);
+  writeTree(etc, texts);
+  writeTree(root, { log: '' });
+  const files = JSON.parse(JSON.stringify(rules).replaceAll('$LOG', join(root, 'log')));
+  const self = testMember({ name: 'self' });
+  const options = { ...optionsSchema.parse({ root, files }), unsigned: false };
+  const services = { check: async () => undefined };
+  const context = { options, operators, signal, dir, self, services };
+  const members = { current: () => [self], ready: async () => {} };
+  const key = nodeKeyIn(dir);
+  let states = await PushStates.open(dir);
+
+  /** @throws {Error} With the reason if the node does not accept the resource. */
+  function open({ resource: name }: Pick<Spec, 'resource'>) {
+    const host = { context, states, members, key, files: store.files, specs: () => [] };
+    const resource = fileResource(name, host);
+    if (typeof resource === 'string') throw new Error(resource);
+    return manageResource(resource, kind, store);
+  }
+
+  async function accepting(spec: Spec) {
+    const refusal = await open(spec).refuses(spec);
+    if (refusal !== undefined) throw new Error(refusal);
+    return open(spec);
+  }
+
+  return {
+    root,
+    etc,
+    key,
+    open,
+    files: () => readTree(etc),
+    log: () => readFileSync(join(root, 'log'), 'utf8').split('\n').slice(0, -1),
+    async restart() {
+      states = await PushStates.open(dir);
+    },
+    async push(spec: Spec) {
+      const resource = await accepting(spec);
+      await resource.prepare(spec, step);
+      await resource.activate(spec, step);
+      await resource.start(spec, step);
+    },
+    async undo(spec: Spec, previous?: Spec) {
+      const back = { ...step, isRollingBack: true };
+      await open(spec).activate(previous, back);
+      await open(spec).start(previous, back);
+    },
+    dryRun: async (spec: Spec) => (await accepting(spec)).preview?.(spec, step),
+  };
+}
