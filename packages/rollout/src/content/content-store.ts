@@ -58,7 +58,9 @@ export class ContentStore {
     const upload = this.#hold(manifest);
     if (isNew) await this.prune();
     const input = { manifest, withFiles: true, scrubs: !upload.isScrubbed };
-    const missing = await this.#options.jobs.run('findMissing', input);
+    const missing = await this.#orDiscard(manifest, () =>
+      this.#options.jobs.run('findMissing', input),
+    );
     upload.isScrubbed = missing.remaining !== undefined && missing.remaining > 0;
     return missing;
   }
@@ -66,23 +68,20 @@ export class ContentStore {
   /** Stores a batch that a command has uploaded. */
   async receive({ manifest, batch }: BatchRequest, bytes: Uint8Array): Promise<void> {
     const { jobs } = this.#options;
-    this.#hold(manifest);
-    try {
+    await this.keepUpload(manifest);
+    await this.#orDiscard(manifest, async () => {
       const isStored = await writingTo(
         jobs.dir,
         jobs.run('writeBatch', { manifest, batch, bytes }),
       );
       if (!isStored) throw new Error('the upload does not match its manifest');
-    } catch (error) {
-      this.#uploads.delete(manifest);
-      await this.prune();
-      throw error;
-    }
+    });
   }
 
-  /** Keeps an upload for a command that is still waiting. */
-  keepUpload(manifest: string | undefined): void {
-    if (manifest !== undefined && this.#uploads.has(manifest)) this.#hold(manifest);
+  /** Keeps the files of a command that is still sending or waiting, even if the version that has needed them so far is dropped. */
+  async keepUpload(manifest: string): Promise<void> {
+    this.#hold(manifest);
+    if (this.#uploads.size > uploadsLimit) await this.prune();
   }
 
   /** Deletes the files that are no longer needed, and those that only `abandoned` needs. Never rejects. */
@@ -115,6 +114,17 @@ export class ContentStore {
 
   stop(): void {
     this.#retry?.cancel();
+  }
+
+  /** An invalid upload, or one that has filled the disk, is deleted at once. */
+  async #orDiscard<Result>(manifest: string, work: () => Promise<Result>): Promise<Result> {
+    try {
+      return await work();
+    } catch (error) {
+      this.#uploads.delete(manifest);
+      await this.prune();
+      throw error;
+    }
   }
 
   #hold(manifest: string): Upload {

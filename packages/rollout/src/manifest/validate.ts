@@ -112,7 +112,9 @@ function readEntry(value: unknown): Entry {
 
 function pathProblem(path: string): string | undefined {
   const names = path.split('/');
-  if (path.startsWith('/') || names.includes('..')) return 'is a path outside the directory';
+  // Windows also splits at backslashes.
+  if (path.startsWith('/') || path.split(/[/\\]/).includes('..'))
+    return 'is a path outside the directory';
   if (names.some((name) => name === '' || name === '.')) return 'is not a normalized path';
   const isValid =
     isStorable(path, pathLimitBytes) &&

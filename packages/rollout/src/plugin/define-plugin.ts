@@ -208,10 +208,10 @@ function mergedProtocol({ protocol }: RolloutKind, own: Protocol | undefined): P
 
 /** A coordinator also remembers finished rollouts, but must not keep their files. */
 function neededSpecs({ parts }: Engine): Spec[] {
-  const { store, executors, coordinator, previews } = parts;
+  const { store, executors, coordinator, previews, dryRuns } = parts;
   const running = coordinator.specs.filter(({ id }) => coordinator.running(id) !== undefined);
   const installed = executors.all.flatMap(({ specs }) => specs);
-  return [...store.all, ...installed, ...running, ...previews.specs];
+  return [...store.all, ...installed, ...running, ...previews.specs, ...dryRuns.specs];
 }
 
 /** The specs whose targets may fetch files from this node. */

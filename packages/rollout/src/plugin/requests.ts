@@ -42,8 +42,9 @@ export function requestFunctions(parts: Parts): CallFunctions<RolloutProtocol['r
       return null;
     },
     stage: (request) => stage(parts, request),
-    turn(input) {
-      if (input.change.type === 'update') content.keepUpload(manifestOf(input.change));
+    async turn(input) {
+      const manifest = input.change.type === 'update' ? manifestOf(input.change) : undefined;
+      if (manifest !== undefined) await content.keepUpload(manifest);
       return requests.turn(input);
     },
     async status(input) {

@@ -29,6 +29,8 @@ const ignoreFile = '.tserfignore';
 /** Never sent, at any depth. In a submodule or a worktree, `.git` is a file. */
 const alwaysIgnored = ['.git', ignoreFile];
 
+const ignoreOptions = { ignorecase: false, allowRelativePaths: true };
+
 /** The patterns of one `.tserfignore`, and the path of its directory with a final slash. */
 interface IgnoreRules {
   readonly prefix: string;
@@ -95,13 +97,25 @@ function* walk(dir: string, prefix: string, outer: readonly IgnoreRules[]): Gene
     if (isIgnored(stats?.isDirectory() ? `${path}/` : path, rules)) continue;
     if (stats === undefined) throw changedError(dir, path);
     yield { path, stats };
-    if (stats.isDirectory()) yield* walk(dir, `${path}/`, rules);
+    if (!stats.isDirectory()) continue;
+    const inner = rules.map((each) => rulesInside(`${path}/`, each));
+    yield* walk(dir, `${path}/`, inner);
   }
 }
 
 function readRules(dir: string, prefix: string): IgnoreRules {
   const text = reading(dir, prefix + ignoreFile, (path) => readFileSync(path, 'utf8'));
-  return { prefix, patterns: ignore({ ignorecase: false, allowRelativePaths: true }).add(text) };
+  return { prefix, patterns: ignore(ignoreOptions).add(text) };
+}
+
+/** If an inner file has taken a directory back in, outer patterns that match the directory must not apply to what is in it. */
+function rulesInside(directory: string, rules: IgnoreRules): IgnoreRules {
+  const { prefix, patterns } = rules;
+  const relative = directory.slice(prefix.length);
+  if (!patterns.ignores(relative)) return rules;
+  // Wildcards need no escaping, and the result is used only for this directory.
+  const negation = `!/${relative.replace(/[^/]+/g, '*')}`;
+  return { prefix, patterns: ignore(ignoreOptions).add(patterns).add(negation) };
 }
 
 /** As in Git, the innermost file with a matching pattern decides. */

@@ -70,6 +70,13 @@ export class ChunkStore {
     throw new MissingChunkError(`its copy in ${this.#dir} is missing or damaged`);
   }
 
+  /** Like `read`. A manifest could get around the limits by stating a smaller size for a chunk that is already here. */
+  readSized({ sha256, size }: Chunk): Buffer {
+    const bytes = this.read(sha256);
+    if (bytes.length === size) return bytes;
+    throw new MissingChunkError('the manifest states a wrong size for its content');
+  }
+
   /**
    * These chunks, compressed together.
    *
@@ -124,7 +131,7 @@ export class ChunkStore {
   }
 
   #compress(chunks: readonly Chunk[]): Buffer {
-    const content = Buffer.concat(chunks.map(({ sha256 }) => Buffer.from(this.read(sha256))));
+    const content = Buffer.concat(chunks.map((chunk) => Buffer.from(this.readSized(chunk))));
     const body = compress(content);
     freeBytes(content);
     return body;

@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import { freeBytes } from '@tserf/agent/job';
 import { type Batch, batchesOf, chunksIn } from '../manifest/batches.js';
 import { changesBetween, type FileChange } from '../manifest/changes.js';
-import type { Chunk, Entry, ManifestLimits } from '../manifest/manifest.js';
+import { type Chunk, chunksOf, type Entry, type ManifestLimits } from '../manifest/manifest.js';
 import type { ManifestSummary, ValidManifest } from '../manifest/validate.js';
 import { ChunkStore, MissingChunkError } from './chunk-store.js';
 import { decompress } from './pack.js';
@@ -104,8 +104,9 @@ export function listChanges(
 export function readEntries(input: JobInput): StoredEntry[] {
   const { store, manifest } = open(input);
   return manifest.entries.map((entry) => {
-    const hashes = entry.type === 'file' ? entry.sha256 : [];
-    return { ...entry, bytes: Buffer.concat(hashes.map((hash) => Buffer.from(store.read(hash)))) };
+    const chunks = entry.type === 'file' ? chunksOf(entry) : [];
+    const parts = chunks.map((chunk) => Buffer.from(store.readSized(chunk)));
+    return { ...entry, bytes: Buffer.concat(parts) };
   });
 }
 

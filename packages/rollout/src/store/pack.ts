@@ -19,7 +19,7 @@ const hashBytes = 32;
 const countBytes = 4;
 const rowBytes = hashBytes + 4;
 
-/** A batch on disk: the number of its chunks, the hash and size of each, the hash of the body, and the body as it arrived. */
+/** A batch on disk: the number of its chunks, the hash and size of each, a checksum, and the body as it arrived. */
 export interface Pack {
   /** The name of its file. */
   readonly id: string;
@@ -39,7 +39,7 @@ export function writePack(dir: string, chunks: readonly Chunk[], body: Uint8Arra
     at += header.write(sha256, at, 'hex');
     at = header.writeUInt32BE(size, at);
   }
-  header.write(sha256Of(body), at, 'hex');
+  header.write(checksumOf(chunks, body), at, 'hex');
   const id = packId(chunks);
   const draft = join(dir, `new-${randomUUID()}`);
   try {
@@ -79,7 +79,9 @@ export function readBody(dir: string, { id, chunks }: Pack): Buffer | undefined 
   const bytes = readFileSync(join(dir, id));
   const start = headerBytes(chunks.length);
   const body = bytes.subarray(start);
-  return bytes.toString('hex', start - hashBytes, start) === sha256Of(body) ? body : undefined;
+  return bytes.toString('hex', start - hashBytes, start) === checksumOf(chunks, body)
+    ? body
+    : undefined;
 }
 
 export function compress(content: Uint8Array): Buffer {
@@ -110,6 +112,11 @@ export function splitChunks(
     at += size;
   }
   return at === content.length ? parts : undefined;
+}
+
+/** Covers what the ID of the pack does not. */
+function checksumOf(chunks: readonly Chunk[], body: Uint8Array): string {
+  return sha256Of([...chunks.map(({ size }) => size), sha256Of(body)].join());
 }
 
 function headerBytes(count: number): number {

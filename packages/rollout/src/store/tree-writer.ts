@@ -57,7 +57,7 @@ export class TreeWriter {
     try {
       for (const [index, chunk] of chunksOf(entry).entries()) {
         const copied = source === undefined ? undefined : readChunk(source, index, chunk);
-        writeFileSync(file, copied ?? this.#store.read(chunk.sha256));
+        writeFileSync(file, copied ?? this.#store.readSized(chunk));
       }
       fchmodSync(file, entry.mode);
       futimesSync(file, this.#modified, this.#modified);
@@ -70,8 +70,11 @@ export class TreeWriter {
   #clone(entry: FileEntry, path: string, twin: string): boolean {
     if (!this.#canClone) return false;
     try {
-      // Copying a named pipe would block forever.
-      if (!lstatSync(twin).isFile()) return false;
+      // Copying a named pipe would block forever. A clone starts out with the mode of its twin, and may get its owner.
+      const stats = lstatSync(twin);
+      const hasSameAccess =
+        (stats.mode & 0o7777) === entry.mode && stats.uid === process.geteuid?.();
+      if (!stats.isFile() || !hasSameAccess) return false;
     } catch {
       return false;
     }

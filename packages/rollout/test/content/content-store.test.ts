@@ -1,9 +1,10 @@
 import { randomBytes } from 'node:crypto';
+import type { runJob } from '@tserf/agent/plugin';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { ContentStore } from '../../src/content/content-store.js';
 import type { FileSet } from '../../src/source/file-set.js';
-import { FakeNetwork } from './fake-network.js';
-import { batchBytes, fileSet, limits, packsIn, upload } from './test-store.js';
+import { FakeNetwork, signal } from './fake-network.js';
+import { batchBytes, fileSet, flipByte, limits, packsIn, runInline, upload } from './test-store.js';
 
 let network: FakeNetwork;
 let store: ContentStore;
@@ -61,12 +62,25 @@ test('an abandoned upload is deleted when another one starts, unless its command
   expect(await has(abandoned)).toBe(true);
 
   vi.advanceTimersByTime(400_000);
-  store.keepUpload(waiting.manifest);
+  await store.keepUpload(waiting.manifest);
   vi.advanceTimersByTime(400_000);
   await upload(store, randomFiles());
 
   expect(await has(abandoned)).toBe(false);
   expect(await has(waiting)).toBe(true);
+});
+
+test('the files of an old version stay for a command that waits to roll them out again', async () => {
+  const files = randomFiles();
+  needed = () => [files.manifest];
+  await upload(store, files);
+  await store.prune();
+
+  await store.keepUpload(files.manifest);
+  needed = () => [];
+  await store.prune();
+
+  expect(await has(files)).toBe(true);
 });
 
 test('rejects a batch that does not match its manifest, and keeps nothing of the upload', async () => {
@@ -81,8 +95,84 @@ test('rejects a batch that does not match its manifest, and keeps nothing of the
   expect(packs()).toEqual([]);
 });
 
-test('rejects files above the limit before their content is sent', async () => {
+test('rejects files above the limit before their content is sent, and keeps nothing of them', async () => {
   const files = fileSet({ large: Buffer.alloc(limits.maxBytes + 1) });
 
   await expect(upload(store, files)).rejects.toThrow('large exceeds the limit of 16 MiB');
+  expect(packs()).toEqual([]);
+});
+
+test('the number of uploads is bounded, even if a client never asks what is missing', async () => {
+  for (let count = 0; count < 25; count += 1) {
+    const files = randomFiles();
+    await store.receive({ manifest: files.manifest, batch: [0] }, batchBytes(files, [0]));
+  }
+
+  expect(packs()).toHaveLength(20);
+});
+
+test('a command sends a chunk again whose copy is damaged', async () => {
+  const files = randomFiles();
+  await upload(store, files);
+  flipByte(packs()[0] as string);
+
+  expect(await upload(store, files)).toBe(1);
+});
+
+test('garbage collection deletes nothing of an upload or a fetch that is running', async () => {
+  const web = await network.start('web');
+  const fetched = randomFiles();
+  const uploaded = randomFiles();
+  await upload(web, fetched);
+  network.answer('web', async (request, from) => {
+    await store.prune();
+    return web.transfer.read(request, from);
+  });
+
+  const [sent] = await Promise.all([
+    upload(store, uploaded),
+    store.files(fetched.manifest).fetch({ from: ['web'], signal }),
+  ]);
+
+  expect([sent, network.asked.length]).toEqual([3, 3]);
+  expect([await has(uploaded), await has(fetched)]).toEqual([true, true]);
+});
+
+test('garbage collection spares files that came into use while it was asking what is needed', async () => {
+  const files = randomFiles();
+  await upload(await network.start('web'), files);
+  needed = async () => {
+    needed = () => [files.manifest];
+    await store.files(files.manifest).fetch({ from: ['web'], signal });
+    return [];
+  };
+
+  await store.prune();
+
+  expect(await has(files)).toBe(true);
+});
+
+test('garbage collection never overlaps with another job, and is repeated if it had to yield', async () => {
+  const running: string[] = [];
+  const overlaps: string[][] = [];
+  let whileRunning: (name: string) => unknown = () => {};
+  const run: typeof runJob = async (module, name, ...rest): Promise<never> => {
+    running.push(name);
+    if (running.length > 1) overlaps.push([...running]);
+    await new Promise(setImmediate);
+    await whileRunning(name);
+    return runInline(module, name, ...rest).finally(() => running.pop()) as never;
+  };
+  const files = randomFiles();
+  await upload(store, files);
+  store = await network.start('ops', { run });
+  const summary = () => store.files(files.manifest).summary();
+  const late = new Promise((resolve) => {
+    whileRunning = (name) => (name === 'summarize' ? store.prune() : resolve(summary()));
+  });
+
+  await summary();
+
+  await expect(late).rejects.toThrow('the manifest is missing');
+  expect(overlaps).toEqual([]);
 });

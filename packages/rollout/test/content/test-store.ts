@@ -1,4 +1,12 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { runJob } from '@tserf/agent/plugin';
@@ -9,6 +17,8 @@ import type { ManifestLimits } from '../../src/manifest/manifest.js';
 import { FileSet } from '../../src/source/file-set.js';
 import * as jobs from '../../src/store/jobs.js';
 import { compress } from '../../src/store/pack.js';
+
+type Sendable = Pick<FileSet, 'manifest' | 'chunks' | 'read'>;
 
 export const limits: ManifestLimits = { maxEntries: 5_000, maxBytes: 16 * 1_024 ** 2 };
 
@@ -32,16 +42,13 @@ export function fileSet(files: Readonly<Record<string, string | Uint8Array>>): F
 }
 
 /** A batch as a command sends it. */
-export function batchBytes(files: Pick<FileSet, 'chunks' | 'read'>, batch: Batch): Buffer {
+export function batchBytes(files: Sendable, batch: Batch): Buffer {
   const chunks = chunksIn(batch, files.chunks) ?? [];
   return compress(Buffer.concat(chunks.map(({ sha256 }) => files.read(sha256))));
 }
 
 /** Uploads what the store lacks, as a command does. Resolves to the number of chunks sent. */
-export async function upload(
-  store: ContentStore,
-  files: Pick<FileSet, 'manifest' | 'chunks' | 'read'>,
-): Promise<number> {
+export async function upload(store: ContentStore, files: Sendable): Promise<number> {
   const { manifest } = files;
   let sent = 0;
   for (;;) {
@@ -50,6 +57,25 @@ export async function upload(
     for (const batch of batches) await store.receive({ manifest, batch }, batchBytes(files, batch));
     sent += batches.flat().length;
   }
+}
+
+/** Like `upload`, without a `ContentStore`. */
+export function fillStore(storeDir: string, files: Sendable): void {
+  const input = { storeDir, limits, manifest: files.manifest };
+  for (;;) {
+    const { batches } = jobs.findMissing({ ...input, withFiles: true, scrubs: false });
+    if (batches.length === 0) return;
+    for (const batch of batches)
+      if (!jobs.writeBatch({ ...input, batch, bytes: batchBytes(files, batch) }))
+        throw new Error(`the batch ${batch} was refused`);
+  }
+}
+
+/** Stands in for a restart: this thread has no index of the copy. */
+export function copyOfStore(storeDir: string): string {
+  const copy = tempDir();
+  cpSync(storeDir, copy, { recursive: true });
+  return copy;
 }
 
 /** The paths of the files in a store, the largest first. */

@@ -1,0 +1,143 @@
+import { execFileSync, spawnSync } from 'node:child_process';
+import {
+  appendFileSync,
+  chmodSync,
+  mkdirSync,
+  rmSync,
+  symlinkSync,
+  truncateSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
+import { devNull } from 'node:os';
+import { dirname, join } from 'node:path';
+import { expect, test } from 'vitest';
+import { chunkBytes, sha256Of } from '../../src/manifest/manifest.js';
+import { readDirectory } from '../../src/source/read-directory.js';
+import { limits, tempDir } from '../content/test-store.js';
+import { Clock } from '../engine/world/clock.js';
+import { directory, file, link } from '../manifest/entries.js';
+
+function write(dir: string, files: Readonly<Record<string, string>>): string {
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(dir, path)), { recursive: true });
+    writeFileSync(join(dir, path), text);
+  }
+  return dir;
+}
+
+const tree = (files: Readonly<Record<string, string>>) => write(tempDir(), files);
+const entriesIn = (dir: string) => readDirectory(dir, limits).contents.entries;
+
+test('lists files, empty directories and links, with modes that only the owner can write', () => {
+  const dir = tree({ run: 'run', secret: 'secret' });
+  mkdirSync(join(dir, 'empty'));
+  symlinkSync('/etc', join(dir, 'etc'));
+  const modes = { run: 0o4777, secret: 0o600, empty: 0o555 };
+  for (const [path, mode] of Object.entries(modes)) chmodSync(join(dir, path), mode);
+
+  expect(entriesIn(dir)).toEqual([
+    directory('empty'),
+    link('etc', '/etc'),
+    { ...file('run'), mode: 0o755 },
+    { ...file('secret'), mode: 0o600 },
+  ]);
+});
+
+test('the manifest depends neither on times nor on the order in which files were created', () => {
+  const one = tree({ 'a/b': '1', 'a.b': '2' });
+  const other = tree({ 'a.b': '2', 'a/b': '1' });
+  utimesSync(join(other, 'a.b'), 1, 1);
+
+  expect(readDirectory(one, limits).manifest).toBe(readDirectory(other, limits).manifest);
+});
+
+test('`.git` is never sent, whatever `.tserfignore` says', () => {
+  const dir = tree({ '.git/config': '', 'sub/.git': '', 'sub/a': '', '.tserfignore': '!.git' });
+
+  expect(entriesIn(dir).map(({ path }) => path)).toEqual(['sub', 'sub/a']);
+});
+
+test('names a special file, unless it is ignored', () => {
+  const dir = tree({ a: '' });
+  execFileSync('mkfifo', [join(dir, 'pipe')]);
+
+  expect(() => entriesIn(dir)).toThrow(`${dir}/pipe is not a file, directory or link`);
+  expect(entriesIn(write(dir, { '.tserfignore': 'pipe' }))).toHaveLength(1);
+});
+
+test('names a file beyond the limit before anything is read, and a missing directory', () => {
+  const dir = tree({ a: 'a', large: '' });
+  truncateSync(join(dir, 'large'), limits.maxBytes + 1);
+
+  expect(() => readDirectory(dir, limits, () => expect.unreachable())).toThrow('large exceeds');
+  expect(() => entriesIn(join(dir, 'none'))).toThrow(`cannot read ${dir}/none`);
+});
+
+test.each([
+  ['grows', (path: string) => appendFileSync(path, 'x')],
+  ['shrinks', (path: string) => truncateSync(path, 1)],
+  ['is overwritten in place', (path: string) => writeFileSync(path, 'y', { flag: 'r+' })],
+])('names a file that %s while it is hashed', (_, change) => {
+  const dir = tree({ log: 'x'.repeat(chunkBytes + 1) });
+  const path = join(dir, 'log');
+  utimesSync(path, 1, 1);
+
+  expect(() => readDirectory(dir, limits, () => change(path))).toThrow(
+    `${path} changed while it was being read`,
+  );
+});
+
+test('names a file that changes or disappears between hashing and sending', () => {
+  const dir = tree({ a: 'one', b: 'two' });
+  const files = readDirectory(dir, limits);
+  expect(`${files.read(sha256Of('one'))}`).toBe('one');
+
+  write(dir, { a: 'ONE' });
+  rmSync(join(dir, 'b'));
+
+  expect(() => files.read(sha256Of('one'))).toThrow(`${dir}/a changed while it was being read`);
+  expect(() => files.read(sha256Of('two'))).toThrow(`cannot read ${dir}/b`);
+});
+
+const paths = ['', 'a/', 'a/b/', 'b/', 'a/b/a/'].flatMap((prefix) =>
+  ['x.log', 'X.LOG', 'keep.log', '#c', '!d', 'e f', '...'].map((name) => prefix + name),
+);
+
+const patterns = [
+  ...['*', '*/', '*.log', 'keep.log', '/x.log', '?.[a-l]og', 'e f  ', '...', '#c', '\\#c', '\\!d'],
+  ...['a', 'a/', '/a', 'b/', 'a/b', 'a/*', 'a/**', '**/b', 'a/**/x.log', '*/x.log', 'x.log/'],
+];
+
+/** Ignore files by their directory. In the first case, an inner one takes a directory back in. */
+function ignoreCases(): Record<string, string>[] {
+  const random = new Clock(1);
+  const line = () => (random.chance(0.4) ? '!' : '') + random.pick(patterns);
+  const text = () => [line(), line(), line()].join(random.pick(['\n', '\r\n']));
+  const cases = Array.from({ length: 25 }, () => ({ '': text(), 'a/': text(), 'a/b/': text() }));
+  return [{ '': 'b/\n*.log', 'a/': '!b/', 'a/b/': '' }, ...cases];
+}
+
+test('`.tserfignore` ignores what Git would', () => {
+  const dir = tree(Object.fromEntries(paths.map((path) => [path, ''])));
+  const env = { PATH: process.env['PATH'], GIT_CONFIG_GLOBAL: devNull, GIT_CONFIG_NOSYSTEM: '1' };
+  execFileSync('git', ['init', '--quiet', '--template='], { cwd: dir, env });
+  const args = ['-c', 'core.ignoreCase=false', 'check-ignore', '--stdin', '-z'];
+  let ignoredCount = 0;
+
+  for (const texts of ignoreCases()) {
+    for (const [prefix, text] of Object.entries(texts)) {
+      // A manifest must have a file.
+      const rules = `${text}\n!/.gitignore\n`;
+      write(dir, { [`${prefix}.gitignore`]: rules, [`${prefix}.tserfignore`]: rules });
+    }
+    const { stdout } = spawnSync('git', args, { cwd: dir, env, input: paths.join('\0') });
+    const ignored = paths.filter((path) => `${stdout}`.split('\0').includes(path));
+    const sent = entriesIn(dir).map(({ path }) => path);
+    const unsent = paths.filter((path) => !sent.includes(path));
+    expect(unsent, JSON.stringify(texts)).toEqual(ignored);
+    ignoredCount += ignored.length;
+  }
+
+  expect(ignoredCount).toBeGreaterThan(100);
+});
