@@ -33,6 +33,10 @@ const nodeInputs = 50;
 export const rolloutMessages: FuzzTarget = async (keys, verifier) => {
   const operators = await withoutFiles(verifier);
   const specs = signSpecs(keys);
+  // It is not among the specs that the node may accept.
+  const dryRun = seal({ atMs: Date.now(), version: 'dry', isDryRun: true }, (all) =>
+    pick(keys).order(all),
+  );
   for (const sealed of specs) {
     const { rogue, started } = await startNode(operators, specs);
     await rogue.deploy(sealed);
@@ -44,7 +48,8 @@ export const rolloutMessages: FuzzTarget = async (keys, verifier) => {
     count += 1;
     if (count % nodeInputs === 0) node = await startNode(operators, specs);
     const isInSpec = randomInt(2) === 0;
-    const sealed = isInSpec ? damaged(pick(specs)) : pick(specs);
+    const original = pick([...specs, dryRun]);
+    const sealed = isInSpec ? damaged(original) : original;
     await node.rogue.lease(sealed);
     const [name, fields] = pick(inputsWith(sealed, node.rogue));
     const whole = JSON.stringify({ ...fields, protocol: protocolVersion });
@@ -117,6 +122,7 @@ function inputsWith(sealed: Sealed, rogue: Rogue): [InputName, object][] {
     'specIds',
     'specs',
     'find',
+    'verify',
     'status',
     'historyDigests',
     'historyIds',
@@ -124,6 +130,7 @@ function inputsWith(sealed: Sealed, rogue: Rogue): [InputName, object][] {
   ] as const);
   const about = {
     ...name,
+    id,
     step,
     version: '1',
     digest: '',
@@ -136,6 +143,10 @@ function inputsWith(sealed: Sealed, rogue: Rogue): [InputName, object][] {
   return [
     ['admit', { envelope, ...rogue.grant(sealed, 'admit') }],
     ['step', { ...name, step, sources: ['ops'], ...rogue.grant(sealed, step) }],
+    [
+      'preview',
+      { envelope, proof: key.prove(id, { type: 'preview', node: 'web-1' }), sources: [] },
+    ],
     ['commit', { envelope: committed(sealed), entry }],
     ['abort', { ...name, proof: key.prove(id, { type: 'abort' }), entry }],
     [pick(['promote', 'cancel', 'unlock'] as const), { command: envelope.spec }],

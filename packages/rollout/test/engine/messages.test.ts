@@ -44,6 +44,8 @@ test.for<[MessageName, input: object, reply: unknown]>([
   ['poll', { ...name, step: 'apply' }, { status: 'failed', reason: 'not healthy', output: 'log' }],
   ['commit', { envelope, entry }, ok],
   ['abort', { ...name, proof, entry }, { status: 'rejected', code: 'bad-proof', message: 'text' }],
+  ['preview', { envelope, proof, sources: ['ops'] }, { status: 'running' }],
+  ['verify', { resource: 'shop', id }, { status: 'done' }],
   ['progress', { rollout: id, offset: 0 }, null],
   ['promote', { command: signed }, ok],
   ['cancel', { command: signed }, ok],

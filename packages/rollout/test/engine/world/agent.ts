@@ -61,6 +61,7 @@ export class Agent {
   stop(): void {
     this.#stopping.abort();
     for (const reject of this.#waiting) reject(this.#stopping.signal.reason);
+    for (const engine of this.engines.values()) void engine.stop();
     this.clock.after(50, () => this.kill());
   }
 

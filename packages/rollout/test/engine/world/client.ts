@@ -18,6 +18,8 @@ export interface UpdateOptions extends Partial<SubmitOptions> {
   readonly plan?: Partial<Plan>;
 }
 
+const defaultPlan: Plan = { canary: 1, batch: '1', maxFailures: 0 };
+
 /** The command line of an operator who uses the agent on one machine. */
 export class Client {
   readonly operator: Operator;
@@ -54,8 +56,17 @@ export class Client {
     const upload = () => this.#machine.agent?.contentOf(this.#plugin).add({ version });
     return this.operator.submit(
       { type: 'update', resource, version, content: {}, to },
-      { canary: 1, batch: '1', maxFailures: 0, ...plan },
+      { ...defaultPlan, ...plan },
       { waits, onDraft: upload, ...(onWait && { onWait }) },
+    );
+  }
+
+  /** Like `update`, with `-dry-run`. */
+  dryRun(resource: string, version: string, { to = { role: 'web' }, plan }: UpdateOptions = {}) {
+    this.#machine.agent?.contentOf(this.#plugin).add({ version });
+    return this.operator.dryRun(
+      { type: 'update', resource, version, content: {}, to },
+      { ...defaultPlan, ...plan },
     );
   }
 

@@ -72,7 +72,7 @@ export class Network {
       const handler = Reflect.get(handlers, name);
       const reply = await handler(decode(schemas.input, text), { from: from.name });
       if (reply?.status === 'granted') this.#world.monitor.leased(query);
-      if (reply?.status === 'admitted') this.#world.monitor.admitted(query);
+      if (['admitted', 'verifying'].includes(reply?.status)) this.#world.monitor.admitted(query);
       if (reply?.status === 'started') this.#world.monitor.started(query);
       const replyText = encode(reply, sizeLimits.replyBytes);
       const traffic = this.traffic.get(name) ?? { count: 0, replyBytes: 0 };

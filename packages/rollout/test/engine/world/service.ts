@@ -24,6 +24,9 @@ export class Service {
   /** The versions that were started, in order. */
   readonly started: (string | undefined)[] = [];
   isChangedByHand = false;
+  /** What only a verification of the app finds. */
+  damage: string | undefined;
+  verifications = 0;
   /** When a fault last began or ended here. The engine cannot know that at once. */
   disturbedMs = Number.NEGATIVE_INFINITY;
   /** The file that was installed before the app. No check could have shown it to be bad, so it is not. */
@@ -68,8 +71,14 @@ export class Service {
   /** The app or the file of this service, as a plugin of `agent` presents it to the engine. */
   resource(agent: Agent, plugin: PluginName): ManagedResource {
     const { machine } = this;
-    const { clock, monitor } = machine.world;
+    const { clock, monitor, verifyMs } = machine.world;
     const content = agent.contentOf(plugin);
+    const verify = async () => {
+      const { damage } = this;
+      this.verifications += 1;
+      await agent.pause(verifyMs ?? 0);
+      return damage;
+    };
     return {
       service: this.name,
       drainMs: machine.world.drainMsOf(this.name),
@@ -86,6 +95,7 @@ export class Service {
         this.installed[plugin] = spec?.version;
         if (this.installed.deploy === undefined) this.#uncheckedFile = this.installed.files;
         this.isChangedByHand = false;
+        if (plugin === 'deploy') this.damage = undefined;
       },
       start: async (spec) => {
         const startMs = clock.between(0.3, 3) * second;
@@ -106,6 +116,15 @@ export class Service {
       find: async () => undefined,
       ...(plugin === 'deploy' && { isEmpty: async () => this.installed.deploy === undefined }),
       difference: async () => (this.isChangedByHand ? 'changed by hand' : undefined),
+      ...(plugin === 'deploy' && verifyMs !== undefined && { verify }),
+      preview: async ({ version }) => ({
+        changes:
+          version === this.installed[plugin]
+            ? []
+            : [{ path: 'version', type: 'changed', diff: `-${this.installed[plugin]}` }],
+        isValidated: true,
+        problem: isBad(version) ? new StepError('syntax error') : undefined,
+      }),
     };
   }
 

@@ -14,6 +14,8 @@ export interface WorldOptions {
   readonly operators?: Operators;
   /** Services whose changes do not drain first. */
   readonly undrained?: readonly string[];
+  /** How long it takes to verify an app. Default: apps cannot be verified. */
+  readonly verifyMs?: number;
   /** Gets each line of the story. */
   readonly tell?: ((line: string) => void) | undefined;
 }
@@ -63,6 +65,10 @@ export class World {
       isDeafTo.size > 0 ||
       [...missing.keys()].some(({ agent }) => agent);
     return running.some(isImpaired);
+  }
+
+  get verifyMs(): number | undefined {
+    return this.#options.verifyMs;
   }
 
   drainMsOf(service: string): number | undefined {
