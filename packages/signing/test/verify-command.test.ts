@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
+import { expandRole } from '../src/commands/signed-command.js';
 import {
   joinSignedText,
   parseTrust,
@@ -205,3 +206,40 @@ test('wildcards, actions of plugins and namespaces of other programs are no mist
 
   expect(mistakesIn(`${own},backup.db@tserf,git,file,deploy@example.com`)).toEqual([]);
 });
+
+/** The verdict on a push by an operator who has one line for each of these options. */
+function verifyPush(resource: string, options: readonly string[], alsoFor?: readonly string[]) {
+  const operators = options.map((each) => `${name} ${each} ${ada.line}`).join('\n');
+  return verifyCommand(ada.order({ action: 'push', resource }), parseTrust({ operators }), alsoFor);
+}
+
+test.for([
+  ['push./etc/a@tserf,push./etc/b@tserf', undefined],
+  ['push./etc/*@tserf', undefined],
+  ['push./etc/a@tserf', 'push./etc/b@tserf'],
+  ['push./etc/b@tserf', 'push./etc/a@tserf'],
+  ['push./etc/*@tserf,!push./etc/b@tserf', 'push./etc/b@tserf'],
+] as const)('a push of several paths needs the role of each: %s', ([roles, lacking]) => {
+  const options = [`namespaces="${roles}"`];
+  const refusal = lacking && expect.stringContaining(lacking);
+
+  expect(verifyPush('/etc/{a,b}', options).refusal).toEqual(refusal);
+  expect(verifyPush('/etc/a', options, ['/etc/b']).refusal).toEqual(refusal);
+});
+
+test('a push of several paths expires with the role that expires first', () => {
+  const options = [
+    'namespaces="push./etc/a@tserf"',
+    'namespaces="push./etc/b@tserf",valid-before="20900101Z"',
+  ];
+
+  const { signerExpiry } = verifyPush('/etc/{a,b}', options);
+
+  expect(signerExpiry).toEqual(verifyPush('/etc/b', options).signerExpiry);
+  expect(signerExpiry).toBeDefined();
+});
+
+test.for(['event./{a,b}', 'query./{a,b}', 'deploy.{a,b}', 'push./{a,b}/c', 'push./{a,{b}}'])(
+  'the braces in the role %s are not a list',
+  (role) => expect(expandRole(`${role}@tserf`)).toEqual([`${role}@tserf`]),
+);

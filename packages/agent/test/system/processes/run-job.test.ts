@@ -5,11 +5,15 @@ import { runJob } from '../../../src/system/processes/run-job.js';
 const module = new URL('../../fixtures/jobs.mjs', import.meta.url);
 const { signal } = new AbortController();
 
-test('a function runs in another thread, and its error arrives', async () => {
+test('a function runs in another thread, and its error arrives with its code', async () => {
   const add = runJob<(input: { a: number; b: number }) => number>;
 
   expect(await add(module, 'add', { a: 1, b: 2 }, { signal })).toBe(3);
   await expect(runJob(module, 'fail', undefined, { signal })).rejects.toThrow('no such column');
+  await expect(runJob(module, 'fillDisk', undefined, { signal })).rejects.toMatchObject({
+    message: 'no space left',
+    code: 'ENOSPC',
+  });
 });
 
 test('a job that never ends is ended at its timeout or by its plugin, and the next one gets its thread', async () => {

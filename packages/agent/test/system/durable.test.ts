@@ -1,0 +1,69 @@
+import { mkdirSync, mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import { open } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { createPublicDir, syncDir, syncDirSync, syncTree } from '../../src/system/durable.js';
+
+vi.mock('node:fs/promises', { spy: true });
+
+const { signal } = new AbortController();
+
+let dir: string;
+beforeEach(() => {
+  dir = mkdtempSync(join(tmpdir(), 'tserf-durable-'));
+  vi.mocked(open).mockClear();
+});
+afterEach(() => {
+  vi.unstubAllEnvs();
+  rmSync(dir, { recursive: true });
+});
+
+/** Nothing is opened for another purpose. */
+const synced = () => vi.mocked(open).mock.calls.map(([path]) => path);
+
+test('only new directories get mode 755, whatever the umask, and their names are synced', async () => {
+  const inner = join(dir, 'a/b');
+  const umask = process.umask(0o077);
+
+  const created = await createPublicDir(inner).finally(() => process.umask(umask));
+
+  expect(created).toEqual([join(dir, 'a'), inner]);
+  const modes = [dir, ...created].map((path) => statSync(path).mode & 0o777);
+  expect(modes).toEqual([0o700, 0o755, 0o755]);
+  expect(new Set(synced())).toEqual(new Set([dir, ...created]));
+  expect(await createPublicDir(inner)).toEqual([]);
+});
+
+test('a directory that cannot be synced is no error, but a missing one is', async () => {
+  vi.mocked(open).mockRejectedValueOnce(Object.assign(new Error('no'), { code: 'EINVAL' }));
+
+  await expect(syncDir(dir)).resolves.toBeUndefined();
+  await expect(syncDir(join(dir, 'none'))).rejects.toThrow('ENOENT');
+  expect(() => syncDirSync(join(dir, 'none'))).toThrow('ENOENT');
+});
+
+describe.runIf(process.platform === 'linux')('syncing a tree', () => {
+  function fakeSync(script: string): void {
+    writeFileSync(join(dir, 'sync'), `#!/bin/sh\n${script}`, { mode: 0o755 });
+    vi.stubEnv('PATH', dir);
+  }
+
+  test('syncs each file and directory if `sync` does not know -f, and follows no link', async () => {
+    fakeSync('echo "invalid option" >&2; exit 1');
+    const tree = join(dir, 'tree');
+    mkdirSync(join(tree, 'sub'), { recursive: true });
+    writeFileSync(join(tree, 'sub/file'), '');
+    symlinkSync('..', join(tree, 'up'));
+
+    await syncTree(tree, signal);
+
+    expect(synced()).toEqual([join(tree, 'sub/file'), join(tree, 'sub'), tree]);
+  });
+
+  test('fails if the disk has lost a write', async () => {
+    fakeSync('echo "error syncing: Input/output error" >&2; exit 1');
+
+    await expect(syncTree(dir, signal)).rejects.toThrow('Input/output error');
+  });
+});
