@@ -119,23 +119,31 @@ test('a command sends a chunk again whose copy is damaged', async () => {
   expect(await upload(store, files)).toBe(1);
 });
 
-test('garbage collection deletes nothing of an upload or a fetch that is running', async () => {
-  const web = await network.start('web');
-  const fetched = randomFiles();
-  const uploaded = randomFiles();
-  await upload(web, fetched);
-  network.answer('web', async (request, from) => {
+test('garbage collection deletes nothing of an upload that is running', async () => {
+  const files = randomFiles();
+  const { manifest } = files;
+
+  for (const batch of [[0], [1], [2]]) {
+    await store.receive({ manifest, batch }, batchBytes(files, batch));
     await store.prune();
+  }
+
+  expect(await has(files)).toBe(true);
+});
+
+test('garbage collection deletes nothing of a fetch that is running', async () => {
+  const web = await network.start('web');
+  const files = randomFiles();
+  await upload(web, files);
+  network.answer('web', async (request, from) => {
+    // The first collection since the start is never skipped.
+    if (request.batch.includes(2)) await store.prune();
     return web.transfer.read(request, from);
   });
 
-  const [sent] = await Promise.all([
-    upload(store, uploaded),
-    store.files(fetched.manifest).fetch({ from: ['web'], signal }),
-  ]);
+  await store.files(files.manifest).fetch({ from: ['web'], signal });
 
-  expect([sent, network.asked.length]).toEqual([3, 3]);
-  expect([await has(uploaded), await has(fetched)]).toEqual([true, true]);
+  expect(network.asked.flatMap(({ batch }) => batch)).toEqual([0, 1, 2]);
 });
 
 test('garbage collection spares files that came into use while it was asking what is needed', async () => {

@@ -221,7 +221,7 @@ test.each([
   ['other content', compress(Buffer.alloc(chunkBytes))],
 ])('a source that sends %s instead of a file is not asked again', async (_, bytes) => {
   const web = await network.start('web');
-  const content = randomBytes(3 * chunkBytes);
+  const content = Buffer.alloc(3 * chunkBytes, 'pattern');
   const manifest = await add(web, content);
   let lies = 0;
   network.answer('liar', async (request, from) => {

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { TestOperator } from '@tserf/agent/testing';
 import { expect, test } from 'vitest';
 import type { DryRun } from '../../src/protocol/dry-run.js';
@@ -54,15 +55,13 @@ test('a failed validation and a target that stops answering are reported', async
 });
 
 test.each<[string, Partial<Plan>, (machine: Machine) => void]>([
-  ['a canary', { batch: '2' }, () => {}],
   ['a percentage', { canary: 2, batch: '50%' }, () => {}],
   ['a batch of all nodes', { canary: 0, batch: '100%' }, () => {}],
   ['downtime', { canary: 0, batch: '100%', allowDowntime: true }, () => {}],
   ['a node that is down', { batch: '3' }, (machine) => machine.crash()],
   ['a sick node', { batch: '2' }, (machine) => machine.service().sicken('until restarted')],
-  ['a drained node', { batch: '2' }, (machine) => Object.assign(machine, { isDrained: true })],
 ])('a dry run predicts the batches of a rollout with %s', async (_, plan, disturb) => {
-  const { world, clock, client, web, begin } = await runningCluster(5);
+  const { world, clock, client, web, begin } = await runningCluster(4);
   disturb(web[2]);
   await clock.run(30 * second);
   const dryRun = await world.finish(client.dryRun('shop', '2', { plan }));

@@ -121,12 +121,12 @@ test.each([0, 40 * second, 150 * second])(
   },
 );
 
-test('a rollout of another version does not wait for a verification, and outdates its result', async () => {
+test('a change does not wait for a verification, and outdates its result even if it is undone', async () => {
   const { clock, victim, deploy, service, problems } = await damagedCluster(2 * minute);
   void victim.engine().messages.verify({ id: 'first' }, { from: 'ops' });
   const beganMs = clock.nowMs;
 
-  await deploy('2');
+  await deploy('bad');
 
   expect(clock.nowMs - beganMs).toBeLessThan(2 * minute);
   await clock.run(2 * minute);

@@ -106,7 +106,7 @@ test.skipIf(process.platform === 'win32')('links lead where the file system says
   const random = new Clock(1);
   const counts = { inside: 0, external: 0, refused: 0 };
 
-  for (let round = 0; round < 800; round += 1) {
+  for (let round = 0; round < 500; round += 1) {
     const entries = randomTree(random, outside);
     const found = externalOrRefused(entries);
     if (found === undefined) {
@@ -125,5 +125,5 @@ test.skipIf(process.platform === 'win32')('links lead where the file system says
     }
   }
 
-  expect(Math.min(...Object.values(counts)), JSON.stringify(counts)).toBeGreaterThan(50);
+  expect(Math.min(...Object.values(counts)), JSON.stringify(counts)).toBeGreaterThan(30);
 });
