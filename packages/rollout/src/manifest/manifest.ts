@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto';
 export const chunkBytes = 1_000_000;
 
 /** Only the agent may write: it runs the scripts of a release, and archives from Windows make all files writable for everybody. */
-export const allowedModes = 0o755;
+const allowedModes = 0o755;
 
 export interface FileEntry {
   /** Relative, with slashes. */
