@@ -140,6 +140,7 @@ test('a server that runs an agent installs few packages of others', async () => 
   const names = Object.keys(JSON.parse(lock).packages);
   const others = names.filter((path) => !/node_modules\/(@tserf\/[^/]+|tserf)$/.test(path));
   // Eight of them encrypt secrets: age-encryption and what it needs. Three are croner, p-limit and its queue. Three are socks and its two.
+  // Four read releases and show changes: ignore, yauzl, pend and diff.
   expect(others.length).toBeLessThanOrEqual(45);
 });
 

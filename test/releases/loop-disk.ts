@@ -1,0 +1,58 @@
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, renameSync, rmSync, statfsSync, truncateSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+export const fileSystems = ['ext4', 'xfs'] as const;
+export type FileSystem = (typeof fileSystems)[number];
+
+/** The smallest size that `mkfs.xfs` accepts. The image is sparse. */
+const sizeBytes = 300 * 2 ** 20;
+
+/** A real file system on a loop device. Its image has only what the kernel has written, and nothing of its page cache. */
+export class LoopDisk {
+  readonly #dir: string;
+  readonly #image: string;
+
+  constructor(fileSystem: FileSystem, dir: string) {
+    this.#dir = dir;
+    this.#image = `${dir}.img`;
+    writeFileSync(this.#image, '');
+    truncateSync(this.#image, sizeBytes);
+    // By default, ext4 reserves space that root could still use on a full disk.
+    const options = fileSystem === 'ext4' ? ['-m0', '-b4096'] : [];
+    execFileSync(`mkfs.${fileSystem}`, ['-q', ...options, this.#image]);
+    mkdirSync(dir);
+    this.#mount();
+  }
+
+  /** Stops all writes without flushing anything, so that the image cannot change while it is copied. It works on ext4, too. */
+  cutPower(): void {
+    execFileSync('xfs_io', ['-x', '-c', 'shutdown', this.#dir]);
+  }
+
+  /** Mounts a copy of the image as it is now, in place of the original. */
+  restorePower(): void {
+    const copy = `${this.#image}.copy`;
+    execFileSync('cp', ['--sparse=always', this.#image, copy]);
+    this.unmount();
+    renameSync(copy, this.#image);
+    this.#mount();
+  }
+
+  /** Takes all but about this much space. Returns a function that frees it. */
+  fill(remainingBytes: number): () => void {
+    const ballast = join(this.#dir, 'ballast');
+    const { bavail, bsize } = statfsSync(this.#dir);
+    execFileSync('fallocate', [`--length=${bavail * bsize - remainingBytes}`, ballast]);
+    return () => rmSync(ballast);
+  }
+
+  /** This also frees the loop device. */
+  unmount(): void {
+    execFileSync('umount', [this.#dir]);
+  }
+
+  #mount(): void {
+    execFileSync('mount', ['-o', 'loop', this.#image, this.#dir]);
+  }
+}
