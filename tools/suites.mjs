@@ -69,7 +69,11 @@ export const suites = [
     missing: () => serfIsMissing(stableSerf),
   },
   { name: 'pages', lane: 'parallel', missing: labIsMissing },
-  { name: 'releases', lane: 'parallel', missing: () => loopDisksAreMissing() ?? buildToolsAreMissing() },
+  {
+    name: 'releases',
+    lane: 'parallel',
+    missing: () => loopDisksAreMissing() ?? buildToolsAreMissing(),
+  },
   { name: 'like-macos', lane: 'parallel', missing: macImitationIsMissing },
   { name: 'packages', lane: 'parallel' },
   { name: 'windows', lane: 'parallel', missing: windowsIsMissing },

@@ -1,4 +1,6 @@
 // @module-tag nightly
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import {
   buildRelease,
@@ -11,6 +13,7 @@ import {
 } from '../harness/debian-servers.ts';
 import { inside, membersOf } from '../harness/docker.ts';
 import { eventually } from '../harness/eventually.ts';
+import { root } from '../harness/pages.ts';
 
 /* Follows docs/service.md on a cluster of two servers. One has the unit of the package, and the other the stricter drop-in. */
 
@@ -141,5 +144,36 @@ END
       const writable = 'find /usr /etc/systemd /etc/tserf-control ! -type l -writable';
       expect(inside(server, `cd /; runuser -u tserf -- ${writable}`)).toBe('');
     }
+  }, 600_000);
+
+  test('the prepared nodes take their configuration from a directory in Git', () => {
+    const readme = readFileSync(join(root, 'packages/handlers/src/config-push/README.md'), 'utf8');
+    const [preview, push, status] =
+      readme.match(/tserf push [^`\n]*\/etc\/tserf\b[^`\n]*(?=` \|)/g) ?? [];
+    const inCheckout = (command = '') => inside(plain, `set -e; cd /root/cluster; ${command}`);
+    const infos = () => onBoth('tserf info');
+    inside(plain, 'mkdir -p /root/cluster/etc/tserf');
+    inCheckout("echo 'tags: { zone: a }' > etc/tserf/zone.yaml");
+    inCheckout("echo 'tags: { rack: b }' > etc/tserf/rack.yaml");
+
+    expect(inCheckout(preview)).toContain('+ /etc/tserf/zone.yaml');
+    onBoth('test ! -e /etc/tserf/zone.yaml');
+    inCheckout(push);
+    for (const info of infos()) expect(info).toMatch(/rack = b.*zone = a/s);
+
+    inCheckout("echo 'tagz: { zone: c }' > etc/tserf/zone.yaml");
+    expect(failureOf(plain, `cd /root/cluster; ${preview}`)).toContain("'tagz'");
+
+    inCheckout("echo 'tags: { zone: c }' > etc/tserf/zone.yaml; rm etc/tserf/rack.yaml");
+    expect(inCheckout(preview)).toContain('+tags: { zone: c }');
+    inCheckout(push);
+    for (const info of infos()) {
+      expect(info).toContain('zone = c');
+      expect(info).not.toContain('rack');
+    }
+
+    inCheckout(status);
+    inside(strict, "runuser -u tserf -- sh -c 'echo >> /etc/tserf/zone.yaml'");
+    expect(failureOf(plain, `${status}`)).toContain('zone.yaml');
   }, 600_000);
 });

@@ -56,7 +56,10 @@ describe.each(fileSystems)('on %s', (fileSystem) => {
     await cutPower();
     expect(readTree(target.current)).toEqual(readTree(source));
 
-    await shell(target.current, ': > assets/video; echo 7 > index.html; chmod -x bin/start; rm home');
+    await shell(
+      target.current,
+      ': > assets/video; echo 7 > index.html; chmod -x bin/start; rm home',
+    );
     await target.start();
 
     const isRepaired = async () => {
@@ -66,11 +69,10 @@ describe.each(fileSystems)('on %s', (fileSystem) => {
     await eventually(isRepaired, { withinMs: 120_000, everyMs: 500 });
   });
 
-  test('pushed files, their removal and their backups survive a power cut after each command', async () => {
+  test('pushed files, their removal and their earlier versions survive a power cut after each command', async () => {
     const { target, cutPower } = await startOnDisks(fileSystem);
     const etc = join(target.rootDir, 'etc');
-    const original = readTree(writeTree(etc, { motd: 'original' }));
-    await shell(etc, 'sync -f .');
+    await shell(target.rootDir, 'mkdir etc; sync -f .');
     const survives = async (dir: string, tree: object) => {
       await cutPower();
       expect(readTree(dir)).toEqual(tree);
@@ -78,11 +80,13 @@ describe.each(fileSystems)('on %s', (fileSystem) => {
       await target.verified('push');
     };
 
-    const single = writeTree(target.path('single'), { motd: 'pushed' });
-    await target.change('push', join(single, 'motd'), '-path=/etc/motd');
-    await survives(etc, readTree(single));
-    await target.change('push', 'rollback', '/etc/motd');
-    await survives(etc, original);
+    const pushMotd = async (motd: string) => {
+      const dir = writeTree(target.path(motd), { motd });
+      await target.change('push', join(dir, 'motd'), '-path=/etc/motd');
+      await survives(etc, readTree(dir));
+    };
+    await pushMotd('new');
+    await pushMotd('replaced');
 
     const first = writeTree(target.path('first'), { main: '1', 'sites/a': 'a', 'sites/b': 'b' });
     await target.change('push', first, '-path=/etc/web');
@@ -106,7 +110,6 @@ describe.each(fileSystems)('on %s', (fileSystem) => {
       expect(code, stdout + stderr).toBe(1);
       expect(files()).toEqual(before);
       expect(stdout + stderr).toMatch(/no space left|is full/i);
-      console.log(stdout + stderr);
       return stdout + stderr;
     };
 
@@ -117,7 +120,7 @@ describe.each(fileSystems)('on %s', (fileSystem) => {
     const freeRoot = rootDisk.fill(5e6);
     expect(await failureOf('deploy', 'shop', '2', source)).toContain('assets/large');
     const large = join(source, 'assets/large');
-    expect(await failureOf('push', large, '-path=/etc/motd')).toMatch(/failed: .*\/etc\/motd/);
+    expect(await failureOf('push', large, '-path=/etc/motd')).toContain(`cannot write ${etc}/motd`);
     expect(await target.verified('deploy')).toMatch(/web-1 +1$/m);
     freeRoot();
 

@@ -12,10 +12,13 @@ const sizeBytes = 300 * 2 ** 20;
 export class LoopDisk {
   readonly #dir: string;
   readonly #image: string;
+  readonly #mountOptions: string;
 
   constructor(fileSystem: FileSystem, dir: string) {
     this.#dir = dir;
     this.#image = `${dir}.img`;
+    // A mount namespace that another test has created meanwhile keeps the original mounted, and its copy has the same UUID.
+    this.#mountOptions = fileSystem === 'xfs' ? 'loop,nouuid' : 'loop';
     writeFileSync(this.#image, '');
     truncateSync(this.#image, sizeBytes);
     // By default, ext4 reserves space that root could still use on a full disk.
@@ -53,6 +56,6 @@ export class LoopDisk {
   }
 
   #mount(): void {
-    execFileSync('mount', ['-o', 'loop', this.#image, this.#dir]);
+    execFileSync('mount', ['-o', this.#mountOptions, this.#image, this.#dir]);
   }
 }

@@ -17,6 +17,7 @@ import {
   isDirRefusal,
   runCommand,
   syncDir,
+  systemErrorText,
   writingTo,
 } from '@tserf/agent/plugin';
 import { sha256Of } from '@tserf/rollout';
@@ -118,7 +119,10 @@ export class Draft {
     try {
       if (owner !== undefined) await file.chown(draft.uid, draft.gid);
       if (draft.mode !== existing?.mode) await file.chmod(draft.mode & 0o777);
-      await writingTo(dirname(this.#target), overwrite(this.#target, file, this.#new.content));
+      await this.#writingTo(
+        dirname(this.#target),
+        overwrite(this.#target, file, this.#new.content),
+      );
       await file.sync();
     } finally {
       await file.close();
@@ -133,6 +137,15 @@ export class Draft {
     );
   }
 
+  /** The system's errors name no file, and a push may have many. */
+  #writingTo(dir: string, work: Promise<void>): Promise<void> {
+    const nameTarget = (cause: unknown) => {
+      const error = new Error(`cannot write ${this.#target}: ${systemErrorText(cause)}`, { cause });
+      throw Object.assign(error, { code: errorCode(cause) });
+    };
+    return writingTo(dir, work.catch(nameTarget));
+  }
+
   async #write(): Promise<this> {
     const existing = await statOf(this.#target);
     if (existing?.isFile() === false) throw new Error(`${this.#target} is not a file`);
@@ -145,7 +158,7 @@ export class Draft {
     try {
       // Before the content is written: only those who may read the target can read it.
       await this.#setAttributes(file, existing);
-      await writingTo(dirname(this.path), file.writeFile(this.#new.content));
+      await this.#writingTo(dirname(this.path), file.writeFile(this.#new.content));
       await file.sync();
       return this;
     } catch (error) {

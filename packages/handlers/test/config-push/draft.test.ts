@@ -76,7 +76,7 @@ test('a file that is written in place keeps its content when the disk is full', 
   });
   refuseRename('EBUSY');
 
-  await expect(replace(path, longer)).rejects.toThrow(`no space (in ${folder})`);
+  await expect(replace(path, longer)).rejects.toThrow(/cannot write .*app\.conf: no space.* \(in /);
   expect(await files.readFile(path, 'utf8')).toBe('old');
 
   refuseRename('EBUSY');
