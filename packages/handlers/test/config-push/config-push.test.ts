@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { TestHandler, testMember } from '@tserf/agent/testing';
@@ -71,7 +71,7 @@ test('files with the same name have their own checks, and only a service appears
   }, limits);
 });
 
-test('a first push that fails leaves no `drain` tag behind', async () => {
+test('a first push that fails leaves neither its file nor a `drain` tag behind', async () => {
   const rule = { path: '/a', service: 'shop', reload: 'false', health: 'false', drain: '1ms' };
   await using handler = await TestHandler.start(configPush, {
     options: { root, unsigned: true, files: [{ ...rule, health_timeout: '1ms' }] },
@@ -79,5 +79,6 @@ test('a first push that fails leaves no `drain` tag behind', async () => {
 
   expect(await push(handler, '/a', 'text')).toMatchObject({ result: 'failed' });
 
+  expect(readdirSync(root)).toEqual([]);
   expect(handler.member('self').tags).toEqual({});
 });

@@ -1,4 +1,11 @@
-import { existsSync, mkdtempSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { TestHandler, testMember } from '@tserf/agent/testing';
@@ -36,6 +43,10 @@ test('a node deploys to itself, reports a dead app, and starts it again when the
   expect(await update('1', 'one')).toMatchObject({ result: 'succeeded' });
   expect(await update('2', 'two')).toMatchObject({ result: 'succeeded' });
   expect(await update('1')).toMatchObject({ result: 'succeeded' });
+  const deployed = join(root, 'shop', 'current', 'text');
+  writeFileSync(deployed, 'eno');
+  expect(await update('1')).toMatchObject({ result: 'succeeded' });
+  expect(readFileSync(deployed, 'utf8'), 'repeating a deploy repairs it').toBe('one');
 
   expect(readlinkSync(join(root, 'shop', 'current'))).toBe('releases/1');
   await expect(update('3')).rejects.toThrow('no node has kept shop 3: name its directory');

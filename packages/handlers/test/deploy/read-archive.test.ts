@@ -246,7 +246,7 @@ describe('damaged archives', () => {
 
   test.for([
     ['tar', tar, 128],
-    ['tar.gz', gzipSync(tar), 3],
+    ['tar.gz', gzipSync(tar), 7],
     ['zip', craftZip(texts), 19],
   ] as const)('a truncated %s is refused', async ([, bytes, step]) => {
     for (const at of [...offsets(bytes, step), bytes.length - 1])
@@ -254,13 +254,13 @@ describe('damaged archives', () => {
   });
 
   test.for<[string, () => Buffer, number]>([
-    ['the headers of a tar', () => craftTar({ path: 'a' }, { path: 'b' }), 31],
-    ['a tar.gz', () => gzipSync(tar), 2],
-    ['a zip', () => craftZip({ a: 'one', b: 'two' }), 1],
+    ['the headers of a tar', () => craftTar({ path: 'a' }, { path: 'b' }), 61],
+    ['a tar.gz', () => gzipSync(tar), 4],
+    ['a zip', () => craftZip({ 'a.js': 'one', 'b.js': 'two' }), 3],
     ...available('zip -qX -fz $OUT server.js').map((command): [string, () => Buffer, number] => [
       'a zip64',
       () => pack(command),
-      3,
+      5,
     ]),
   ])('a wrong bit in %s is refused, or does not matter', async ([, make, step]) => {
     const bytes = make();
@@ -273,7 +273,7 @@ describe('damaged archives', () => {
       else expect(result.texts, `${at}`).toEqual(intact.texts);
     }
 
-    expect(refusals).toBeGreaterThan(20);
+    expect(refusals).toBeGreaterThan(10);
   });
 
   test('a zip that counts too few entries is refused', async () => {

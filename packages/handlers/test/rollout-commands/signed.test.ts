@@ -63,6 +63,11 @@ test.for([`deploy shop 1.2 ${build}`, `push ${file} -path=/a`])(
   },
 );
 
+test('only the spec of a dry run is signed as one', async () => {
+  expect((await give(`deploy shop 1.2 ${build} -dry-run`)).given).toHaveProperty('isDryRun', true);
+  expect((await give(`deploy shop 1.2 ${build}`)).given).not.toHaveProperty('isDryRun');
+});
+
 test.for(['deploy shop 1.2', 'deploy rollback shop'])(
   'the spec of "%s" tells the nodes that its signer has not seen the content',
   async (line) => {

@@ -76,6 +76,30 @@ test('a push sends the file with its settings', async () => {
   });
 });
 
+test.for([
+  ['validated', 'would change; validation passed', 0],
+  ['failed', 'would fail', 1],
+] as const)(
+  'a dry run shows the lines and the batches, and starts nothing: %s',
+  async ([result, text, code]) => {
+    const nodes = { count: 1, names: ['web-1'] };
+    const changes = [{ path: '/a', type: 'changed', diff: '-old\x1b[2J\n+hello' }];
+    const groups = [{ nodes, result, changes, counts: { added: 0, changed: 1, removed: 0 } }];
+    const batches = [{ nodes, isCanary: true }];
+    const agent = agentWith({
+      dryRun: [{ targetCount: 1, groups, omittedCount: 0, batches, laterCount: 0 }],
+    });
+
+    const ended = await run(['push', file, '-path=/a', '-dry-run'], agent);
+
+    expect(ended.stdout).toContain(
+      `web-1: ${text}\n  ~ /a\n      -old\\x1b[2J\n      +hello\n\nBatches:\n  1. web-1 (canary)\n\nNothing has changed.`,
+    );
+    expect(agent.inputOf('start')).toBeUndefined();
+    expect(ended.code).toBe(code);
+  },
+);
+
 test('a rollback says where it leads, and passes on the version that the user expects', async () => {
   const agent = agentWith();
 
