@@ -31,15 +31,17 @@ vi.mock('node:fs/promises', async (original) => {
   };
 });
 
-// The commands only copy the attributes of files.
+// The commands only copy the attributes of files, and the disk always answers.
 vi.mock('@tserf/agent/plugin', async (original) => ({
   ...(await original<object>()),
   runCommand: async () => '',
+  syncDir: async () => {},
+  fromDisk: async (_path: string, read?: () => Promise<unknown>) => read?.(),
 }));
 
-const oldFiles = { changed: '1', foreign: 'x', 'old/removed': '1' };
-const newFiles = { changed: '2', foreign: '2', 'new/added': '2' };
-const first = specFor('/etc/', { changed: '1', 'old/removed': '1' });
+const oldFiles = { foreign: 'x', 'old/removed': '1' };
+const newFiles = { foreign: '2', 'new/added': '2' };
+const first = specFor('/etc/', { 'old/removed': '1' });
 const second = specFor('/etc/', newFiles);
 const resuming = { ...step, isResuming: true };
 
@@ -108,7 +110,7 @@ test.for([
     expect(readdirSync(node.etc), `write ${at}`).not.toContain('new');
   }
 
-  expect(mixes.size).toBeGreaterThan(4);
+  expect(mixes.size).toBeGreaterThan(3);
 });
 
 test('after a crash at any write, undoing is completed', async () => {

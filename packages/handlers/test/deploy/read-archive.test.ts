@@ -260,7 +260,7 @@ describe('damaged archives', () => {
     ...available('zip -qX -fz $OUT server.js').map((command): [string, () => Buffer, number] => [
       'a zip64',
       () => pack(command),
-      5,
+      1,
     ]),
   ])('a wrong bit in %s is refused, or does not matter', async ([, make, step]) => {
     const bytes = make();

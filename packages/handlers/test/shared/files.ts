@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import {
   chmodSync,
+  existsSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -26,6 +27,9 @@ import { StoredFiles } from '../../../rollout/src/content/stored-files.js';
 import { brotliOptions } from '../../../rollout/src/manifest/batches.js';
 import { ChunkStore } from '../../../rollout/src/store/chunk-store.js';
 import * as jobs from '../../../rollout/src/store/jobs.js';
+
+/** In memory if possible: these tests replace and sync thousands of files, and each would wait for a busy disk. */
+const fastTmpDir = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
 
 export const limits = { maxEntries: 100, maxBytes: 10 * 1_024 ** 2 };
 
@@ -54,7 +58,7 @@ export function writeTree(dir: string, texts: Readonly<Record<string, string>>):
 
 /** A directory that is deleted when the test has finished. */
 export function testDir(): string {
-  const dir = realpathSync(mkdtempSync(join(tmpdir(), 'tserf-test-')));
+  const dir = realpathSync(mkdtempSync(join(fastTmpDir, 'tserf-test-')));
   onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
   return dir;
 }
@@ -91,7 +95,7 @@ export async function uploadTo(
 
 /** A real content store for all tests of a file. Its jobs run in this thread, and it never deletes anything. */
 export async function testStore() {
-  const dir = mkdtempSync(join(tmpdir(), 'tserf-store-'));
+  const dir = mkdtempSync(join(fastTmpDir, 'tserf-store-'));
   afterAll(() => rmSync(dir, { recursive: true }));
   const byName = new Map(Object.entries(jobs));
   const run = async (_module: URL, name: string, input: never) => byName.get(name)?.(input);

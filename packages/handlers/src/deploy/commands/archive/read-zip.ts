@@ -3,8 +3,14 @@ import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { crc32 } from 'node:zlib';
 import { errorText } from '@tserf/agent/plugin';
-import { type Entry, getFileNameLowLevel, openPromise, type ZipFile } from 'yauzl';
+import {
+  type Entry,
+  fromRandomAccessReaderPromise,
+  getFileNameLowLevel,
+  type ZipFile,
+} from 'yauzl';
 import type { ArchiveOutput } from './read-tar.js';
+import { ZipReader } from './zip-reader.js';
 
 /** The systems whose archives have Unix modes: Unix and OS X (APPNOTE.TXT, section 4.4.2.2). */
 const unixSystems = [3, 19];
@@ -17,27 +23,34 @@ const linkLimitBytes = 4_096;
 
 /** @throws {Error} If the archive is damaged or encrypted, or has a special file. */
 export async function readZip(path: string, output: ArchiveOutput): Promise<void> {
-  const options = { lazyEntries: true, decodeStrings: false, autoClose: false };
-  const zip = await openPromise(path, options).catch((error) => {
-    throw damaged(error);
-  });
+  const file = await open(path);
   try {
-    for await (const entry of zip.eachEntry()) {
-      await readEntry(zip, entry, output);
-      output.onProgress(zip.entriesRead / zip.entryCount);
-    }
-    await checkEndOfList(path, Number(zip.readEntryCursor));
+    await readEntries(new ZipReader(file), (await file.stat()).size, output);
   } finally {
-    zip.close();
+    await file.close();
   }
 }
 
-/** The count of the entries has no checksum, and without zip64 it overflows at 65,536. Files would be left out silently. */
-async function checkEndOfList(path: string, position: number): Promise<void> {
-  const file = await open(path);
-  const { buffer } = await file.read(Buffer.alloc(4), { position }).finally(() => file.close());
-  if (buffer.toString('hex') === listEntrySignature)
+async function readEntries(reader: ZipReader, sizeBytes: number, output: ArchiveOutput) {
+  const options = { lazyEntries: true, decodeStrings: false, autoClose: false };
+  const zip = await fromRandomAccessReaderPromise(reader, sizeBytes, options).catch((error) => {
+    throw damaged(error);
+  });
+  for await (const entry of entriesOf(zip)) {
+    await readEntry(zip, entry, output);
+    output.onProgress(zip.entriesRead / zip.entryCount);
+  }
+  // The count of the entries has no checksum, and without zip64 it overflows at 65,536. Files would be left out silently.
+  if (reader.bytesAt(Number(zip.readEntryCursor), 4).toString('hex') === listEntrySignature)
     throw damaged('it has more entries than it says');
+}
+
+async function* entriesOf(zip: ZipFile): AsyncGenerator<Entry> {
+  try {
+    yield* zip.eachEntry();
+  } catch (error) {
+    throw damaged(error);
+  }
 }
 
 /** The list of entries has no checksum, but each name is also in front of the content. */

@@ -1,0 +1,45 @@
+import { readSync } from 'node:fs';
+import type { FileHandle } from 'node:fs/promises';
+import { Readable } from 'node:stream';
+import { RandomAccessReader } from 'yauzl';
+
+const blockBytes = 256 * 1_024;
+
+/** Gives yauzl access to a file. With its own reader, a damaged 64-bit offset causes an exception that no caller can catch. */
+export class ZipReader extends RandomAccessReader {
+  readonly #file: FileHandle;
+
+  constructor(file: FileHandle) {
+    super();
+    this.#file = file;
+  }
+
+  override read(
+    buffer: Buffer,
+    offset: number,
+    length: number,
+    position: number,
+    done: (error: Error | null, bytesRead?: number) => void,
+  ): void {
+    try {
+      process.nextTick(done, null, readSync(this.#file.fd, buffer, offset, length, position));
+    } catch (error) {
+      process.nextTick(done, error);
+    }
+  }
+
+  override createReadStream({ start, end }: { start: number; end: number }): Readable {
+    return Readable.from(this.#blocks(start, end), { objectMode: false });
+  }
+
+  /** Fewer bytes if the file ends before. */
+  bytesAt(position: number, length: number): Buffer {
+    const buffer = Buffer.allocUnsafe(length);
+    return buffer.subarray(0, readSync(this.#file.fd, buffer, 0, length, position));
+  }
+
+  *#blocks(start: number, end: number): Generator<Buffer> {
+    for (let at = start; at < end; at += blockBytes)
+      yield this.bytesAt(at, Math.min(blockBytes, end - at));
+  }
+}
