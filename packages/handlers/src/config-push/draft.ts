@@ -153,7 +153,7 @@ export class Draft {
     await rm(this.path, { force: true });
     const file = await open(this.path, 'wx', 0o600).catch((cause) => {
       if (errorCode(cause) !== 'ENOENT') throw cause;
-      throw new Error(`there is no directory ${dirname(this.path)}`, { cause });
+      throw new Error(`there is no directory ${dirname(this.path)}`);
     });
     try {
       // Before the content is written: only those who may read the target can read it.

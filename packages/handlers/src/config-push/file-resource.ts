@@ -59,7 +59,9 @@ class FileResource implements Resource {
   constructor(name: string, accepted: Accepted, host: FileResourceHost) {
     const { context, states } = host;
     const { dir, signal, options } = context;
-    const createsDirs = accepted.destination.type === 'directory';
+    const { destination } = accepted;
+    // The directory of a single file must exist, because a missing one is more likely a mistake in the path.
+    const createsDirs = destination.type === 'directory' || destination.paths.length > 1;
     const drains = accepted.rules.flatMap(({ drain }) => drain ?? []);
     this.service = accepted.service;
     this.drainMs = drains.length > 0 ? Math.max(...drains) : undefined;

@@ -80,7 +80,7 @@ async function resolveContent(
   const known = (await rollouts.status()).map((each) => each.resource);
   if (known.includes(resource))
     throw new Error(
-      `no node has kept ${resource} ${version}: name its directory, archive or URL, as in "tserf deploy ${resource} ${version} ./build"`,
+      `no node has kept ${resource} ${version}: name its directory, archive or URL (write a directory with a slash, as in ./build)`,
     );
   throw new Error(`no node has an app '${resource}' (there are: ${known.join(', ') || 'none'})`);
 }

@@ -72,7 +72,7 @@ export class ReleaseResource implements Resource {
     const mayGo = known.state !== 'good' && (await dirs.running())?.version !== version;
     return mayGo || manifestOf(known) === manifestOf(spec)
       ? undefined
-      : `${version} is here with other content: choose a new version`;
+      : `${version} is here with other content: choose a new version (tserf deploy ${this.service} VERSION SOURCE)`;
   }
 
   async prepare(spec: Spec, step: StepContext): Promise<void> {
@@ -89,6 +89,7 @@ export class ReleaseResource implements Resource {
     const dirs = this.#dirs;
     const running = (await dirs.running())?.version;
     this.#prepared = undefined;
+    this.#printed = '';
     if (step.isRollingBack && running !== spec?.version) await this.#list.markFailed(running);
     if (spec === undefined) {
       const { before } = await this.#list.read();
@@ -149,9 +150,8 @@ export class ReleaseResource implements Resource {
   async difference({ version }: Spec): Promise<string | undefined> {
     const dirs = this.#dirs;
     const target = (await dirs.target()) ?? 'nothing';
-    return target === join('releases', version) && (await dirs.exists(dirs.current))
-      ? undefined
-      : `${dirs.current} leads to ${target}`;
+    if (target !== join('releases', version)) return `${dirs.current} leads to ${target}`;
+    return (await dirs.exists(dirs.current)) ? undefined : `${dirs.pathOf(version)} is missing`;
   }
 
   async verify(spec: Spec, step: StepContext): Promise<string | undefined> {

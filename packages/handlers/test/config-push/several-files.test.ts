@@ -27,6 +27,14 @@ test('a certificate and its key change together, before one reload', async () =>
   expect(node.log()).toEqual(['22', '34', '22']);
 });
 
+test('the missing directory of several files is created', async () => {
+  const node = await testNode([everything]);
+
+  await node.push(specFor('/etc/tls/{tls.crt,tls.key}', oldPair));
+
+  expect(node.files()).toEqual({ 'tls/tls.crt': '1', 'tls/tls.key': '1' });
+});
+
 test('no file is replaced unless all are valid', async () => {
   const node = await testNode([{ ...everything, validate: '! grep bad {}' }], { a: 'old' });
   const spec = specFor('/etc/', { a: 'good', 'new/z': 'bad' });

@@ -46,6 +46,23 @@ test('strips a single top-level directory and says so, unless it is told to keep
   expect(kept.output).not.toContain('Stripped');
 });
 
+test('leaves out .git also in an archive, and says when a release contains .env', async () => {
+  const path = join(testDir(), 'shop.tar');
+  writeFileSync(path, craftTar({ path: '.git/config' }, { path: '.env', text: 'A=1' }));
+
+  const { staged, output } = await deploy('1', path);
+
+  expect(staged?.['content']).toEqual({ manifest: fileSetOf({ '.env': 'A=1' }).manifest });
+  expect(output).toContain('The release contains .env');
+});
+
+test('shows no part of a password whose slash was not escaped', async () => {
+  const result = await deploy('1', 'http://ci:p@hunter/two#x@127.0.0.1:1/a.tgz');
+
+  expect(result).toEqual(refusal('percent-encode'));
+  expect(result.output).not.toMatch(/hunter|two/);
+});
+
 test('without a source, it names a kept release or the digest of an image', async () => {
   expect((await deploy('1.7')).staged).toEqual({ resource: 'shop', version: '1.7', content: {} });
   expect((await deploy('1.7', wrongChecksum)).staged?.['content']).toEqual({
@@ -63,6 +80,8 @@ test.for<[string, () => string[]]>([
   ['/dev/null is not a directory or an archive', () => ['1', '/dev/null']],
   [`has the checksum sha256:${sha256Of(archive)}, not`, () => ['1', archiveFile(), wrongChecksum]],
   ['is not in a Git checkout with a commit: give the version', () => [archiveFile()]],
+  ['the version comes before the source', () => ['./shop', '2.0']],
+  ['the subcommand comes first: tserf deploy rollback shop', () => ['rollback']],
   ['give the version before the URL', () => ['https://127.0.0.1:1/a.tgz']],
 ])('says: %s', async ([message, args]) => {
   expect(await deploy(...args())).toEqual(refusal(message));
@@ -138,7 +157,7 @@ describe('from a URL', () => {
 
   test.for([
     ['http://ci:secret@192.0.2.1/a.tgz', 'give the -checksum'],
-    ['http://ci:secret/x@127.0.0.1/a.tgz', 'cannot download'],
+    ['http://ci:secret/x@127.0.0.1/a.tgz', 'percent-encode'],
     ['ftp://ci:secret@127.0.0.1/a.tgz', 'cannot download'],
   ])('refuses %s', async ([url = '', message = '']) => {
     const result = await deploy('1', url);

@@ -234,7 +234,7 @@ test('a version stands for one content, unless the node went back from it', asyn
   await resource.prune([good, bad]);
 
   expect(await resource.refuses(specFor('1', 'changed'))).toBe(
-    '1 is here with other content: choose a new version',
+    '1 is here with other content: choose a new version (tserf deploy shop VERSION SOURCE)',
   );
   await deploy(resource, specFor('2', 'repaired'));
   expect(runs()).toBe('repaired');

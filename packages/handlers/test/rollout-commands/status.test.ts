@@ -36,6 +36,22 @@ test('status shows why a reconciliation has failed, with its output, and exits w
   expect(code).toBe(1);
 });
 
+test.for([
+  ['/etc/app', '/etc/app/'],
+  ['/etc/app/a.conf', '/etc/app/'],
+  ['/etc/tls.key', '/etc/{tls.crt,tls.key}'],
+])('the status of %s, which no node has, fails and points to %s', async ([name = '', resource]) => {
+  const pages = [{ resources: [] }, { resources: [{ resource, nodes: [current] }] }];
+
+  const { code, stdout } = await run(
+    ['push', 'status', name],
+    agentWith({ statusWithOutput: pages }),
+  );
+
+  expect(stdout).toContain(`no node has ${name} (did you mean '${resource}'?)`);
+  expect(code).toBe(1);
+});
+
 test('a read-only client gets the status without the output', async () => {
   const agent = agentWith({
     statusWithOutput: [new RpcError('REFUSED', 'permission denied')],

@@ -20,7 +20,7 @@ import { dryRunResult } from './dry-run.js';
 import { defaultPauseMs, paceFlags, updateFlags } from './flags.js';
 import { followRollout } from './follow.js';
 import { stageUpdate } from './stage-update.js';
-import { askPauses, askStatus, statusResult, verifyAll } from './status.js';
+import { askPauses, askStatus, requireKnown, statusResult, verifyAll } from './status.js';
 import { requestsVia, Submitter } from './submit.js';
 
 type Definition = RolloutCommandDefinition<FlagTable, Content>;
@@ -162,6 +162,7 @@ function statusCommand(kind: RolloutKind, definition: Definition): Command {
     async run({ args: [resource], flags, io }, client) {
       if (flags.verify) await verifyAll(requestsVia(client, kind), resource, io);
       const status = await askStatus(client, kind, resource);
+      if (resource !== undefined) await requireKnown(client, kind, resource, status);
       return statusResult(status, resource, await askPauses(client, kind, status));
     },
   });

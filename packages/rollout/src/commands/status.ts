@@ -4,6 +4,7 @@ import {
   alignColumns,
   CommandError,
   countNodes,
+  didYouMean,
   type Io,
   type Result,
   type RpcClient,
@@ -14,6 +15,7 @@ import { progressBar } from '@tserf/command/terminal';
 import { readStatus } from '../client/requests.js';
 import type { RolloutKind } from '../protocol/kind.js';
 import type { EngineRequests } from '../protocol/requests.js';
+import { similarResourceHint } from '../protocol/similar-resource.js';
 import type { Status } from '../protocol/status.js';
 import { statusJson } from './json.js';
 import { pauseText, shortId } from './progress-text.js';
@@ -81,6 +83,23 @@ export async function askPauses(
     if (text) pauses.set(resource, text);
   }
   return pauses;
+}
+
+/**
+ * Rejects if no node accepts a resource that the user has named. A misspelled name must not look like a resource without problems.
+ *
+ * @throws {CommandError}
+ */
+export async function requireKnown(
+  client: RpcClient,
+  kind: RolloutKind,
+  resource: string,
+  status: Status,
+): Promise<void> {
+  if (status.length > 0) return;
+  const known = (await askStatus(client, kind)).map((each) => each.resource);
+  const hint = similarResourceHint(resource, known) || didYouMean(resource, known);
+  throw new CommandError(`no node has ${resource}${hint}`);
 }
 
 /** The output of `status`, for one resource or for all. The exit code is 1 unless every node is in sync. */

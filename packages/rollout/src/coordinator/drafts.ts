@@ -24,7 +24,7 @@ export class Drafts {
     if (change.type === 'update') return change;
     const { resource } = change;
     const newest = this.#store.newest(resource);
-    if (newest?.content === undefined) throw new Error(`${resource} has no version yet`);
+    if (newest?.content === undefined) throw this.#store.noVersionError(resource);
     // Without a previous version, `draft` explains what is wrong, once the targets have said what they know.
     const { version, content } = newest.isRollback ? newest : (newest.before ?? newest);
     return { resource, version, content, to: newest.to, isRollback: true };
@@ -95,7 +95,9 @@ export class Drafts {
     if (previous === undefined)
       throw new Error(`${resource} had no version before ${newest.version}`);
     if (expected !== undefined && expected !== previous)
-      throw new Error(`a rollback of ${resource} leads to ${previous}, not to ${expected}`);
+      throw new Error(
+        `a rollback of ${resource} leads to ${previous}, not to ${expected} (for another version, roll that one out)`,
+      );
   }
 
   async #original(resource: string, version: Version): Promise<Signed | undefined> {

@@ -3,6 +3,7 @@ import { type Member, type RolloutHost, tryToWrite } from '../host/host.js';
 import { sha256Of } from '../manifest/manifest.js';
 import { authorize, rejected } from '../protocol/authorize.js';
 import type { Acknowledgment, Rejection } from '../protocol/messages.js';
+import { similarResourceHint } from '../protocol/similar-resource.js';
 import {
   compare,
   type Envelope,
@@ -87,6 +88,13 @@ export class SpecStore {
 
   of(resource: string): readonly Spec[] {
     return this.#specs.get(resource) ?? [];
+  }
+
+  /** The error for a command that needs a version of a resource that has none. */
+  noVersionError(resource: string): Error {
+    return new Error(
+      `${resource} has no version yet${similarResourceHint(resource, this.resources)}`,
+    );
   }
 
   newest(resource: string): Spec | undefined {

@@ -107,10 +107,18 @@ function problemOf(error: unknown): Pick<NodePreview, 'result' | 'reason' | 'out
 
 function clipChanges(changes: Preview['changes']): NodePreview['changes'] {
   let room = dryRunLimits.diffCharacters;
-  return changes.slice(0, dryRunLimits.changes).map(({ path, type, diff = '', note }) => {
+  const listed = shallowest(changes, dryRunLimits.changes);
+  return listed.map(({ path, type, diff = '', note }) => {
     const shown = { path: path.slice(-dryRunLimits.pathCharacters), type };
     if (diff.length > room) return { ...shown, note: 'too many changed lines to show' };
     room -= diff.length;
     return { ...shown, diff: diff || undefined, note: note && clipReason(note) };
   });
+}
+
+/** Keeps the order. Without this, the depths of `node_modules` would crowd out the app's own files. */
+function shallowest(changes: Preview['changes'], limit: number): Preview['changes'] {
+  const ranked = changes.map((change) => ({ change, depth: change.path.split('/').length }));
+  const kept = new Set(ranked.toSorted((one, other) => one.depth - other.depth).slice(0, limit));
+  return ranked.filter((each) => kept.has(each)).map(({ change }) => change);
 }

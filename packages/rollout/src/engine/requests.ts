@@ -32,7 +32,7 @@ export function requestHandlers(parts: EngineParts): EngineRequests {
     async managed({ resource }) {
       await coordinator.catchUp(resource);
       const newest = store.newest(resource);
-      if (newest === undefined) throw new Error(`${resource} has no version yet`);
+      if (newest === undefined) throw store.noVersionError(resource);
       const specs = store.of(resource).filter(({ content }) => content !== undefined);
       return specs.map(({ version, to }) => ({ version, to, earliestMs: newest.atMs + 1 }));
     },

@@ -4,6 +4,7 @@ import type { Verifier } from '../desired-state/verifier.js';
 import type { RolloutHost } from '../host/host.js';
 import { resourceKey } from '../leases/keys.js';
 import { clipOutput, clipReason } from '../protocol/limits.js';
+import type { Spec } from '../protocol/spec.js';
 import type { ResourceState } from '../protocol/status.js';
 import { admittedResources } from './admission.js';
 import { mergeServices } from './condition.js';
@@ -86,7 +87,11 @@ export class Executors {
     if (isForgotten && holder === undefined && missed === undefined) return undefined;
     const isCurrent = missed === undefined && (desired === undefined || executor.has(desired));
     const problem = missed ? expiredText(missed) : await this.#problemOf(executor, isCurrent);
-    const warning = await resource.warning?.().catch(() => undefined);
+    const warnings = await Promise.all([
+      isCurrent ? this.#signatureWarning(desired) : undefined,
+      resource.warning?.().catch(() => undefined),
+    ]);
+    const warning = warnings.filter((each) => each !== undefined).join('; ') || undefined;
     const isRollout = holder !== undefined && !holder.isPreemptible;
     return {
       resource: name,
@@ -100,6 +105,12 @@ export class Executors {
       output: clipOutput(executor.failure?.error.output ?? ''),
       peers: resource.service === undefined ? undefined : host.leases.peersOf(resource.service),
     };
+  }
+
+  /** This node keeps what it has, but a new one would refuse it. */
+  async #signatureWarning(desired: Spec | undefined): Promise<string | undefined> {
+    const rejection = desired && (await this.#parts.verifier.rejection(desired));
+    return rejection && `new nodes will not get it until it is signed again: ${rejection.message}`;
   }
 
   /** How the desired version has drifted, or why the node does not have it yet. */

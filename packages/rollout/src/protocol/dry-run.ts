@@ -23,7 +23,7 @@ export const previewSchema = z.object({
   /** The version that the node has now. */
   version: versionNameSchema.optional(),
   counts: changeCountsSchema,
-  /** The first of the changes. */
+  /** The changes that are closest to the top of the tree. */
   changes: z
     .array(
       z.object({

@@ -54,6 +54,18 @@ test('a node that was present neither admits nor stores a backdated spec, even a
   expect(versions()).toEqual(['1', '1']);
 });
 
+test('status warns of a version whose signer has been removed, although the nodes have it', async () => {
+  const { world, client } = await startCluster();
+
+  world.trust = parseTrust({ operators: bob.line });
+
+  const { resources } = await world.finish(client.requests.status({}));
+  expect(resources[0]?.nodes[0]).toMatchObject({
+    isCurrent: true,
+    warning: expect.stringContaining('new nodes will not get it until it is signed again'),
+  });
+});
+
 test('an agent does not coordinate a backdated spec', async () => {
   const { world, client, expire, backdated } = await startCluster();
   await expire();

@@ -18,6 +18,12 @@ function isUnprotected(source: string): boolean {
   return protocol === 'http:' && !/^(localhost|127(\.\d+){3}|\[::1\])$/.test(hostname);
 }
 
+/** A slash in a password ends the host early. The rest would be taken for the path, and shown in errors. */
+function hasUnescapedLogin(url: string): boolean {
+  const [, authority = '', rest = ''] = /:\/\/([^/?#]*)(.*)/s.exec(url) ?? [];
+  return authority.includes(':') && /^[^?]*[^/]@/s.test(rest);
+}
+
 interface DownloadOptions {
   readonly limitBytes: number;
   readonly progress: ProgressBar;
@@ -32,6 +38,10 @@ export async function download(url: string, path: string, options: DownloadOptio
     if (!isChecked && isUnprotected(each))
       throw new Error('plain HTTP can be tampered with, so give the -checksum of the archive');
   };
+  if (hasUnescapedLogin(url))
+    throw new CommandError(
+      'the URL is ambiguous: percent-encode @ / ? and # in its login, and @ in its path (%40 %2F %3F %23)',
+    );
   const stalled = new AbortController();
   const watch = () => after(stallMs, () => stalled.abort(new Error('the server has stalled')));
   let timer = watch();

@@ -1,6 +1,7 @@
 import { bool, printLine, showText, text } from '@tserf/command';
 import { defineRolloutCommand } from '@tserf/rollout/commands';
 import type { Content } from '@tserf/rollout/protocol';
+import { subcommands } from '../options.js';
 import { kind } from '../protocol.js';
 import { versionFromGit } from './git-version.js';
 import { readSource } from './read-source.js';
@@ -31,6 +32,10 @@ export const command = defineRolloutCommand(kind, {
   check({ args, flags }) {
     const { version, source } = argumentsOf(args);
     if (version === undefined && source === undefined) return 'missing argument: version or source';
+    if (source === undefined && subcommands.includes(version ?? ''))
+      return `the subcommand comes first: tserf deploy ${version} ${args[0]}`;
+    if (version !== undefined && looksLikeSource(version))
+      return 'the version comes before the source';
     if (flags.checksum !== undefined && hashIn(flags.checksum) === undefined)
       return '-checksum must be sha256: and 64 hexadecimal digits';
     return flags['keep-top-dir'] && source === undefined
@@ -55,15 +60,20 @@ export const command = defineRolloutCommand(kind, {
     const nameOf = version === undefined ? await versionFromGit(source) : () => version;
     const keepsTopDir = flags['keep-top-dir'];
     const files = await readSource(source, { sha256, keepsTopDir, limits, progress, tell });
+    if (files.contents.entries.some(({ path }) => path === '.env'))
+      tell('The release contains .env, which is not encrypted (.tserfignore can leave it out)');
     return { version: nameOf(files.manifest), files };
   },
 });
 
-/** A lone argument after the app is the source if no version could look like it, or if it has the extension of an archive. */
 function argumentsOf([, second, third]: readonly string[]) {
   if (third !== undefined) return { version: second, source: third };
-  const isSource = /^\.|[/\\]|\.(tar|tar\.gz|tgz|zip)$/i.test(second ?? '');
-  return isSource ? { source: second } : { version: second };
+  return looksLikeSource(second ?? '') ? { source: second } : { version: second };
+}
+
+/** No version has a slash or begins with a dot. One with the extension of an archive is too unlikely. */
+function looksLikeSource(argument: string): boolean {
+  return /^\.|[/\\]|\.(tar|tar\.gz|tgz|zip)$/i.test(argument);
 }
 
 function hashIn(checksum: string): string | undefined {

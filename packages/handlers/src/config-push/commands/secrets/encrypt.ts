@@ -12,6 +12,8 @@ import {
   recipientsFile,
 } from './recipients-file.js';
 
+const privateKey = /-----BEGIN [A-Z ]*PRIVATE KEY-----/;
+
 /** Encrypts files for their confirmed recipients, and saves the new ones. `path` is the resource. */
 export async function encrypt(
   context: RecipientsContext & { readonly flags: { readonly 'dry-run': boolean } },
@@ -44,6 +46,9 @@ export async function refuseKnownSecret(
   resource: string,
   files: readonly LocalFile[],
 ): Promise<void> {
+  const key = files.find(({ bytes }) => privateKey.test(Buffer.from(bytes).toString('latin1')));
+  if (key !== undefined)
+    throw new CommandError(`${key.path} contains a private key: give -secret, or -secret=false`);
   // Plain files can be pushed without a readable home directory.
   const recipients = await readRecipients(recipientsFile(flags.recipients, io)).catch(() => []);
   const paths = [resource, ...files.map(({ path }) => path)];

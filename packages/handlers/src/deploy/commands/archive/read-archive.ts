@@ -44,7 +44,8 @@ export async function readArchive(
     else await readTar(path, { entries, spool, onProgress, isGzip: format === 'gzip' });
     const strippedDir = keepsTopDir ? undefined : entries.topDir;
     const list = strippedDir === undefined ? entries.all : inside(strippedDir, entries.all);
-    return { files: new FileSet(list, spool, limits), strippedDir };
+    const sent = list.filter(({ path }) => !path.split('/').includes('.git'));
+    return { files: new FileSet(sent, spool, limits), strippedDir };
   } catch (error) {
     spool?.close();
     throw new CommandError(`${name}: ${errorText(error)}`);
