@@ -16,7 +16,7 @@ export async function contentsOf(path: string, given: Partial<ArchiveOptions> = 
   return { texts, strippedDir, manifest: files.manifest, ...files.contents };
 }
 
-export function textsOf(files: FileSet): Record<string, string> {
+function textsOf(files: FileSet): Record<string, string> {
   const textOf = (entry: Entry) => {
     if (entry.type === 'link') return `→ ${entry.target}`;
     if (entry.type === 'directory') return '';

@@ -33,7 +33,7 @@ const fastTmpDir = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
 
 export const limits = { maxEntries: 100, maxBytes: 10 * 1_024 ** 2 };
 
-export const noProgress = { show() {}, clear() {} };
+const noProgress = { show() {}, clear() {} };
 
 /** Contents by relative path. */
 export type Texts = Readonly<Record<string, string | Uint8Array>>;
