@@ -46,3 +46,12 @@ test.for([
   expect(code).toBe(1);
   expect(stderr).toContain(reason);
 });
+
+test.for(['\r', '\u2028'])('signing a file changes no comment into a key, or back (%#)', (end) => {
+  const hidden = `# tserf: signed at 0${end}${bob.line}\n`;
+  const swallowing = `# People${end}# tserf: signed at 0\n${ada.line}\n`;
+
+  const { signers } = parseTrust({ operators: withStamp(hidden + swallowing, 'signed', 1) });
+
+  expect(signers.map(({ principals }) => principals)).toEqual(['ada']);
+});

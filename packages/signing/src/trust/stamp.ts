@@ -15,9 +15,10 @@ export interface Stamp {
   readonly isIntact: boolean;
 }
 
-const stampLine = /^# tserf: (signed|edited) at (\S+) ?(\S*)/gm;
-const preconditionLine = /^# tserf: unless changed after (\S+)/m;
-const ownLines = /^# tserf: (signed at|edited at|unless changed after) .*\r?\n?/gm;
+// Only a line feed ends a line, as in the parser. With the flag `m`, removing a stamp could turn the rest of a comment into a key.
+const stampLine = /(?<=^|\n)# tserf: (signed|edited) at (\S+) ?(\S*)/g;
+const preconditionLine = /(?<=^|\n)# tserf: unless changed after (\S+)/;
+const ownLines = /(?<=^|\n)# tserf: (signed at|edited at|unless changed after) [^\n]*\n?/g;
 
 /** Undefined if the text has no stamp. */
 export function readStamp(text: string): Stamp | undefined {
