@@ -71,6 +71,17 @@ test('an admin can neither remove herself nor somebody unknown', async () => {
   expect(unknown).toMatchObject({ code: 1, stdout: expect.stringContaining('bob is not in') });
 });
 
+test('another member cannot choose the key that is revoked for a name', async () => {
+  const signed = read('b');
+  writeFileSync(join(dir, 'b', 'operators'), `${first}carol namespaces="exec@tserf" ${bob.line}\n`);
+
+  const { code, stdout } = await operators(a, 'revoke', 'carol');
+  writeFileSync(join(dir, 'b', 'operators'), signed);
+
+  expect(code).toBe(1);
+  expect(stdout).toContain('carol is not in the operators file of this agent');
+});
+
 test('a revocation reaches the other nodes if one fails or lacks the plugin, and exits with 1', async () => {
   writeFileSync(join(dir, 'b', 'revoked_keys'), `# tserf: signed at 2999-01-01T00:00:00Z\n`);
   const failing = await operators(a, 'revoke', `${bob.path}.pub`);

@@ -106,7 +106,7 @@ export const revokeCommand = (push: Command): Command =>
   defineAgentCommand({
     usage: 'operators revoke [options] who',
     description: [
-      'Adds keys to revoked_keys: that of a .pub file or a certificate, or those that operators has for a name or a fingerprint. A revoked key signs nothing, with any certificate. Revoking an authority revokes all its certificates.',
+      'Adds keys to revoked_keys: that of a .pub file or a certificate, or those that this agent has for a name or a fingerprint. A revoked key signs nothing, with any certificate. Revoking an authority revokes all its certificates.',
       effect,
     ],
     flags: changeFlags,
@@ -115,7 +115,7 @@ export const revokeCommand = (push: Command): Command =>
     failure: 'Error revoking the key',
     async run(context, client) {
       const current = await askFiles(context, client);
-      const keys = await findKeys(context.args[0] ?? '', current);
+      const keys = await keysToRevoke(context.args[0] ?? '', current);
       const edit = (old: string) => withRevoked(old, keys);
       return pushChange(context, push, current, { file: 'revokedKeys', edit });
     },
@@ -147,9 +147,8 @@ function unknown(who: string): CommandError {
 
 /** The keys that some node has for a name or a fingerprint, or else the given public key. */
 async function findKeys(who: string, current: CurrentFiles): Promise<SshKey[]> {
-  const own = keysOf(current.texts.operators, who);
+  const own = await ownKeys(who, current);
   if (own.length > 0) return own;
-  if (isKeyText(who) || who.endsWith('.pub')) return [await readPublicKey(who)];
   // A member could list anybody's key under the name, so keys that this agent knows under another one don't count.
   const known = parseTrust(current.texts).signers.map(({ key }) => key);
   const others = current.nodes
@@ -157,6 +156,22 @@ async function findKeys(who: string, current: CurrentFiles): Promise<SshKey[]> {
     .filter((key) => !includesKey(known, key));
   if (others.length === 0) throw unknown(who);
   return others;
+}
+
+/** Any member can list a decoy under the name of a person with a certificate, so only this agent may say whose key it is. */
+async function keysToRevoke(who: string, current: CurrentFiles): Promise<SshKey[]> {
+  const own = await ownKeys(who, current);
+  if (own.length > 0) return own;
+  throw new CommandError(
+    `${who} is not in the operators file of this agent: give the public key or the certificate, as a .pub file`,
+  );
+}
+
+/** The keys that the connected agent has for a name or a fingerprint, or else the given public key. Empty if there is neither. */
+async function ownKeys(who: string, { texts }: CurrentFiles): Promise<SshKey[]> {
+  const listed = keysOf(texts.operators, who);
+  if (listed.length > 0) return listed;
+  return isKeyText(who) || who.endsWith('.pub') ? [await readPublicKey(who)] : [];
 }
 
 function isKeyText(source: string): boolean {
