@@ -32,6 +32,10 @@ export function decodeInvitation(text: string): Invitation {
     throw incomplete({ cause });
   }
   if (!isInvitation(value)) throw incomplete();
+  if (value.join.some(namesProviderFile))
+    throw new CommandError(
+      "the invitation would run a file as a provider (on the member, name only addresses and packages in 'retry_join')",
+    );
   return value;
 }
 
@@ -43,6 +47,11 @@ function isInvitation(value: unknown): value is Invitation {
     isKey(key) &&
     isTrustFiles(trust)
   );
+}
+
+/** The invitation brings files of its own, and a comment in `revoked_keys` can be valid JavaScript. */
+function namesProviderFile(address: string): boolean {
+  return /provider=(?!"?(@[\w-]+\/)?\w[\w-]*"?(\s|$))/.test(address);
 }
 
 function isKey(value: unknown): boolean {

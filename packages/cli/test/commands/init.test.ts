@@ -6,6 +6,7 @@ import { resolveConfig } from '@tserf/agent';
 import { withStamp } from '@tserf/signing';
 import { afterAll, expect, test } from 'vitest';
 import { TestKey } from '../../../signing/test/keys.js';
+import { decodeInvitation, encodeInvitation } from '../../src/init/invitation.js';
 import { run } from '../support/terminal.js';
 
 const home = fs.mkdtempSync(join(tmpdir(), 'tserf-init-'));
@@ -43,6 +44,18 @@ test('the next machine gets the key, the address, and the present operators of t
   expect(read('next/revoked_keys')).toContain(`${bob.line}\n# tserf: edited at `);
   expect(read('next/keyring')).toBe(read('first/keyring'));
   expect(fs.statSync(join(home, 'next/keyring')).mode & 0o777).toBe(0o600);
+});
+
+test.for([
+  ['provider=./revoked_keys', 1],
+  ['a=b provider="/etc/tserf/revoked_keys"', 1],
+  ['provider=dns name=seeds.example.com', 0],
+] as const)('an invitation may name providers, but no file as one: %s', async ([seed, code]) => {
+  const invitation = { ...decodeInvitation(await invitationOf('first')), join: [seed] };
+
+  const result = await init('provided', ['-join', '-dry-run'], encodeInvitation(invitation));
+
+  expect(result.code).toBe(code);
 });
 
 test('after a rotation, an invitation has the new key, which a member takes only on request', async () => {
