@@ -33,13 +33,14 @@ export class StoredFiles implements Files {
     const { modifiedMs, previous, signal, onProgress } = options;
     const input = { manifest: this.manifest, dir, modifiedMs, previous };
     const write = async () => {
-      await mkdir(dir);
-      await chmod(dir, 0o755);
+      // A reflink is verified only after it was made, and a link in the previous version may have led it to a secret.
+      await mkdir(dir, { mode: 0o700 });
       await inSlices(async (from) => {
         const end = await this.#jobs.run('installSlice', { ...input, from }, signal);
         onProgress?.(end.next / end.total);
         return end;
       });
+      await chmod(dir, 0o755);
       await syncTree(dir, signal);
     };
     await writingTo(dir, write());

@@ -1,7 +1,7 @@
 // These functions run in the agent's job threads (`runJob`), so they may block. They import little, because each thread loads its own
 // copy. Work on a whole tree is cut into slices, so that requests from other members get a thread in between.
 
-import { chmodSync, lstatSync, mkdirSync, renameSync, rmSync } from 'node:fs';
+import { chmodSync, lstatSync, mkdirSync, realpathSync, renameSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { freeBytes } from '@tserf/agent/job';
 import { type Batch, batchesOf, chunksIn } from '../manifest/batches.js';
@@ -160,11 +160,13 @@ export function repair(input: RepairInput): void {
   const writer = new TreeWriter(store, input.modifiedMs);
   const kinds = new Map(input.differences.map(({ path, kind }) => [path, kind]));
   const draft = `${input.asideDir}.new`;
+  const top = realpathSync(input.dir);
   for (const [index, entry] of entries.entries()) {
     const kind = kinds.get(entry.path);
     if (kind === undefined) continue;
-    const path = join(input.dir, entry.path);
+    const path = join(top, entry.path);
     if (kind === 'mode' && entry.type !== 'link') {
+      refuseLinks(path);
       chmodSync(path, entry.mode);
       continue;
     }
@@ -172,6 +174,7 @@ export function repair(input: RepairInput): void {
     rmSync(draft, { recursive: true, force: true });
     for (const each of entries.slice(index, endOfSubtree(entries, index)))
       writer.write(each, draft + each.path.slice(entry.path.length));
+    refuseLinks(dirname(path));
     if (lstatSync(path, { throwIfNoEntry: false }) !== undefined) {
       const aside = join(input.asideDir, entry.path);
       mkdirSync(dirname(aside), { recursive: true, mode: 0o700 });
@@ -179,6 +182,12 @@ export function repair(input: RepairInput): void {
     }
     renameSync(draft, path);
   }
+}
+
+/** An app that may write to its release could have put a link there since the verification, to reach the agent's files. */
+function refuseLinks(path: string): void {
+  if (realpathSync(path) !== path)
+    throw new Error(`${path} was replaced by a link during the repair: try again`);
 }
 
 function open(input: JobInput): { store: ChunkStore; manifest: ValidManifest } {
