@@ -34,3 +34,21 @@ export function parseDestination(resource: string): Destination | string {
   if (filesResource(dir, [...new Set(names)]) === resource) return { type: 'files', dir, paths };
   return pathProblem(resource) ?? `'${resource}' is not normalized`;
 }
+
+/** Whether two resources name the same file, or one is a directory that contains a part of the other. */
+export function overlaps(one: string, other: string): boolean {
+  const isWithin = (path: string, place: string) =>
+    path === place || (place.endsWith('/') && path.startsWith(place));
+  const others = placesOf(other);
+  return placesOf(one).some((path) =>
+    others.some((place) => isWithin(path, place) || isWithin(place, path)),
+  );
+}
+
+/** A directory keeps its final slash. */
+function placesOf(resource: string): readonly string[] {
+  const destination = resource.endsWith('}') ? parseDestination(resource) : resource;
+  return typeof destination !== 'string' && destination.type === 'files'
+    ? destination.paths
+    : [resource];
+}

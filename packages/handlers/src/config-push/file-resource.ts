@@ -22,7 +22,7 @@ import { decryptSecret, hasHint } from './secret/index.js';
 import type { NodeKey } from './secret/node-key.js';
 import { renderTemplate } from './template.js';
 import type { TemplateMembers } from './template-members.js';
-import { checkTrustFile, stampTrustFile, trustFileAt } from './trust-file.js';
+import { checkTrustFile, refuseAliases, stampTrustFile, trustFileAt } from './trust-file.js';
 
 export interface FileResourceHost extends Pick<Rollouts, 'files' | 'specs'> {
   readonly context: Pick<
@@ -202,9 +202,10 @@ class FileResource implements Resource {
   /** The engine has checked the role for the resource. A directory also needs that for each file that is written or removed. */
   async #authorize(spec: Spec, writes: readonly FileWrite[]): Promise<void> {
     this.#files.refuseForeign(writes);
-    if (this.#accepted.destination.type === 'files') return;
+    const { context } = this.#host;
     const paths = [...writes.map(({ path }) => path), ...this.#files.removals(writes)];
-    await requireRoles(spec, paths, this.#host.context);
+    await refuseAliases(this.#name, paths, context);
+    if (this.#accepted.destination.type === 'directory') await requireRoles(spec, paths, context);
   }
 
   /** Rejects if changes by hand would be lost. `-overwrite` covers only those that exist during its rollout. */

@@ -1,7 +1,7 @@
 import { reasonOf } from '@tserf/agent/plugin';
 import { defineRolloutPlugin, type ProposedUpdate, type Rollouts } from '@tserf/rollout';
 import { accept } from './acceptance.js';
-import { parseDestination } from './destination.js';
+import { overlaps } from './destination.js';
 import { fileContentSchema, problemsOf, pushLimits } from './file-content.js';
 import { fileResource } from './file-resource.js';
 import { options } from './options.js';
@@ -12,12 +12,7 @@ import { hostProofIn, keyStatement } from './secret/host-proof.js';
 import { makeNodeKey, nodeKeyIn } from './secret/node-key.js';
 import { renderTemplate } from './template.js';
 import { TemplateMembers } from './template-members.js';
-import {
-  isSensitiveDirectory,
-  isSensitivePath,
-  recordInitialFiles,
-  trustFileAt,
-} from './trust-file.js';
+import { isSensitive, recordInitialFiles, trustFileAt } from './trust-file.js';
 
 /** Writes the files that `tserf push` sends, and keeps templates current when members change. */
 export default defineRolloutPlugin({
@@ -40,13 +35,8 @@ export default defineRolloutPlugin({
     return {
       resource: (path) => fileResource(path, host),
       action: (path) => (trustFileAt(path, context) ? adminAction : undefined),
-      isSensitive({ resource }) {
-        const destination = parseDestination(resource);
-        if (typeof destination === 'string') return false;
-        return destination.type === 'directory'
-          ? isSensitiveDirectory(destination.dir, context)
-          : destination.paths.some((path) => isSensitivePath(path, context));
-      },
+      isSensitive: (spec) => isSensitive(spec, context),
+      overlaps,
       async admit(update) {
         const { isTemplate } = checkedSettings(update, rollouts);
         for (const { type, path, bytes } of (isTemplate && (await update.files?.read())) || [])

@@ -1,7 +1,7 @@
-import { realpathSync } from 'node:fs';
+import { readdirSync, realpathSync, statSync } from 'node:fs';
 import { mkdir, readFile, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { type HandlerContext, replaceFile } from '@tserf/agent/plugin';
+import { fromDisk, type HandlerContext, replaceFile } from '@tserf/agent/plugin';
 import { type Spec, sha256Of, signedText } from '@tserf/rollout';
 import {
   commandLifetimeMs,
@@ -15,6 +15,7 @@ import {
   withStamp,
 } from '@tserf/signing';
 import { unlessMissing } from '../shared/unless-missing.js';
+import { parseDestination } from './destination.js';
 import type { Options } from './options.js';
 
 type Context = Pick<HandlerContext<Options>, 'dir' | 'options' | 'operators'>;
@@ -26,28 +27,69 @@ export function trustFileAt(path: string, context: Context): keyof TrustFiles | 
   return names.find((name) => files?.[name] === join(context.options.root, path));
 }
 
+/** Whether a spec could give somebody access: it brings commands, or it can change the operators or the agent's configuration. */
+export function isSensitive(
+  { resource, content }: Pick<Spec, 'resource' | 'content'>,
+  context: Context,
+): boolean {
+  if (content?.['validate'] !== undefined || content?.['reload'] !== undefined) return true;
+  const destination = parseDestination(resource);
+  if (typeof destination === 'string') return false;
+  const paths = destination.type === 'files' ? destination.paths : [destination.dir];
+  const places = accessPaths(context);
+  return paths.some((path) => touches(path, places, context));
+}
+
 /**
- * Whether the file at this path decides who has access: the operators, the revoked keys, or the agent's configuration, which is every file
- * in a `-config-dir`. Symbolic links are followed.
+ * Rejects if a symbolic link leads a file of a push to something that its resource hides. Roles, stamps and the rule for expired signers go
+ * by that name.
  */
-export function isSensitivePath(path: string, context: Context): boolean {
-  const file = join(context.options.root, path);
-  const places = [file, dirname(file), dirname(resolved(file))].map(resolved);
-  return accessPaths(context).some((each) => places.includes(each));
+export async function refuseAliases(
+  resource: string,
+  paths: readonly string[],
+  context: Context,
+): Promise<void> {
+  if (trustFileAt(resource, context)) return;
+  const trustFiles = trustPaths(context).map(resolved);
+  for (const path of paths) {
+    const file = join(context.options.root, path);
+    // `resolved` would block the agent on a dead disk.
+    await fromDisk(file);
+    if (trustFiles.includes(resolved(file)))
+      throw new Error(`${path} says who the operators are: change it with "tserf operators"`);
+  }
+  if (isSensitive({ resource }, context)) return;
+  const places = accessPaths(context);
+  const linked = paths.find((path) => touches(path, places, context));
+  if (linked !== undefined)
+    throw new Error(`${linked} leads to the configuration of the agent: push it on its own`);
 }
 
-/** Whether a file below this directory could decide who has access. */
-export function isSensitiveDirectory(dir: string, context: Context): boolean {
-  const place = join(resolved(join(context.options.root, dir)), '/');
-  return accessPaths(context).some((each) => join(each, '/').startsWith(place));
-}
-
-function accessPaths({ operators }: Context): string[] {
-  const { files, configPaths = [] } = operators?.policy ?? {};
-  const paths = [files?.operators, files?.revokedKeys, ...configPaths].flatMap(
-    (each) => each || [],
+/** Whether a file or directory is inside one of these places, or contains one. */
+function touches(path: string, places: readonly string[], { options }: Context): boolean {
+  const file = join(options.root, path);
+  const isInside = (inner: string, outer: string) => join(inner, '/').startsWith(join(outer, '/'));
+  return [resolved(file), join(resolved(dirname(file)), basename(file))].some((each) =>
+    places.some((place) => isInside(each, place) || isInside(place, each)),
   );
-  return paths.map(resolved);
+}
+
+/** The files and directories that decide who has access, without symbolic links. */
+function accessPaths(context: Context): string[] {
+  const configPaths = context.operators?.policy.configPaths ?? [];
+  return [...trustPaths(context), ...configPaths, ...configPaths.flatMap(linksIn)].map(resolved);
+}
+
+function trustPaths({ operators }: Context): string[] {
+  const files = operators?.policy.files;
+  return [files?.operators, files?.revokedKeys].flatMap((each) => each || []);
+}
+
+function linksIn(dir: string): string[] {
+  if (!statSync(dir, { throwIfNoEntry: false })?.isDirectory()) return [];
+  return readdirSync(dir, { withFileTypes: true })
+    .filter((entry) => entry.isSymbolicLink())
+    .map(({ name }) => join(dir, name));
 }
 
 /** Rejects if the spec replaces such a file by `draft`, and this has a mistake or would lock its sender out. */
@@ -90,8 +132,7 @@ export async function stampTrustFile(
 
 /** Remembers the files with which this node was set up, so that a later edit can be told from them. */
 export async function recordInitialFiles(context: Context): Promise<void> {
-  const { operators, revokedKeys } = context.operators?.policy.files ?? {};
-  for (const file of [operators, revokedKeys].flatMap((each) => each || [])) {
+  for (const file of trustPaths(context)) {
     const record = initialRecord(file, context);
     if (await unlessMissing(stat(record))) continue;
     const text = await readFile(file, 'utf8');
@@ -119,10 +160,10 @@ function initialRecord(file: string, { dir }: Context): string {
   return join(dir, 'initial', sha256Of(file));
 }
 
-/** The path without symbolic links, as far as it exists. */
+/** The path without symbolic links, as far as it exists. On macOS, it also has the case that is on the disk. */
 function resolved(path: string): string {
   try {
-    return realpathSync(path);
+    return realpathSync.native(path);
   } catch {
     return path === dirname(path) ? path : join(resolved(dirname(path)), basename(path));
   }

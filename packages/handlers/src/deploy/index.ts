@@ -30,6 +30,8 @@ export default defineRolloutPlugin({
     return {
       resource: (name) => apps.get(name) ?? `this node has no app ${name} in its option 'apps'`,
       resourceNames: () => [...apps.keys()],
+      // As docs/service.md sets it up, this app is the agent itself.
+      isSensitive: ({ resource }) => resource === 'tserf',
       admit({ resource, version }) {
         const [issue] = updateSchema.safeParse({ app: resource, version }).error?.issues ?? [];
         if (issue !== undefined) throw new Error(`${issue.path.join('.')} ${issue.message}`);

@@ -5,7 +5,7 @@ import type { Spec } from '@tserf/rollout';
 import { readStampedFiles, withPrecondition, withStamp } from '@tserf/signing';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import {
-  isSensitivePath,
+  isSensitive,
   recordInitialFiles,
   stampTrustFile,
 } from '../../src/config-push/trust-file.js';
@@ -94,7 +94,27 @@ test('the operators and the configuration are sensitive, also through links', as
   await fs.mkdir(join(root, 'config'));
   await fs.symlink('config', join(root, 'alias'));
   await fs.symlink('a/operators', join(root, 'link'));
-  const paths = ['/a/operators', '/link', '/config/new.yaml', '/alias/new.yaml'];
+  await fs.symlink('../shared/web.yaml', join(root, 'config/web.yaml'));
+  await fs.mkdir(join(root, 'shared'));
+  await fs.writeFile(join(root, 'shared/web.yaml'), '');
+  const sensitive = [
+    '/a/operators',
+    '/a/{app.conf,operators}',
+    '/a/',
+    '/link',
+    '/config/new.yaml',
+    '/config/plugins/',
+    '/config/plugins/own.mjs',
+    '/alias/new.yaml',
+    '/shared/web.yaml',
+  ];
+  const all = [...sensitive, '/a/app.conf', '/shared/app.conf', '/configs/'];
 
-  expect([...paths, '/a/app.conf'].filter((path) => isSensitivePath(path, context))).toEqual(paths);
+  expect(all.filter((resource) => isSensitive({ resource }, context))).toEqual(sensitive);
+});
+
+test.for(['validate', 'reload'])('a push with its own %s is sensitive', async (hook) => {
+  const { context } = await startNode('a', '');
+
+  expect(isSensitive({ resource: '/app.conf', content: { [hook]: 'id' } }, context)).toBe(true);
 });

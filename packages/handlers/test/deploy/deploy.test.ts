@@ -8,9 +8,10 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { TestHandler, testMember } from '@tserf/agent/testing';
+import { TestHandler, TestOperator, testMember } from '@tserf/agent/testing';
 import { readStatus } from '@tserf/rollout/protocol';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { committed, seal } from '../../../rollout/test/engine/world/rogue.js';
 import deploy from '../../src/deploy/index.js';
 import { kind } from '../../src/deploy/protocol.js';
 import { uploadTo } from '../shared/files.js';
@@ -104,4 +105,17 @@ test('a member that reports many apps neither blocks the status nor hides the re
   const report = await readStatus((input) => handler.call(requests.status, input));
 
   expect(report).toMatchObject([{ resource: 'shop' }]);
+});
+
+test('an expired signer cannot bring the first release of the agent itself', async () => {
+  const bob = new TestOperator('bob');
+  Object.assign(bob, { line: bob.line.replace(' ', ' valid-before="20200101Z",') });
+  await using handler = await TestHandler.start(deploy, { operators: [bob] });
+  const commit = (resource: string) => {
+    const envelope = committed(seal({ resource, version: '1', atMs: 1 }, (all) => bob.sign(all)));
+    return handler.ask(kind.protocol.queries.commit, { protocol: 1, envelope });
+  };
+
+  expect(await commit('shop')).toMatchObject({ output: { status: 'ok' } });
+  expect(await commit('tserf')).toMatchObject({ output: { code: 'unauthorized' } });
 });

@@ -21,7 +21,7 @@ export interface ExpiryFacts {
   readonly isKnown: boolean;
   /** The spec could give somebody access. */
   readonly isSensitive: boolean;
-  /** The node has no spec for the resource yet. */
+  /** The node has no spec yet for the resource, or for one that overlaps it. */
   readonly isFirst: boolean;
   /** The spec selects this node, and the node has the resource. */
   readonly isTarget: boolean;
@@ -37,8 +37,9 @@ export function stillCounts(facts: ExpiryFacts): boolean {
   const { use, signedMs, expiresMs, nowMs, isTarget, presence } = facts;
   if (nowMs < expiresMs) return true;
   if (use === 'new') return false;
+  // An admin could otherwise have a change admitted, abandon it, and commit it long after the expiry.
+  if (facts.isSensitive) return use === 'evidence' && facts.isKnown;
   if (facts.isKnown) return true;
-  if (facts.isSensitive) return false;
   if (facts.isFirst) return true;
   // Other members hear of a rollout only after its end, and never of a spec that was soon replaced.
   if (!isTarget && (use === 'evidence' ? facts.isRollback : nowMs < expiresMs + catchUpMs))

@@ -17,7 +17,7 @@ import { Originals } from './originals.js';
 import { Presence } from './presence.js';
 import type { Verifier } from './verifier.js';
 
-/** Far more than a cluster needs. Further resources are rejected. */
+/** Far more than a cluster needs. Further resources are rejected, except for those that need a role of their own. */
 const resourcesLimit = 10_000;
 
 /** How many rejected specs are remembered, so that each is written to the audit log only once. */
@@ -38,7 +38,7 @@ export interface ExpiredSpec {
 export class SpecStore {
   readonly originals: Originals;
   readonly presence: Presence;
-  /** Whether this node has admitted or coordinates the spec's rollout, which began while its signer was valid. */
+  /** Whether this node still takes part in the spec's rollout, which began while its signer was valid. */
   hasJoined: (spec: Spec) => boolean = () => false;
   /** Called after a new spec was stored. */
   onChange: () => void = () => {};
@@ -134,43 +134,51 @@ export class SpecStore {
 
   /** Why a verified spec must not begin a rollout: its signer has expired, or that of evidence that this node cannot confirm. */
   expiryRejection(spec: Spec): Promise<Rejection | undefined> {
-    return this.#expiryRejection(spec, 'new', !this.#specs.has(spec.resource));
+    return this.#expiryRejection(spec, 'new', this.resources);
   }
 
   /** Stores untrusted specs that have a valid signature and commit. Resolves after the write, with a reply for each envelope. */
   async learn(envelopes: readonly Envelope[]): Promise<Acknowledgment[]> {
     const before = this.digest;
     const replies: Acknowledgment[] = [];
-    const specs = envelopes.map(readSpec);
     // A resource can have several specs, for different targets. Their order in the list must not matter.
-    const first = specs.filter((spec) => spec !== undefined && !this.#specs.has(spec.resource));
-    for (const spec of specs) replies.push(await this.#learn(spec, first.includes(spec)));
+    const { resources } = this;
+    for (const envelope of envelopes)
+      replies.push(await this.#learn(readSpec(envelope), resources));
     if (this.digest === before) return replies;
     await tryToWrite(this.#host, fileName, JSON.stringify(this.all.map((spec) => spec.envelope)));
     this.onChange();
     return replies;
   }
 
-  async #learn(spec: Spec | undefined, isFirst: boolean): Promise<Acknowledgment> {
+  async #learn(spec: Spec | undefined, resources: readonly string[]): Promise<Acknowledgment> {
     if (spec === undefined) return rejected('malformed', 'the spec cannot be read');
     const known = this.of(spec.resource);
     if (remember(known, spec) === known) return { status: 'ok' };
     const verdict = await this.#verifier.rejection(spec);
     const rejection =
       authorize({ type: 'commit', proof: spec.envelope.commit }, { spec, verdict }) ??
-      (await this.#rejectExpired(spec, isFirst));
+      (await this.#rejectExpired(spec, resources));
     if (rejection !== undefined) {
       await this.#audit(spec, rejection.message);
       return rejection;
     }
+    if (!this.#hasRoomFor(spec.resource))
+      return rejected('refused', `this node already stores ${resourcesLimit} resources`);
     const reply = await this.#add(spec);
     if (reply.status === 'ok') await this.originals.add(spec);
     return reply;
   }
 
-  async #rejectExpired(spec: Spec, isFirst: boolean): Promise<Rejection | undefined> {
+  #hasRoomFor(resource: string): boolean {
+    if (this.#specs.has(resource) || this.#specs.size < resourcesLimit) return true;
+    // A stolen key could otherwise fill the store, and so keep its own revocation from nodes that are away.
+    return this.#host.action(resource) !== this.#host.kind.action;
+  }
+
+  async #rejectExpired(spec: Spec, resources: readonly string[]): Promise<Rejection | undefined> {
     if (this.hasJoined(spec)) return undefined;
-    const rejection = await this.#expiryRejection(spec, 'committed', isFirst);
+    const rejection = await this.#expiryRejection(spec, 'committed', resources);
     if (rejection === undefined || !(await this.#isTarget(spec))) return rejection;
     const other = this.#expired.get(spec.resource)?.spec;
     if (other ? compare(spec, other) > 0 : this.#expired.size < expiredLimit)
@@ -178,7 +186,8 @@ export class SpecStore {
     return rejection;
   }
 
-  async #expiryRejection(spec: Spec, use: 'new' | 'committed', isFirst: boolean) {
+  /** @param resources Those for which this node had a spec before. */
+  async #expiryRejection(spec: Spec, use: 'new' | 'committed', resources: readonly string[]) {
     for (const { signed, expiry } of await this.#verifier.expiring(spec)) {
       const isEvidence = signed !== spec;
       const counts = stillCounts({
@@ -189,7 +198,7 @@ export class SpecStore {
         isKnown:
           this.originals.has(signed) || this.of(spec.resource).some(({ id }) => id === signed.id),
         isSensitive: this.#host.isSensitive(spec),
-        isFirst,
+        isFirst: !resources.some((name) => this.#host.overlaps(name, spec.resource)),
         isTarget: await this.#isTarget(spec),
         isRollback: spec.isRollback ?? false,
         presence: this.presence.periods,
@@ -211,8 +220,6 @@ export class SpecStore {
   async #add(spec: Spec): Promise<Acknowledgment> {
     const selector = await memberSelector(spec.to).catch(() => undefined);
     if (selector === undefined) return rejected('malformed', 'the spec has an invalid pattern');
-    if (!this.#specs.has(spec.resource) && this.#specs.size >= resourcesLimit)
-      return rejected('refused', `this node already stores ${resourcesLimit} resources`);
     this.#selectors.set(spec, selector);
     this.#specs.set(spec.resource, remember(this.of(spec.resource), spec).toSorted(compare));
     this.#digest = undefined;

@@ -53,9 +53,11 @@ export class Engine {
     this.messages = messageHandlers(this.parts);
     this.requests = requestHandlers(this.parts);
     this.#reconciler = new Reconciler(shared);
-    store.hasJoined = ({ id, resource }) =>
-      shared.executors.find(resource)?.admission?.spec.id === id ||
-      this.parts.coordinator.running(id) !== undefined;
+    store.hasJoined = ({ id, resource }) => {
+      const admission = shared.executors.find(resource)?.admission;
+      const isAdmitted = admission?.spec.id === id && !admission.isFinished;
+      return isAdmitted || coordinator.running(id) !== undefined;
+    };
     store.onChange = () => this.#reconciler.wake();
   }
 

@@ -34,7 +34,7 @@ export interface LocalService extends ServiceDeclaration {
 
 /** All I/O of the engine, so that whole clusters of it can run in virtual time. */
 export interface RolloutHost {
-  readonly kind: { readonly plugin: string; readonly command: string };
+  readonly kind: { readonly plugin: string; readonly command: string; readonly action: string };
   readonly log: HandlerLog;
   readonly self: Member;
   /** Undefined if commands need no signature. */
@@ -43,6 +43,8 @@ export interface RolloutHost {
   action(resource: string): string;
   /** Whether a spec could give somebody access, so that it must not outlive its signer. Its content has not been validated. */
   isSensitive(spec: Spec): boolean;
+  /** Whether two resources are the same, or can change the same thing. */
+  overlaps(one: string, other: string): boolean;
   /** All members of any status, this node included. */
   members(): readonly Member[];
   /** A member of any status, in constant time. */

@@ -20,7 +20,7 @@ export async function openHost(
   network: Network,
   resources: Pick<
     RolloutHost,
-    'resource' | 'resources' | 'action' | 'isSensitive' | 'locate' | 'prefetch'
+    'resource' | 'resources' | 'action' | 'isSensitive' | 'overlaps' | 'locate' | 'prefetch'
   >,
 ): Promise<RolloutHost> {
   const { log, signal, leases } = context;

@@ -130,6 +130,7 @@ async function start(
         return true;
       }
     },
+    overlaps: (one, other) => one === other || (functions.overlaps?.(one, other) ?? false),
     async locate(version) {
       const manifest = manifestOf(version);
       return manifest === undefined ? undefined : content.transfer.locate(manifest);

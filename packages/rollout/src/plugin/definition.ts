@@ -55,6 +55,11 @@ export interface RolloutFunctions<Options = unknown, C extends Content = Content
    * expired. The content has not been validated, and is missing for `forget`; an error counts as true. Default: false.
    */
   isSensitive?(spec: Spec): boolean;
+  /**
+   * Whether two different resources can change the same thing, as a directory and a file in it do. A spec for either then keeps an expired
+   * signer from claiming that the other is new. The names have not been validated. Default: false.
+   */
+  overlaps?(one: string, other: string): boolean;
   /** Runs on the coordinator before anything is started. Throw to reject the update with a message for the operator. */
   admit?(update: ProposedUpdate): MaybePromise<void>;
   /**

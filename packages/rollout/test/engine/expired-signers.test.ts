@@ -66,6 +66,17 @@ test('status warns of a version whose signer has been removed, although the node
   });
 });
 
+test('a backdated spec does not count as the first one by using another name for a resource', async () => {
+  const { clock, rogue, expire, backdated } = await startCluster();
+  await expire();
+  await clock.run(61 * minute);
+  const commit = (resource: string) =>
+    rogue.send('commit', { envelope: committed(backdated({ resource })) });
+
+  expect(await commit('shop/a')).toMatchObject(expired);
+  expect(await commit('blog')).toEqual({ status: 'ok' });
+});
+
 test('an agent does not coordinate a backdated spec', async () => {
   const { world, client, expire, backdated } = await startCluster();
   await expire();
@@ -111,6 +122,19 @@ test('a sensitive spec does not outlive its signer, and status says what to sign
   world.trust = parseTrust({ operators: ada.line });
   await deploy('2');
   expect(await problems()).toEqual([undefined, undefined]);
+});
+
+test('a sensitive spec that was admitted and abandoned cannot be committed after the expiry', async () => {
+  const { world, ops, rogue, expire, backdated } = await startCluster();
+  world.isSensitive = true;
+  const sealed = backdated({ atMs: ops.clockMs() });
+  await rogue.lease(sealed);
+  expect(await rogue.admit(sealed)).toMatchObject({ status: 'admitted' });
+  await rogue.release();
+
+  await expire();
+
+  expect(await rogue.send('commit', { envelope: committed(sealed) })).toMatchObject(expired);
 });
 
 test('status says that a release of a removed operator must be signed again', async () => {

@@ -100,7 +100,7 @@ export class Agent {
     );
     const log = (text: string) => world.tell(`${machine.name} ${plugin}: ${text}`);
     return {
-      kind: { plugin, command: plugin },
+      kind: { plugin, command: plugin, action: plugin },
       log: {
         debug: log,
         info: log,
@@ -118,6 +118,8 @@ export class Agent {
       operators: world.isSigned ? (world.operators ?? this.#operators()) : undefined,
       action: () => plugin,
       isSensitive: () => world.isSensitive,
+      // As directories do: `shop/` has `shop/a` in it.
+      overlaps: (one, other) => one.split('/')[0] === other.split('/')[0],
       members: () => machine.members(),
       member: (name) => machine.member(name),
       resources: () => [...resources.keys()],
