@@ -83,7 +83,7 @@ export class BusySite extends Site {
 
   /** Deploys a new release to one node after another. Resolves when the command exits. */
   release(version: string, about?: object) {
-    const source = this.pack(version, about);
+    const source = this.writeRelease(version, about);
     // These files make fetching and installing last long enough to be interrupted.
     for (let file = 0; file < 1_000; file += 1)
       writeFileSync(join(source, `asset-${file}`), randomBytes(10_000));

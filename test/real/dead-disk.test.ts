@@ -58,7 +58,7 @@ test.runIf(existsSync('/dev/fuse'))(
 
     expect(complaints(await run('push', 'status'))).toHaveLength(5);
     expect(complaints(await run('deploy', 'status'))).toHaveLength(1);
-    expect(complaints(await run('deploy', 'shop', '2', site.pack('2')))).not.toBeNull();
+    expect(complaints(await run('deploy', 'shop', '2', site.writeRelease('2')))).not.toBeNull();
     await call(tserf, 'event', '-coalesce=false', `-rpc-addr=${site.agent('web-1').rpc}`, 'go');
     await eventually(
       () => expect(site.agent('web-1').process.stdout).toContain('script does not answer'),
@@ -84,7 +84,7 @@ test.runIf(existsSync('/dev/fuse'))(
     mkdirSync(old);
     for (let file = 0; file < 5_000; file += 1) writeFileSync(join(old, `${file}`), '');
     const watcher = watch(old);
-    const deploy = site.run('web-1', 'deploy', 'shop', '4', site.pack('4'));
+    const deploy = site.run('web-1', 'deploy', 'shop', '4', site.writeRelease('4'));
     await once(watcher, 'change');
 
     disk.signal('SIGSTOP');

@@ -71,7 +71,7 @@ test('no request is lost while releases, their files and the load balancer chang
 });
 
 test('a release that ends after three seconds reaches only one node', async () => {
-  const source = site.pack('2.0', { livesMs: 3_000 });
+  const source = site.writeRelease('2.0', { livesMs: 3_000 });
 
   const { code, result } = await site.run('balancer', 'deploy', 'shop', '2.0', source, toWeb);
 

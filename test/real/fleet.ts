@@ -77,7 +77,7 @@ export class Fleet extends Site {
 
   /** Deploys a new release of the shop through the balancer, whatever the result. */
   release(version: string, ...flags: readonly string[]) {
-    const source = this.pack(version);
+    const source = this.writeRelease(version);
     return this.run(balancer, 'deploy', 'shop', version, source, '-to=role=web', ...flags);
   }
 

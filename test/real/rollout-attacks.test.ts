@@ -112,7 +112,7 @@ async function acquire(node: string, id: string) {
 }
 
 function deploy(coordinator: string, version: string, ...flags: readonly string[]) {
-  const source = fleet.pack(version);
+  const source = fleet.writeRelease(version);
   return fleet.run(coordinator, 'deploy', 'shop', version, source, ...flags);
 }
 

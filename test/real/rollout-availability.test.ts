@@ -39,7 +39,7 @@ function kill(name: string, pidFile: string): void {
 }
 
 function releaseBlog(agent: string, version: string, ...flags: readonly string[]) {
-  const source = fleet.pack(version);
+  const source = fleet.writeRelease(version);
   return fleet.run(agent, 'deploy', 'blog', version, source, '-to=role=web', ...flags);
 }
 

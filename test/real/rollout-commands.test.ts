@@ -111,7 +111,7 @@ test('a paused deploy that nobody promotes is rolled back', async () => {
 function race(round: string, ...flags: readonly string[]) {
   const commands = webs.map((name) => {
     const version = `${round}-${name}`;
-    return ['deploy', 'shop', version, fleet.pack(version), '-to=role=web'];
+    return ['deploy', 'shop', version, fleet.writeRelease(version), '-to=role=web'];
   });
   return Promise.all(
     webs.map((name, index) => fleet.run(name, ...(commands[index] ?? []), ...flags)),

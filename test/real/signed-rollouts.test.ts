@@ -120,7 +120,7 @@ test('a member cannot use real specs to bring an old release back, also after a 
 });
 
 test('a spec that has failed stays failed, whatever a member says', async () => {
-  const broken = site.pack('1.2');
+  const broken = site.writeRelease('1.2');
   symlinkSync('/etc/passwd', join(broken, 'forbidden'));
   const { result } = await site.run('web-1', 'deploy', 'shop', '1.2', broken, ...everywhere);
 

@@ -112,7 +112,7 @@ export class Site {
   }
 
   /** Writes a release of the shop, and returns its directory. One with `livesMs` exits so long after its start; with 0, it does not start. */
-  pack(version: string, about: object = {}): string {
+  writeRelease(version: string, about: object = {}): string {
     const content = join(this.folder, `content-${version}`);
     mkdirSync(content);
     copyFileSync(shop, join(content, 'shop.mjs'));
@@ -135,7 +135,14 @@ export class Site {
 
   /** Deploys a new release, and expects that it succeeds. */
   async deploy(name: string, version: string, ...args: readonly string[]): Promise<void> {
-    const done = await this.run(name, 'deploy', 'shop', version, this.pack(version), ...args);
+    const done = await this.run(
+      name,
+      'deploy',
+      'shop',
+      version,
+      this.writeRelease(version),
+      ...args,
+    );
     expect(done.code, this.report(done)).toBe(0);
   }
 
