@@ -184,6 +184,7 @@ export class BusySite extends Site {
         rollout: null,
         coordinator: null,
         problem: null,
+        warning: null,
         output: null,
       }));
       expect({ code, nodes: result[0].nodes }, this.report()).toEqual({ code: 0, nodes });
