@@ -119,6 +119,17 @@ export function swarmIsMissing() {
   );
 }
 
+/** The security runbooks need machines with their own users, SSH servers and firewalls. */
+export function firewallsAreMissing() {
+  const programs = {
+    ip: 'iproute2',
+    iptables: 'iptables',
+    sshd: 'openssh-server',
+    pkill: 'procps',
+  };
+  return mountsAreMissing() ?? missingPrograms(programs);
+}
+
 export function composeIsMissing() {
   return composePath === undefined
     ? 'micromamba create -p "$PWD/.cache/compose" -c conda-forge docker-compose'

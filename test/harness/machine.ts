@@ -79,6 +79,25 @@ export class Machine {
     await other.run(`ip addr add ${otherAddress}/24 dev lan0; ip link set lan0 up`);
   }
 
+  /** Connects `lan0`, with this address in a /24, to a port of the bridge `lan` on another machine. */
+  async plugInto(bridge: Machine, address: string): Promise<void> {
+    const port = `port${address.split('.').at(-1)}`;
+    const peer = ['peer', 'name', port, 'netns', bridge.#pid];
+    execFileSync('ip', [
+      'link',
+      'add',
+      'name',
+      'lan0',
+      'netns',
+      this.#pid,
+      'type',
+      'veth',
+      ...peer,
+    ]);
+    await bridge.run(`ip link set ${port} master lan up`);
+    await this.run(`ip addr add ${address}/24 dev lan0; ip link set lan0 up`);
+  }
+
   /** Kills every process of the machine. */
   async stop(): Promise<void> {
     this.#holder.child.stdin?.end();

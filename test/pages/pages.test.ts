@@ -138,7 +138,7 @@ const readElsewhere = {
   'docs/decisions.md': 'has no blocks',
   'docs/differences.md': 'has no blocks',
   'docs/glossary.md': 'has no blocks',
-  'docs/security.md': 'has no blocks',
+  'docs/security.md': 'test/runbooks/runbooks.test.ts',
   'docs/errors.md': 'has no blocks',
   'docs/http-client.md': 'has no blocks',
   'docs/metrics.md': 'has no blocks',

@@ -1,0 +1,101 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { payloadHash, wrapPayload } from '@tserf/signing';
+import { expect } from 'vitest';
+import { TestKey } from '../../packages/signing/test/keys.ts';
+import type { Host } from './network.ts';
+import { atOnce, type Production, until } from './production.ts';
+
+const keyring = '/var/lib/tserf/keyring';
+const spyRpc = '-rpc-addr=127.0.0.1:7374';
+
+/** Someone who has read the code, and controls the machine `home`. */
+export class Attacker {
+  readonly #cluster: Production;
+  readonly #home: Host;
+  readonly key: TestKey;
+  #oldKeyring = '';
+
+  constructor(cluster: Production, home: Host) {
+    this.#cluster = cluster;
+    this.#home = home;
+    this.key = TestKey.make(cluster.shared, 'mallory');
+  }
+
+  /** Joins with the stolen gossip key, and waits for the next one on a port that a rule for 7946 would miss. */
+  async startSpy(): Promise<void> {
+    this.#oldKeyring = await this.#cluster.run('web-1', `cat ${keyring}`);
+    await this.#cluster.run(
+      'thief',
+      `echo '${this.#oldKeyring}' > keyring
+      tserf agent -node=spy -bind=10.0.0.66:443 ${spyRpc} -keyring-file=keyring -retry-join=web-1:7946 >spy.log 2>&1 &`,
+    );
+  }
+
+  /** Expects that no new key has reached the attacker, and that no node accepts the old one. */
+  async expectLockedOut(hosts: readonly Host[]): Promise<void> {
+    const stolen = await this.#cluster.run('thief', 'cat keyring');
+    expect(JSON.parse(stolen)).toEqual(JSON.parse(this.#oldKeyring));
+    const join = `tserf join ${spyRpc} ${hosts.map((host) => `${host}:7946`).join(' ')}`;
+    expect(await this.#cluster.fails('thief', join)).toMatch(/no installed key could decrypt/);
+    // The firewall is open again, so only the key keeps the attacker out.
+    await this.#cluster.run(
+      'thief',
+      `for host in ${hosts.join(' ')}; do : </dev/tcp/$host/7946; done`,
+    );
+  }
+
+  /** A script that makes a machine a cluster of its own, in which the attacker's keys can commit any spec. */
+  secede(...stolen: readonly TestKey[]): string {
+    const lines = [this.key, ...stolen].map(({ line }) => `'anyone namespaces="*@tserf" ${line}'`);
+    return `printf '%s\\n' ${lines.join(' ')} > /etc/tserf/operators
+      echo "[\\"$(tserf keygen)\\"]" > ${keyring}`;
+  }
+
+  /** Commits a release that the real cluster has not seen. */
+  forgeRelease({ path }: TestKey): Promise<string> {
+    return this.#cluster.run(
+      this.#home,
+      `mkdir evil; echo evil > evil/version
+      tserf deploy shop 6.6 evil -identity ${path} -allow-downtime ${atOnce}`,
+    );
+  }
+
+  /** Commits an operators file with the attacker's key, and a file that the real cluster has never had. */
+  forgeFiles({ path }: TestKey): Promise<string> {
+    return this.#cluster.run(
+      this.#home,
+      `echo evil > motd
+      tserf push motd -path /etc/shop/motd -identity ${path} ${atOnce}
+      tserf operators add -role '*' -identity ${path} mallory ${this.key.path}.pub`,
+    );
+  }
+
+  /** Steals the new gossip key as well, so that only signatures protect the nodes. Waits until they have refused the forged specs. */
+  async offerForgeries(hosts: readonly Host[]): Promise<void> {
+    const current = await this.#cluster.run('web-1', `cat ${keyring}`);
+    await this.#cluster.run(this.#home, `echo '${current}' > ${keyring}; systemctl restart tserf`);
+    await until(() => this.#cluster.run(this.#home, 'tserf join web-1'));
+    await until(async () => {
+      const logs = await this.#cluster.runOn(hosts, 'cat /var/lib/tserf/*/audit.jsonl');
+      const refused = logs
+        .flatMap((log) => log.trim().split('\n'))
+        .map((line) => JSON.parse(line))
+        .filter(({ result }) => result === 'refused')
+        .map(({ resource }) => resource);
+      expect(refused).toEqual(
+        expect.arrayContaining(['shop', '/etc/shop/motd', '/etc/tserf/operators']),
+      );
+    });
+  }
+
+  /** Signs the query `restart`, and returns a command that sends it to a node. */
+  record(signer: TestKey, node: Host): string {
+    const payload = Buffer.from('now');
+    const fields = { trustDomain: 'production', action: 'query', resource: 'restart' };
+    const command = signer.order({ ...fields, sha256: payloadHash(payload) });
+    const file = join(this.#cluster.shared, `recorded-${payloadHash(Buffer.from(command))}`);
+    writeFileSync(file, wrapPayload(command, payload));
+    return `tserf query -early -timeout=30s -to=name=${node} -payload-file=${file} restart`;
+  }
+}

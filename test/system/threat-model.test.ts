@@ -1,0 +1,227 @@
+// Each "cannot" of docs/security.md needs a test. Change a claim only together with the tests that prove it.
+
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { root } from '../harness/pages.ts';
+
+interface Proof {
+  readonly file: string;
+  /** As in the source, with any placeholders. */
+  readonly title: string;
+}
+
+function testsIn(path: string): (title: string) => Proof {
+  return (title) => ({ file: `${path}.test.ts`, title });
+}
+
+const access = testsIn('packages/agent/test/auth/access');
+const operators = testsIn('packages/agent/test/auth/operators/operators');
+const httpService = testsIn('packages/agent/test/http/http-service');
+const agent = testsIn('packages/agent/test/node/agent');
+const declaredCalls = testsIn('packages/agent/test/plugins/declared-calls');
+const init = testsIn('packages/cli/test/commands/init');
+const cluster = testsIn('packages/core/test/cluster/cluster');
+const shell = testsIn('packages/core/test/engine/shell');
+const dashboard = testsIn('packages/dashboard/test/api');
+const secret = testsIn('packages/handlers/test/config-push/secret');
+const knownHosts = testsIn('packages/handlers/test/config-push/secrets/known-hosts');
+const severalFiles = testsIn('packages/handlers/test/config-push/several-files');
+const trustFile = testsIn('packages/handlers/test/config-push/trust-file');
+const releaseFiles = testsIn('packages/handlers/test/deploy/release-files');
+const signing = testsIn('packages/handlers/test/rollout-commands/signed');
+const contentStore = testsIn('packages/rollout/test/content/content-store');
+const transfer = testsIn('packages/rollout/test/content/transfer');
+const dryRuns = testsIn('packages/rollout/test/engine/dry-runs');
+const expiredSigners = testsIn('packages/rollout/test/engine/expired-signers');
+const hostileMember = testsIn('packages/rollout/test/engine/hostile-member');
+const verifyCommand = testsIn('packages/signing/test/verify-command');
+const browser = testsIn('test/browser/real-agent');
+const debian = testsIn('test/debian/debian');
+const signedEvents = testsIn('test/interop/signed-events');
+const attacks = testsIn('test/real/rollout-attacks');
+const secrets = testsIn('test/real/secrets');
+const signedRollouts = testsIn('test/real/signed-rollouts');
+const runbooks = testsIn('test/runbooks/runbooks');
+const asRoot = testsIn('test/system/as-root');
+const exec = testsIn('test/system/operators');
+
+/** In the order of the page. */
+const proofs: Readonly<Record<string, readonly Proof[]>> = {
+  'read or change gossip, or join': [
+    cluster(
+      'encrypted nodes join with and without compression; a node without the key cannot join',
+    ),
+    shell('packets with another label or without encryption are counted and dropped'),
+  ],
+  'repeat a signed command on a node, or a step of a rollout, even after a restart': [
+    signedEvents(
+      'a recorded query is refused with another payload, and when it comes again after a crash',
+    ),
+    attacks('the recorded messages of a deploy change nothing, also after a restart of the agent'),
+  ],
+
+  'deploy, push, exec, or start a handler that has `signed: true`': [
+    hostileMember(
+      'a spec that no operator has signed is rejected and audited, despite a valid proof',
+    ),
+    exec('the role is needed with "signatures: log", too'),
+    signedEvents(
+      'an event needs the signature of somebody with the role, and each one is recorded',
+    ),
+  ],
+  'change a signed command, or use it for another cluster, node or resource': [
+    operators('no damaged order reaches a handler'),
+    operators('an order is refused: $1'),
+    signedRollouts('a node does not admit a spec for other nodes, or for another app'),
+  ],
+  'change the files of a release or a push, which a signed [manifest](protocol/content.md) lists by hash':
+    [
+      transfer('a source that sends %s instead of a file is not asked again'),
+      contentStore(
+        'rejects a batch that does not match its manifest, and keeps nothing of the upload',
+      ),
+    ],
+  'start, perform, promote, cancel or undo a rollout, or make a failed one succeed': [
+    attacks('a member cannot start or commit a rollout by putting its own key into a signed spec'),
+    attacks(
+      'a member cannot perform, undo, commit or steer a rollout, even on a node that misses its end',
+    ),
+    hostileMember('cannot turn a failed rollout into a success'),
+  ],
+  'turn a signed dry run into a rollout, or get its preview': [
+    dryRuns('the signature of a dry run can neither start a rollout nor be committed'),
+    dryRuns('only the holder of its key can read the result of a dry run'),
+  ],
+  'bring back an older release or `operators` file on a node that knows the newer one': [
+    signedRollouts(
+      'a member cannot use real specs to bring an old release back, also after a restart',
+    ),
+    trustFile('no older signed file replaces an edit that %s, here or on invited nodes'),
+  ],
+  "read another node's log, or stop its agent by claiming its name": [
+    init('the next machine gets the key, the address, and the present operators of the first'),
+    dashboard("with 'disable_log_sharing', only the node itself shows its log"),
+    agent('a name conflict is only logged when name resolution is disabled'),
+  ],
+
+  'change the resource, version, content or targets of what you sign': [
+    signing('an agent cannot change what is signed (%#)'),
+    signing('an agent cannot turn a rollback to a named version into one to another'),
+  ],
+  'hide a key in an invitation from the list that `tserf init -join` prints': [
+    init('-join shows who gets which roles before it writes, and -dry-run stops there'),
+  ],
+
+  'sign outside its roles, even by adding a file to a push that it may sign': [
+    verifyCommand('the options %s decide about an order for %s'),
+    severalFiles('a directory needs the role for each file that is written, removed or previewed'),
+  ],
+  "link out of a release, except to the app's `links`": [
+    releaseFiles('%s → %s is refused before anything is written'),
+  ],
+  'crowd out the commands of other operators': [
+    operators('a forgotten order counts as used, but no signer can crowd out the orders of others'),
+  ],
+  "start a rollout, or change `operators`, `revoked_keys` or the agent's configuration, after it has expired":
+    [
+      expiredSigners('an agent does not coordinate a backdated spec'),
+      expiredSigners(
+        'a sensitive spec does not outlive its signer, and status says what to sign again',
+      ),
+      trustFile('the operators and the configuration are sensitive, also through links'),
+    ],
+  'change a node that has its removal or revocation, even with a backdated spec or a command signed in advance':
+    [
+      runbooks('the credentials on a stolen laptop are useless after its runbook'),
+      runbooks('the credentials of a departing colleague are useless after their runbook'),
+    ],
+  'see a secret or a private file in a dry run': [
+    severalFiles(
+      'a directory of secrets is private, also when it comes back, and no dry run shows it',
+    ),
+    severalFiles('neither shows nor confirms the content of a file that not all users may read'),
+  ],
+
+  'read it, or become a recipient without your confirmation': [
+    secrets('only confirmed nodes get a secret, also when they were away'),
+    runbooks('the disk of a compromised server is useless after its runbook'),
+  ],
+  'pass its key off as that of another known SSH host': [
+    knownHosts('a signature of another machine, or for another node, cluster or key, is false'),
+  ],
+  'have it written to another path': [secret('a secret cannot be ordered to another path')],
+
+  'send events, change tags, use `deploy`, `push` or `exec`, or get the gossip key': [
+    access('is refused what needs %s (%#)'),
+    debian('the group tserf controls the agent, and other users only read'),
+  ],
+  'read the log, payloads, the output of a failed rollout, or a secret': [
+    access('is refused what needs %s (%#)'),
+    dashboard('a reader does not see the output of a failed step or reconciliation'),
+    secrets('a secret is in no output and no other file, whichever command prints it'),
+  ],
+  'use up the connections or queries that operators need': [
+    access('waits for its turn in a flood of queries, while a client with a token does not'),
+    access('displaces only its own kind, also with the tokens that it makes'),
+  ],
+
+  "gain privileges from within the service, or control a unit that root hasn't [listed](service.md#reload-and-restart-other-services)":
+    [
+      debian('cannot become root by a setuid executable, or write to /usr'),
+      debian('controls a service and reads its log once root has listed it'),
+      debian('cannot change the allow list'),
+    ],
+  'make a `tserf` command that root runs load a plugin that it can write': [
+    asRoot('init loads no plugin and no provider'),
+    asRoot('%s refuses %s, and says why'),
+  ],
+
+  'exceed [its permissions](access.md#tokens), even through a temporary token': [
+    access('allows the names in its permissions only'),
+    access('is refused what needs %s (%#)'),
+    access('that is temporary expires, and cannot be renewed by itself'),
+  ],
+  'replace a signature': [declaredCalls('runs a signed request only with its signature')],
+  "use up the agent's connections or queries": [
+    access('has one limit for the queries and streams of all its connections'),
+    access('displaces only its own kind, also with the tokens that it makes'),
+  ],
+  'stay connected after you remove it and reload': [
+    access('that a reload removes loses its streams, and the tokens that it has made'),
+  ],
+
+  'read or change anything through the agent, even by DNS rebinding, or frame the dashboard': [
+    httpService('websites do not reach an agent without a token'),
+    browser('a page of another origin can neither read, nor send, nor frame'),
+  ],
+};
+
+test('each "cannot" of the threat model is a row of a table, and has a proof', () => {
+  const claims = read('docs/security.md')
+    .split('\n')
+    .filter((line) => /\b(cannot|can['’]t|can not)\b/i.test(line))
+    .map((line) => line.replace(/^\| cannot \| (.*) \|$/, '$1'));
+  const proven = Object.keys(proofs).filter((claim) => proofs[claim]?.length);
+
+  expect(claims).toEqual(proven);
+});
+
+test('each proof is a test that exists', () => {
+  const missing = Object.values(proofs)
+    .flat()
+    .filter(({ file, title }) => !titlesIn(file).includes(title));
+
+  expect(missing).toEqual([]);
+});
+
+/** The first arguments of `test(…)` and `test.each(…)(…)`, which leaves out `test.skip` and `test.todo`. */
+function titlesIn(file: string): string[] {
+  return [...read(file).matchAll(/(?:\btest|\))\(\s*(['"])(.*)\1,/g)].map(
+    (match) => match[2] ?? '',
+  );
+}
+
+function read(path: string): string {
+  return readFileSync(join(root, path), 'utf8');
+}
