@@ -58,6 +58,7 @@ export async function writeSetup(
       `the user tserf can change ${unsafe}, so nothing was written (move ${dir} away)`,
     );
   const state = user ? serviceState : dir;
+  const isLinked = (name: string) => user !== undefined && !name.endsWith('.yaml');
   // `agent.yaml` comes last: a directory with it counts as set up.
   const files = new Map([
     ['operators', invitation.trust.operators],
@@ -70,9 +71,10 @@ export async function writeSetup(
     files.delete('config-push.yaml');
   for (const [name, text] of files) {
     const path = join(dir, name);
-    const before = await textOf(path);
-    if (before === text) files.delete(name);
-    else if (existsSync(path) && !(await isPackaged(path)))
+    const isSame = (await textOf(path)) === text;
+    // A prepared trust file must still move to where the service can replace it.
+    if (isSame && !isLinked(name)) files.delete(name);
+    if (!isSame && existsSync(path) && !(await isPackaged(path)))
       throw new CommandError(
         `${path} has contents of its own, so nothing was written (move it away, or write to another directory with -config-dir)`,
       );
@@ -85,13 +87,12 @@ export async function writeSetup(
     const trust = join(dir, 'trust');
     if (user) await mkdir(trust, { recursive: true }).then(() => share(trust, 0, user.gid, 0o750));
     for (const [name, text] of files) {
-      const isLinked = user !== undefined && !name.endsWith('.yaml');
-      const path = join(isLinked ? trust : dir, name);
+      const path = join(isLinked(name) ? trust : dir, name);
       // The old file may be readable for all.
       await rm(path, { force: true });
       await writeFile(path, text, { flag: 'wx', mode: 0o600, flush: true });
-      if (user) await share(path, isLinked ? user.uid : 0, user.gid, 0o640);
-      if (!isLinked) continue;
+      if (user) await share(path, isLinked(name) ? user.uid : 0, user.gid, 0o640);
+      if (!isLinked(name)) continue;
       await rm(join(dir, name), { force: true });
       await symlink(join('trust', name), join(dir, name));
     }
