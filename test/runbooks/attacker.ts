@@ -8,6 +8,7 @@ import { atOnce, type Production, until } from './production.ts';
 
 const keyring = '/var/lib/tserf/keyring';
 const spyRpc = '-rpc-addr=127.0.0.1:7374';
+const forgedResources = ['shop', '/etc/shop/motd', '/etc/tserf/operators'];
 
 /** Someone who has read the code, and controls the machine `home`. */
 export class Attacker {
@@ -45,9 +46,9 @@ export class Attacker {
     );
   }
 
-  /** A script that makes a machine a cluster of its own, in which the attacker's keys can commit any spec. */
-  secede(...stolen: readonly TestKey[]): string {
-    const lines = [this.key, ...stolen].map(({ line }) => `'anyone namespaces="*@tserf" ${line}'`);
+  /** A script that makes a machine a cluster of its own, in which the attacker's key and these others are admins. */
+  secede(...others: readonly TestKey[]): string {
+    const lines = [this.key, ...others].map(({ line }) => `'anyone namespaces="*@tserf" ${line}'`);
     return `printf '%s\\n' ${lines.join(' ')} > /etc/tserf/operators
       echo "[\\"$(tserf keygen)\\"]" > ${keyring}`;
   }
@@ -71,22 +72,22 @@ export class Attacker {
     );
   }
 
-  /** Steals the new gossip key as well, so that only signatures protect the nodes. Waits until they have refused the forged specs. */
+  /** Steals the new gossip key as well, so that only signatures protect the nodes. Waits until these have refused the forged specs. */
   async offerForgeries(hosts: readonly Host[]): Promise<void> {
     const current = await this.#cluster.run('web-1', `cat ${keyring}`);
     await this.#cluster.run(this.#home, `echo '${current}' > ${keyring}; systemctl restart tserf`);
     await until(() => this.#cluster.run(this.#home, 'tserf join web-1'));
-    await until(async () => {
-      const logs = await this.#cluster.runOn(hosts, 'cat /var/lib/tserf/*/audit.jsonl');
-      const refused = logs
-        .flatMap((log) => log.trim().split('\n'))
-        .map((line) => JSON.parse(line))
-        .filter(({ result }) => result === 'refused')
-        .map(({ resource }) => resource);
-      expect(refused).toEqual(
-        expect.arrayContaining(['shop', '/etc/shop/motd', '/etc/tserf/operators']),
-      );
-    });
+    for (const host of hosts)
+      await until(async () => {
+        const log = await this.#cluster.run(host, 'cat /var/lib/tserf/*/audit.jsonl');
+        const refused = log
+          .trim()
+          .split('\n')
+          .map((line) => JSON.parse(line))
+          .filter(({ result }) => result === 'refused')
+          .map(({ resource }) => resource);
+        expect(refused, host).toEqual(expect.arrayContaining(forgedResources));
+      });
   }
 
   /** Signs the query `restart`, and returns a command that sends it to a node. */

@@ -80,7 +80,7 @@ async function shutOutBob(cluster: Production, runbook: string): Promise<string>
   await attacker.expectLockedOut(nodes);
   // This one is newer than the release that Ada has signed again.
   await attacker.forgeRelease(bob);
-  await attacker.offerForgeries(nodes);
+  await attacker.offerForgeries(['web-1', 'web-6']);
   expect(await cluster.run('thief', recorded)).toMatch(/refused: .*(used before|expired)/);
   for (const signer of [bob, certificate])
     for (const node of ['web-1', 'web-6'] as const)
@@ -131,7 +131,7 @@ test('the disk of a compromised server is useless after its runbook', {
   await cluster.run('web-5', `${attacker.secede(cluster.ada)}\nsystemctl restart tserf`);
   await attacker.forgeFiles(attacker.key);
   await attacker.forgeRelease(attacker.key);
-  await attacker.offerForgeries(nodes);
+  await attacker.offerForgeries(['web-1', 'web-6']);
   expect(await cluster.run('web-5', recorded)).toMatch(/refused: .*(used before|expired)/);
   await until(async () =>
     expect(await cluster.run('web-5', 'tserf push status || true')).toMatch(

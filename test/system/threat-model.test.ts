@@ -217,7 +217,7 @@ test('each proof is a test that exists', () => {
 
 /** The first arguments of `test(…)` and `test.each(…)(…)`, which leaves out `test.skip` and `test.todo`. */
 function titlesIn(file: string): string[] {
-  return [...read(file).matchAll(/(?:\btest|\))\(\s*(['"])(.*)\1,/g)].map(
+  return [...read(file).matchAll(/(?:\btest|\))\(\s*(['"])(.*?)\1,/g)].map(
     (match) => match[2] ?? '',
   );
 }
