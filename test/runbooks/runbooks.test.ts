@@ -127,7 +127,9 @@ test('the disk of a compromised server is useless after its runbook', {
 
   await attacker.expectLockedOut(nodes);
   await cluster.run('web-5', 'systemctl restart tserf');
-  expect(await cluster.fails('web-5', `tserf join ${nodes.join(' ')}`)).toMatch(/no installed key could decrypt/);
+  expect(await cluster.fails('web-5', `tserf join ${nodes.join(' ')}`)).toMatch(
+    /no installed key could decrypt/,
+  );
   await cluster.run('web-5', `${attacker.secede(cluster.ada)}\nsystemctl restart tserf`);
   await attacker.forgeFiles(attacker.key);
   await attacker.forgeRelease(attacker.key);
