@@ -53,22 +53,22 @@ export class Attacker {
       echo "[\\"$(tserf keygen)\\"]" > ${keyring}`;
   }
 
-  /** Commits a release that the real cluster has not seen. */
-  forgeRelease({ path }: TestKey): Promise<string> {
+  /** Commits a release, and an operators file with the attacker's key. */
+  forgeTakeover({ path }: TestKey): Promise<string> {
     return this.#cluster.run(
       this.#home,
       `mkdir evil; echo evil > evil/version
-      tserf deploy shop 6.6 evil -identity ${path} -allow-downtime ${atOnce}`,
+      tserf deploy shop 6.6 evil -identity ${path} -allow-downtime ${atOnce}
+      tserf operators add -role '*' -identity ${path} mallory ${this.key.path}.pub`,
     );
   }
 
-  /** Commits an operators file with the attacker's key, and a file that the real cluster has never had. */
-  forgeFiles({ path }: TestKey): Promise<string> {
+  /** Commits a file that the real cluster has never had. */
+  forgeFile({ path }: TestKey): Promise<string> {
     return this.#cluster.run(
       this.#home,
       `echo evil > motd
-      tserf push motd -path /etc/shop/motd -identity ${path} ${atOnce}
-      tserf operators add -role '*' -identity ${path} mallory ${this.key.path}.pub`,
+      tserf push motd -path /etc/shop/motd -identity ${path} ${atOnce}`,
     );
   }
 

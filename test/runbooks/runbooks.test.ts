@@ -64,8 +64,8 @@ async function shutOutBob(cluster: Production, runbook: string): Promise<string>
   await until(() => cluster.run('web-2', 'pgrep -u bob sleep'));
   await attacker.startSpy();
   await cluster.join('thief', cluster.oldInvitation, attacker.secede(bob));
-  // These specs have a date at which Bob was an admin.
-  await attacker.forgeFiles(bob);
+  // This spec has a date at which Bob was an admin.
+  await attacker.forgeFile(bob);
   await cluster.expectAlive([...servers, 'spy']);
 
   const printed = await follow(cluster, runbook);
@@ -78,8 +78,8 @@ async function shutOutBob(cluster: Production, runbook: string): Promise<string>
 
   expect(await cluster.fails('thief', `${asBob} true`)).toMatch(/Permission denied|expired/);
   await attacker.expectLockedOut(nodes);
-  // This one is newer than the release that Ada has signed again.
-  await attacker.forgeRelease(bob);
+  // These are newer than anything that Ada has signed.
+  await attacker.forgeTakeover(bob);
   await attacker.offerForgeries(['web-1', 'web-6']);
   expect(await cluster.run('thief', recorded)).toMatch(/refused: .*(used before|expired)/);
   for (const signer of [bob, certificate])
@@ -131,8 +131,8 @@ test('the disk of a compromised server is useless after its runbook', {
     /no installed key could decrypt/,
   );
   await cluster.run('web-5', `${attacker.secede(cluster.ada)}\nsystemctl restart tserf`);
-  await attacker.forgeFiles(attacker.key);
-  await attacker.forgeRelease(attacker.key);
+  await attacker.forgeFile(attacker.key);
+  await attacker.forgeTakeover(attacker.key);
   await attacker.offerForgeries(['web-1', 'web-6']);
   expect(await cluster.run('web-5', recorded)).toMatch(/refused: .*(used before|expired)/);
   await until(async () =>
