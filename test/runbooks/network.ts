@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Machine } from '../harness/machine.ts';
 import { root } from '../harness/pages.ts';
 
-export const addresses = {
+const addresses = {
   laptop: '10.0.0.2',
   'web-1': '10.0.0.11',
   'web-2': '10.0.0.12',
