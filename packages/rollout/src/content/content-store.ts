@@ -58,9 +58,7 @@ export class ContentStore {
     const upload = this.#hold(manifest);
     if (isNew) await this.prune();
     const input = { manifest, withFiles: true, scrubs: !upload.isScrubbed };
-    const missing = await this.#orDiscard(manifest, () =>
-      this.#options.jobs.run('findMissing', input),
-    );
+    const missing = await this.#orDiscard(manifest, () => this.#options.jobs.findMissing(input));
     upload.isScrubbed = missing.remaining !== undefined && missing.remaining > 0;
     return missing;
   }

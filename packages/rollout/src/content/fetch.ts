@@ -68,7 +68,7 @@ export class Fetch {
     let scrubs = true;
     let previous: string | undefined;
     for (;;) {
-      const missing = await jobs.run('findMissing', { manifest, withFiles: !isListOnly, scrubs });
+      const missing = await jobs.findMissing({ manifest, withFiles: !isListOnly, scrubs });
       const { batches, remaining } = missing;
       if (batches.length === 0) return;
       if (batches.join() === previous) throw new Error(`${jobs.dir} loses what is written to it`);

@@ -7,7 +7,10 @@ import { packId } from '../store/pack.js';
 
 type Jobs = typeof jobs;
 type ManifestJob = Exclude<keyof Jobs, 'collectGarbage'>;
-type InputOf<Name extends keyof Jobs> = Parameters<Jobs[Name]>[0];
+type ManifestInput<Name extends ManifestJob> = Omit<
+  Parameters<Jobs[Name]>[0],
+  'storeDir' | 'limits'
+>;
 
 const jobsModule = new URL('../store/jobs.js', import.meta.url);
 
@@ -23,6 +26,8 @@ export interface StoreJobsOptions {
 
 /** The main thread's access to the chunk store. All hashing, copying and compression happens in job threads. */
 export class StoreJobs {
+  /** The manifests whose files were all here when a job last looked. A busy node must be able to say so without waiting for a thread. */
+  readonly complete = new Set<string>();
   readonly #options: StoreJobsOptions;
   #running = 0;
   #collection: Promise<unknown> | undefined;
@@ -44,7 +49,7 @@ export class StoreJobs {
   /** Runs a function of `store/jobs.ts`. Aborting `signal` kills its thread, so pass one only for a job that can take long. */
   async run<Name extends ManifestJob>(
     name: Name,
-    input: Omit<InputOf<Name>, 'storeDir' | 'limits'>,
+    input: ManifestInput<Name>,
     signal = this.#options.signal,
   ): Promise<ReturnType<Jobs[Name]>> {
     while (this.#collection !== undefined) await Promise.allSettled([this.#collection]);
@@ -55,6 +60,14 @@ export class StoreJobs {
     } finally {
       this.#running -= 1;
     }
+  }
+
+  /** Runs the job `findMissing`, and updates `complete`. */
+  async findMissing(input: ManifestInput<'findMissing'>): Promise<jobs.Missing> {
+    const missing = await this.run('findMissing', input);
+    if (missing.batches.length > 0) this.complete.delete(input.manifest);
+    else if (input.withFiles) this.complete.add(input.manifest);
+    return missing;
   }
 
   /** False if the store has nothing of a manifest. It needs no thread, because the root always has a pack of its own. */
@@ -72,6 +85,8 @@ export class StoreJobs {
   /** Deletes all chunks that these manifests do not need. Resolves to false, and does nothing, while another job is running. */
   async collectGarbage(keep: readonly string[]): Promise<boolean> {
     if (this.#running > 0 || this.#collection !== undefined) return false;
+    for (const manifest of this.complete)
+      if (!keep.includes(manifest)) this.complete.delete(manifest);
     this.#collection = this.#call('collectGarbage', { keep }, this.#options.signal);
     try {
       await this.#collection;

@@ -66,7 +66,8 @@ export class Transfer {
   async has(manifest: string): Promise<boolean> {
     const { jobs } = this.#options;
     if (!(await jobs.hasRoot(manifest))) return false;
-    return jobs.run('findMissing', { manifest, withFiles: true, scrubs: false }).then(
+    if (jobs.complete.has(manifest)) return true;
+    return jobs.findMissing({ manifest, withFiles: true, scrubs: false }).then(
       ({ batches }) => batches.length === 0,
       () => false,
     );
@@ -93,7 +94,10 @@ export class Transfer {
     const isFetching = this.#running.has(manifest);
     const hasRoot = await jobs.hasRoot(manifest);
     const bytes = hasRoot ? await jobs.run('readBatch', { manifest, batch }) : undefined;
-    if (bytes === undefined) return { status: isFetching ? 'later' : 'missing' };
+    if (bytes === undefined) {
+      jobs.complete.delete(manifest);
+      return { status: isFetching ? 'later' : 'missing' };
+    }
     this.#host.count('sent_bytes', bytes.length);
     return { status: 'sent', bytes };
   }

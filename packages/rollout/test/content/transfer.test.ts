@@ -131,6 +131,17 @@ test('files are found on any member, even if its first reply gets lost', async (
   expect(await fetch(await network.start('cache'), manifest, { from: [] })).toEqual(content);
 });
 
+test('a member whose threads are busy still says that it has the files', async () => {
+  let isBusy = false;
+  const run: typeof runJob = (...args) => (isBusy ? new Promise(() => {}) : runInline(...args));
+  const manifest = await add(await network.start('web', { run }), randomBytes(10));
+  const db = await network.start('db');
+
+  isBusy = true;
+
+  expect(await db.transfer.locate(manifest)).toEqual(['web']);
+});
+
 test('a fetch fails at once if only dead members have the files', async () => {
   const manifest = await add(await network.start('web'), randomBytes(9));
   const db = await network.start('db');
