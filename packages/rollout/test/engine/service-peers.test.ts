@@ -49,6 +49,25 @@ describe('a dead server keeps the last live one from being taken', () => {
   );
 });
 
+test.for([
+  { seenAs: 'left', upMs: 0, end: { result: 'succeeded' } },
+  { seenAs: 'failed', upMs: 5 * second, end: { result: 'failed', code: 'last-serving-node' } },
+])(
+  'a server that left, restarted and crashed counts only if its return was noticed: $seenAs',
+  async ({ seenAs, upMs, end }) => {
+    const { clock, web, ops, deploy } = await runningCluster(2);
+    web[1].leave();
+    await clock.run(10 * second);
+    web[1].start();
+    await clock.run(upMs);
+    web[1].crash();
+    await clock.run(minute);
+
+    expect(ops.member('web-2')?.status).toBe(seenAs);
+    expect((await deploy('2')).end).toMatchObject(end);
+  },
+);
+
 test('without -to, status lists a failed server, but no failed member that never had the app', async () => {
   const { world, clock, web, ops, deploy } = await runningCluster(2);
   await deploy('2', { to: {} });

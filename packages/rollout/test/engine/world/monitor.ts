@@ -203,12 +203,18 @@ export class Monitor {
 
   /** A server that cannot be asked counts only if the node remembers it, and every member has heard of it. */
   #isKnownServer({ machine, installed }: Service, node: Machine): boolean {
-    if (machine.hasLeft || installed.deploy === undefined) return false;
+    if (this.#countsAsLeft(machine) || installed.deploy === undefined) return false;
     if (machine.agent !== undefined && this.splitMs < this.#world.clock.nowMs - minute) return true;
     const isStranger = this.#world.machines.some(
       ({ missing }) => missing.get(machine) === 'unknown',
     );
     return !isStranger && (node.disk.peers?.includes(`"${machine.name}"`) ?? false);
+  }
+
+  /** A member that restarts after leaving, and crashes before any other has noticed, has still left for all of them. */
+  #countsAsLeft(machine: Machine): boolean {
+    const running = this.#world.machines.filter(({ agent }) => agent !== undefined);
+    return machine.hasLeft || running.every(({ missing }) => missing.get(machine) === 'left');
   }
 
   #checkBatch({ service, plugin }: Change, { id, plan, to }: Spec, { targets }: Trace): void {
