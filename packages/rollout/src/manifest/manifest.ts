@@ -1,6 +1,6 @@
 // See docs/protocol/content.md, "Manifests".
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 
 /** Files are hashed, stored and sent in chunks of this size; the last one is shorter. A reply to a query may have 1 MiB. */
 export const chunkBytes = 1_000_000;
@@ -58,7 +58,7 @@ export class ManifestError extends Error {
 
 /** In hexadecimal digits. */
 export function sha256Of(content: string | Uint8Array): string {
-  return createHash('sha256').update(content).digest('hex');
+  return hash('sha256', content);
 }
 
 export function isSha256(value: unknown): value is string {
@@ -66,8 +66,8 @@ export function isSha256(value: unknown): value is string {
 }
 
 export function chunksOf({ sha256, size }: FileEntry): Chunk[] {
-  return sha256.map((hash, index) => ({
-    sha256: hash,
+  return sha256.map((each, index) => ({
+    sha256: each,
     size: Math.min(chunkBytes, size - index * chunkBytes),
   }));
 }
@@ -76,7 +76,7 @@ export function chunksOf({ sha256, size }: FileEntry): Chunk[] {
 export function comparePaths(one: string, other: string): number {
   const length = Math.min(one.length, other.length);
   for (let at = 0; at < length; at += 1)
-    if (one[at] !== other[at]) return rankAt(one, at) - rankAt(other, at);
+    if (one.charCodeAt(at) !== other.charCodeAt(at)) return rankAt(one, at) - rankAt(other, at);
   return one.length - other.length;
 }
 

@@ -86,7 +86,12 @@ export class Budget {
   }
 }
 
-function readEntry(value: unknown): Entry {
+/**
+ * Checks one entry on its own.
+ *
+ * @throws {ManifestError}
+ */
+export function readEntry(value: unknown): Entry {
   const { path, type, mode, size, sha256, target } = Object(value) as Record<string, unknown>;
   if (typeof path !== 'string') throw new ManifestError('an entry has no path');
   const invalid = (problem: string) => new ManifestError(`${path.slice(0, 300)} ${problem}`);
@@ -111,14 +116,13 @@ function readEntry(value: unknown): Entry {
 }
 
 function pathProblem(path: string): string | undefined {
-  const names = path.split('/');
   // Windows also splits at backslashes.
-  if (path.startsWith('/') || path.split(/[/\\]/).includes('..'))
-    return 'is a path outside the directory';
-  if (names.some((name) => name === '' || name === '.')) return 'is not a normalized path';
+  if (/^\/|(^|[/\\])\.\.([/\\]|$)/.test(path)) return 'is a path outside the directory';
+  if (/(^|\/)\.?(\/|$)/.test(path)) return 'is not a normalized path';
   const isValid =
-    isStorable(path, pathLimitBytes) &&
-    names.every((name) => Buffer.byteLength(name) <= nameLimitBytes);
+    isStorable(path, nameLimitBytes) ||
+    (isStorable(path, pathLimitBytes) &&
+      path.split('/').every((name) => Buffer.byteLength(name) <= nameLimitBytes));
   return isValid ? undefined : 'is too long, or is not valid UTF-8';
 }
 

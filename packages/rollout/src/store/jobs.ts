@@ -10,7 +10,7 @@ import { type Chunk, chunksOf, type Entry, type ManifestLimits } from '../manife
 import type { ManifestSummary, ValidManifest } from '../manifest/validate.js';
 import { ChunkStore, MissingChunkError } from './chunk-store.js';
 import { decompress } from './pack.js';
-import { loadManifest, neededChunks, unlessInvalid, unlessMissing } from './stored-manifest.js';
+import { differingEntries, loadManifest, neededChunks, unlessMissing } from './stored-manifest.js';
 import { type Difference, differenceAt } from './tree-reader.js';
 import { TreeWriter } from './tree-writer.js';
 
@@ -97,8 +97,9 @@ export function listChanges(
   input: JobInput & { readonly since: string | undefined },
 ): FileChange[] | undefined {
   const { store, manifest } = open(input);
-  const before = input.since === undefined ? [] : entriesOf(store, input.since, input.limits);
-  return before && changesBetween(before, manifest.entries);
+  if (input.since === undefined) return changesBetween([], manifest.entries);
+  const differing = differingEntries(store, input.since, input.manifest);
+  return differing && changesBetween(differing.before, differing.after);
 }
 
 export function readEntries(input: JobInput): StoredEntry[] {
@@ -126,7 +127,7 @@ export function installSlice(input: InstallInput): SliceEnd {
   const writer = new TreeWriter(store, input.modifiedMs);
   const twins = twinsOf(store, entries, input);
   return slice(entries, input.from, (entry, index) => {
-    const path = join(input.dir, entry.path);
+    const path = `${input.dir}/${entry.path}`;
     const twin = entry.type === 'file' ? twins.get(entry.sha256.join()) : undefined;
     writer.write(entry, path, twin === path ? undefined : twin);
     return index + 1;
@@ -197,10 +198,6 @@ function open(input: JobInput): { store: ChunkStore; manifest: ValidManifest } {
   throw new MissingChunkError(`the manifest is missing from ${input.storeDir}`);
 }
 
-function entriesOf(store: ChunkStore, id: string, limits: ManifestLimits) {
-  return unlessInvalid(() => loadManifest(store, id, limits))?.manifest?.entries;
-}
-
 function chunksOfBatch(store: ChunkStore, input: JobInput & { readonly batch: Batch }) {
   return chunksIn(input.batch, loadManifest(store, input.manifest, input.limits).chunks);
 }
@@ -209,18 +206,22 @@ function chunksOfBatch(store: ChunkStore, input: JobInput & { readonly batch: Ba
 function twinsOf(
   store: ChunkStore,
   entries: readonly Entry[],
-  { dir, manifest, previous, limits }: InstallInput,
+  { dir, manifest, previous }: InstallInput,
 ): ReadonlyMap<string, string> {
   const key = JSON.stringify([dir, manifest, previous]);
   if (lastTwins?.key === key) return lastTwins.paths;
   const paths = new Map<string, string>();
-  const add = (base: string, list: readonly Entry[] = []) => {
+  const add = (base: string, list: readonly Entry[]) => {
     for (const entry of list) {
       const content = entry.type === 'file' ? entry.sha256.join() : '';
-      if (content !== '' && !paths.has(content)) paths.set(content, join(base, entry.path));
+      if (content !== '' && !paths.has(content)) paths.set(content, `${base}/${entry.path}`);
     }
   };
-  if (previous !== undefined) add(previous.dir, entriesOf(store, previous.manifest, limits));
+  const differing = previous && differingEntries(store, previous.manifest, manifest);
+  if (previous !== undefined && differing !== undefined) {
+    const newPaths = new Set(differing.after.map(({ path }) => path));
+    add(previous.dir, [...entries.filter(({ path }) => !newPaths.has(path)), ...differing.before]);
+  }
   add(dir, entries);
   lastTwins = { key, paths };
   return paths;

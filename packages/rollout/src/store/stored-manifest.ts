@@ -1,9 +1,9 @@
-import { type Chunk, ManifestError, type ManifestLimits } from '../manifest/manifest.js';
+import { type Chunk, type Entry, ManifestError, type ManifestLimits } from '../manifest/manifest.js';
 import { decodePage, decodeRoot, fileChunks } from '../manifest/pages.js';
-import { type ValidManifest, validateManifest } from '../manifest/validate.js';
+import { readEntry, type ValidManifest, validateManifest } from '../manifest/validate.js';
 import { type ChunkStore, MissingChunkError } from './chunk-store.js';
 
-/** How many decoded manifests a thread keeps. Installing a release needs two. */
+/** How many decoded manifests a thread keeps. */
 const cacheLimit = 3;
 
 /** As much of a manifest as a store has. */
@@ -50,6 +50,23 @@ export function neededChunks(store: ChunkStore, ids: readonly string[]): Set<str
   return needed;
 }
 
+/** The entries of the pages that only one of two manifests has; all others are the same in both. Undefined if one is missing or invalid. */
+export function differingEntries(
+  store: ChunkStore,
+  beforeId: string,
+  afterId: string,
+): { readonly before: readonly Entry[]; readonly after: readonly Entry[] } | undefined {
+  const onlyIn = (id: string, otherId: string) => {
+    const shared = new Set(decodeRoot(store.read(otherId)).map(({ sha256 }) => sha256));
+    return decodeRoot(store.read(id))
+      .filter(({ sha256 }) => !shared.has(sha256))
+      .flatMap(({ sha256 }) => decodePage(store.read(sha256)).map(readEntry));
+  };
+  return unlessMissing(() =>
+    unlessInvalid(() => ({ before: onlyIn(beforeId, afterId), after: onlyIn(afterId, beforeId) })),
+  );
+}
+
 /** Undefined if the store lacks a chunk that `read` needs. */
 export function unlessMissing<Result>(read: () => Result): Result | undefined {
   try {
@@ -61,7 +78,7 @@ export function unlessMissing<Result>(read: () => Result): Result | undefined {
 }
 
 /** Undefined if a manifest is invalid. */
-export function unlessInvalid<Result>(read: () => Result): Result | undefined {
+function unlessInvalid<Result>(read: () => Result): Result | undefined {
   try {
     return read();
   } catch (error) {

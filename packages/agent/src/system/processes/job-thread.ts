@@ -1,5 +1,7 @@
 // Piscina loads this module into each thread of `runJob`.
+import { largeBuffer } from '@tserf/core/free-bytes';
 import { errorCode, errorText } from '@tserf/core/internal';
+import { move, transferableSymbol, valueSymbol } from 'piscina';
 import { shareInstallation } from '../installation.js';
 
 export interface JobTask {
@@ -16,13 +18,15 @@ export type JobOutcome =
 
 const modules = new Map<string, Readonly<Record<string, unknown>>>();
 
-export async function run({ url, name, input }: JobTask): Promise<JobOutcome> {
+export async function run({ url, name, input }: JobTask): Promise<unknown> {
   const exported = (modules.get(url) ?? (await load(url)))[name];
   if (typeof exported !== 'function') throw new Error(`${url} exports no function '${name}'`);
   try {
-    return { result: await exported(input) };
+    const result = await exported(input);
+    const buffers = result instanceof Uint8Array ? largeBuffer(result) : [];
+    return move({ [valueSymbol]: { result } satisfies JobOutcome, [transferableSymbol]: buffers });
   } catch (error) {
-    return { error: { message: errorText(error), code: errorCode(error) } };
+    return { error: { message: errorText(error), code: errorCode(error) } } satisfies JobOutcome;
   }
 }
 

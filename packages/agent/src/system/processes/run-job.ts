@@ -25,7 +25,7 @@ let idle: NodeJS.Timeout | undefined;
 
 /**
  * Runs a function of a module in another thread, so that a long computation does not block the agent. All plugins share a few threads.
- * Input and result are cloned, and of an error only the message and the `code` are left. Each thread loads its own copy of what the module imports, so
+ * Input and result are cloned, except that a result of many bytes is moved, so the job must not keep it. Of an error only the message and the `code` are left. Each thread loads its own copy of what the module imports, so
  * prefer `@tserf/agent/job` to `@tserf/agent/plugin` there.
  *
  * ```ts
@@ -77,6 +77,8 @@ async function openPool(): Promise<Piscina> {
     minThreads: 1,
     maxThreads,
     maxQueue,
+    // Otherwise it exits whenever it is idle, and the next job has to load its modules and fill its caches again.
+    idleTimeout: idleMs,
     resourceLimits: { maxOldGenerationSizeMb: memoryLimitMb, maxYoungGenerationSizeMb: youngMb },
   });
   // A thread that fails without a job is replaced.
