@@ -1,8 +1,9 @@
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { decompress, readBody, readPack } from '../../packages/rollout/src/store/pack.ts';
 import { TestKey } from '../../packages/signing/test/keys.ts';
 import { lastWords } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
@@ -39,6 +40,16 @@ function filesWith(text: string, ...names: readonly string[]): string[] {
   return execFileSync('grep', ['-rlsF', text, ...folders], { encoding: 'utf8' })
     .trim()
     .split('\n');
+}
+
+/** The decompressed content of each pack in a node's store. */
+function storedOn(name: string): Buffer[] {
+  const dir = join(site.folder, name, 'data', name, 'config-push', 'content');
+  return readdirSync(dir).flatMap((id) => {
+    const pack = readPack(dir, id);
+    const body = pack && readBody(dir, pack);
+    return (body && decompress(body)) ?? [];
+  });
 }
 
 const keyOf = async (name: string) => (await site.run(name, 'push', 'key')).result.key;
@@ -96,11 +107,14 @@ test('only confirmed nodes get a secret, also when they were away', async () => 
   expect(existsSync(fileOf('mallory'))).toBe(false);
 
   // A member that claims the role can fetch the encrypted file.
-  const decrypt = (name: string, file: string) =>
-    execFileSync('age', ['-d', '-i', ...filesWith('AGE-SECRET-KEY', name), file], {
+  const decrypt = (name: string, input: Buffer) =>
+    execFileSync('age', ['-d', '-i', ...filesWith('AGE-SECRET-KEY', name)], {
+      input,
       stdio: 'pipe',
     });
-  for (const file of filesWith('age-encryption.org/v1', 'web')) {
+  const encrypted = storedOn('web').filter((bytes) => bytes.includes('age-encryption.org/v1'));
+  expect(encrypted).not.toHaveLength(0);
+  for (const file of encrypted) {
     expect(`${decrypt('db-1', file)}`).toMatch(/^tserf secret for \/db.env\nswordfish-\d$/);
     expect(() => decrypt('mallory', file)).toThrow('no identity matched');
   }
@@ -136,6 +150,7 @@ test('a secret is in no output and no other file, whichever command prints it', 
   const hash = createHash('sha256').update('swordfish').digest('hex').slice(0, 8);
   for (const trace of ['swordfish', hash]) {
     expect(JSON.stringify(seen)).not.toContain(trace);
+    expect(`${[...storedOn('web'), ...storedOn('db-1')]}`).not.toContain(trace);
     for (const file of filesWith(trace, 'web', 'db-1')) {
       expect(file).toMatch(/db-1\/(db\.env$|data\/.*\/managed\/)/);
       expect(statSync(file).mode).toBe(0o100600);

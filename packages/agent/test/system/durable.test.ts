@@ -5,7 +5,10 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { createPublicDir, syncDir, syncDirSync, syncTree } from '../../src/system/durable.js';
 
-vi.mock('node:fs/promises', { spy: true });
+vi.mock('node:fs/promises', async (original) => {
+  const fs = await original<typeof import('node:fs/promises')>();
+  return { ...fs, open: vi.fn(fs.open) };
+});
 
 const { signal } = new AbortController();
 

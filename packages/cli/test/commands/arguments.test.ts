@@ -19,7 +19,7 @@ test.each([
   ['config schema x', 'unexpected argument "x"'],
   ['query', 'missing argument: name'],
   ['join', 'missing argument: address'],
-  ['deploy shop', 'missing argument: version'],
+  ['deploy shop', 'missing argument: version or source'],
   ['members -rpc-adr=x', 'flag provided but not defined: -rpc-adr. Did you mean "-rpc-addr"?'],
   ['members -format=xml', 'invalid value "xml" for flag -format: choose text, json'],
   ['members -tag web', 'invalid value "web" for flag -tag: write NAME=VALUE'],

@@ -1,4 +1,9 @@
-import { type Chunk, type Entry, ManifestError, type ManifestLimits } from '../manifest/manifest.js';
+import {
+  type Chunk,
+  type Entry,
+  ManifestError,
+  type ManifestLimits,
+} from '../manifest/manifest.js';
 import { decodePage, decodeRoot, fileChunks } from '../manifest/pages.js';
 import { readEntry, type ValidManifest, validateManifest } from '../manifest/validate.js';
 import { type ChunkStore, MissingChunkError } from './chunk-store.js';

@@ -23,7 +23,11 @@ import { packId } from '../../src/store/pack.js';
 import { fileSet, fillStore, flipByte, limits, tempDir } from '../content/test-store.js';
 import { link } from '../manifest/entries.js';
 
-vi.mock('node:fs', { spy: true });
+// `{ spy: true }` would also replace the methods of the real streams, in every later file of this worker.
+vi.mock('node:fs', async (original) => {
+  const fs = await original<typeof import('node:fs')>();
+  return { ...fs, copyFileSync: vi.fn(fs.copyFileSync), writeFileSync: vi.fn(fs.writeFileSync) };
+});
 
 const texts = fileSet({ 'lib/a': 'one', 'lib/twin': 'one', 'lib/sub/b': 'two', run: 'run', z: '' });
 const release = new FileSet(
