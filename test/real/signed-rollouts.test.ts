@@ -173,6 +173,8 @@ test('only an admin changes the operators, and cannot lock herself out', async (
   });
   expect(await site.run('web-3', 'deploy', 'forget', 'shop', asBob)).toMatchObject({ code: 0 });
   await eventually(async () => {
-    expect((await site.run('web-1', 'deploy', 'status', 'shop')).result).toEqual([]);
+    expect((await site.run('web-1', 'deploy', 'status', 'shop')).result).toContain(
+      'no node has shop',
+    );
   }, generous);
 });
