@@ -1,6 +1,6 @@
 import { createSocket } from 'node:dgram';
 import { existsSync } from 'node:fs';
-import os from 'node:os';
+import { networkInterfaces as listInterfaces } from 'node:os';
 import { AddressError } from '../common/host-port.js';
 import { sourceHost } from './ip.js';
 
@@ -17,9 +17,9 @@ export interface NetworkAddress {
  *
  * @throws {AddressError} If the system refuses to list the interfaces.
  */
-export function networkInterfaces(): ReturnType<typeof os.networkInterfaces> {
+export function networkInterfaces(): ReturnType<typeof listInterfaces> {
   try {
-    return os.networkInterfaces();
+    return listInterfaces();
   } catch (cause) {
     throw new AddressError(
       'cannot list the network interfaces: the process needs netlink sockets (under systemd, add AF_NETLINK to RestrictAddressFamilies)',
