@@ -1,5 +1,5 @@
 import { join, resolve } from 'node:path';
-import { type HandlerLog, runCommand, syncTree, z } from '@tserf/agent/plugin';
+import { type HandlerLog, pause, runCommand, syncTree, z } from '@tserf/agent/plugin';
 import {
   type Files,
   healthOf,
@@ -26,6 +26,9 @@ import { ReleaseList } from './release-list.js';
 
 /** What a spec for an app contains: the files of the release. */
 const contentSchema = z.strictObject({ manifest: sha256Schema });
+
+/** A new node also reconciles the app's pushed files, which need the same lease. They get this head start, so that the app starts with them. */
+const filesHeadStartMs = 3_000;
 
 /** The releases of an app on this node. `releases.json` lists them; directories that are not in the list are never deleted. */
 export class ReleaseResource implements Resource {
@@ -82,6 +85,7 @@ export class ReleaseResource implements Resource {
     // The release that is in use is repaired by `activate`, when the node is drained.
     else if ((await this.#dirs.running())?.version === spec.version) await step.fetchFiles();
     else await this.#repair(spec, step);
+    if (step.isReconciling && (await this.isEmpty())) await pause(filesHeadStartMs, step.signal);
     this.#prepared = spec.id;
   }
 
