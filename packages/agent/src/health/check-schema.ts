@@ -56,7 +56,7 @@ export const checkSchema = z.preprocess(
       failures: z.int().min(1).max(1_000).default(3),
       /** It is up again after so many good answers in a row. */
       recoveries: z.int().min(1).max(1_000).default(2),
-      /** So many other members run the check, and the service is down when all of them agree. */
+      /** How many other members run the check. The service is down when all of them agree. */
       from: z.int().min(1).max(10).optional(),
     })
     .refine(({ http, tcp, command }) => [http, tcp, command].filter(Boolean).length === 1, {

@@ -105,7 +105,7 @@ test('a new plugin starts when the one that it replaces has ended, also when an 
   ]);
 });
 
-test('`concurrency` gives a plugin as many threads, and one that loops is ended at its timeout', {
+test('`concurrency` gives a plugin as many threads, and one that loops is killed at its timeout', {
   tags: ['slow'],
 }, async () => {
   const busy = `
