@@ -24,6 +24,13 @@ export interface Resource<C extends Content = Content> {
    * and again right before `activate`. Default: fetches the files of `content.manifest`, if there is one.
    */
   prepare?(spec: AcceptedSpec<C>, step: StepContext): MaybePromise<void>;
+  /**
+   * Changes what all nodes share, such as a database schema. It runs on one target, after all have prepared and before any is activated,
+   * and only for a version that has not migrated successfully: never for a rollback, a restart, a repair or a reconciliation. Unlike the
+   * other steps, it is not repeated after a crash, and nothing undoes it. A failure stops the rollout. Reject with an
+   * `InterruptedStepError` if the outcome is unknown, as after a timeout. Leave it undefined if there is nothing to migrate.
+   */
+  readonly migrate?: ((spec: AcceptedSpec<C>, step: StepContext) => MaybePromise<void>) | undefined;
   /** Makes a version the current one, atomically if possible. Without a spec, it restores the state from before the first rollout. */
   activate(spec: AcceptedSpec<C> | undefined, step: StepContext): MaybePromise<void>;
   /** Starts or reloads the service after `activate`. After a crash in it, it is repeated at most once. */
@@ -79,7 +86,7 @@ export interface StepContext {
   readonly signal: AbortSignal;
   /** Members that have the content or are fetching it. It is only a hint, and may be empty. */
   readonly sources: readonly string[];
-  /** The last change has failed, and `activate` and `start` get the previous spec. */
+  /** The last change has failed, and `activate` and `start` get the previous spec. After a restart, that has the same version. */
   readonly isRollingBack?: boolean;
   /** The node is converging by itself. No operator has asked for this step, so it must not destroy changes made by hand. */
   readonly isReconciling?: boolean;
@@ -104,6 +111,11 @@ export class StepError extends Error {
     super(reason);
     this.output = output;
   }
+}
+
+/** A step was stopped before it had finished, by a timeout or a signal, so nobody knows how much of its work is done. */
+export class InterruptedStepError extends StepError {
+  override readonly name = 'InterruptedStepError';
 }
 
 /** No member can send the content right now. That says nothing about the version, so reconciliation retries soon and without backoff. */
