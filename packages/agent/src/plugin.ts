@@ -81,6 +81,7 @@ export {
   logQuery,
   type NodeReport,
   nodeReportQuery,
+  usageSchema,
 } from './handlers/report-protocol.js';
 export type { TimelineEntry, TimelineNote } from './node/timeline.js';
 export { timelineEntrySchema, timelineQuery } from './node/timeline-protocol.js';
@@ -100,6 +101,7 @@ export { createDir } from './system/create-dir.js';
 export { diskUsage, fromDisk, removeDir } from './system/disk.js';
 export { isDiskFull, writingTo } from './system/disk-full.js';
 export { createPublicDir, syncDir, syncTree } from './system/durable.js';
+export { memoryUsage } from './system/memory.js';
 export {
   type CommandOptions,
   runCommand,

@@ -69,13 +69,16 @@ test('shows the warning of another node, with its message and in the timeline', 
   }, patient);
 });
 
-test('a node without plugins reports its load', async () => {
+test('a node without plugins reports its load, memory and disk', async () => {
   const { json } = await pair();
   const load = Array(3).fill(expect.any(Number));
+  const usage = { used: expect.any(Number), total: expect.any(Number) };
 
   await vi.waitFor(async () => {
     const { nodes } = stateSchema.parse(await json('/api/state'));
-    expect(nodes).toContainEqual(like({ name: 'db/1', load, cores: expect.any(Number) }));
+    expect(nodes).toContainEqual(
+      like({ name: 'db/1', load, cores: expect.any(Number), memory: usage, disk: usage }),
+    );
   }, patient);
 });
 

@@ -9,6 +9,8 @@ import { agentPlugin } from '../node/declared-queries.js';
 import { keyringQuery } from '../node/keyring-protocol.js';
 import { timelineQuery } from '../node/timeline-protocol.js';
 import { builtInTarget, type QueryTarget } from '../plugins/answer-query.js';
+import { dataDirOf } from '../system/data-dir.js';
+import { UsageSampler } from '../system/usage-sampler.js';
 import type { Handlers } from './handlers.js';
 import {
   handlerSummariesQuery,
@@ -43,6 +45,7 @@ export function agentTarget(
   startedAtMs: number,
 ): QueryTarget {
   const cores = cpus().length;
+  const usage = new UsageSampler(dataDirOf(agent.config));
   return builtInTarget(agentProtocol, {
     queries: {
       ...leases.queries,
@@ -50,12 +53,15 @@ export function agentTarget(
       warnings: () => handlers.plugins.warnings().slice(0, serviceLimit),
       timeline: ({ sinceMs }: { sinceMs: number }) =>
         agent.timeline.recent().filter(({ atMs }) => atMs >= sinceMs),
-      report(): NodeReport {
+      async report(): Promise<NodeReport> {
+        const { memory, disk } = await usage.sample();
         const records = handlers.states();
         return {
           startedAtMs,
           load: loadavg(),
           cores,
+          memory,
+          disk,
           problems: records.flatMap(problemOf).slice(0, reportLimits.problems),
           plugins: records.flatMap(traitsOf).slice(0, reportLimits.plugins),
           queries: handlers

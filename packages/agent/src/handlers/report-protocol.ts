@@ -26,6 +26,11 @@ function boundedRecord<Value extends z.ZodType>(value: Value, limit: number) {
     .refine((record) => Object.keys(record).length <= limit, 'too many keys');
 }
 
+/** How full a memory or a disk is. */
+export const usageSchema = z
+  .object({ used: z.number().nonnegative(), total: z.number().nonnegative() })
+  .describe('In bytes.');
+
 /** A summary of one node that is small enough to poll from all of them. */
 const nodeReportSchema = z.object({
   /** When its agent started. */
@@ -33,6 +38,10 @@ const nodeReportSchema = z.object({
   /** Load averages over 1, 5 and 15 minutes. */
   load: z.array(z.number()).max(3),
   cores: z.int(),
+  /** That of its container, if that has a limit. The file cache doesn't count as used. */
+  memory: usageSchema.optional(),
+  /** The file system of its data directory. */
+  disk: usageSchema.optional(),
   /** Handlers that hang or report a problem. */
   problems: z
     .array(
@@ -95,7 +104,7 @@ const { queries } = defineProtocol({
   },
 });
 
-/** Asks agents for their load, their problems and the traits of their plugins. */
+/** Asks agents for their load, memory and disk, their problems and the traits of their plugins. */
 export const nodeReportQuery = queries.report;
 
 /** Asks agents for the state of their handlers, with the counters and gauges of plugins. */

@@ -92,7 +92,7 @@ class DeadDiskError extends Error {
 }
 
 /** In bytes. */
-interface Usage {
+export interface Usage {
   readonly used: number;
   readonly total: number;
 }

@@ -7,6 +7,7 @@ import {
   handlerSummarySchema,
   serviceStatusSchema,
   timelineEntrySchema,
+  usageSchema,
   z,
 } from '@tserf/agent/plugin';
 import {
@@ -45,6 +46,8 @@ export const nodeSchema = z.object({
     .describe('In seconds. A round trip is the distance, plus both heights and adjustments.'),
   load: z.array(z.number()).max(3).optional().describe('Load averages over 1, 5 and 15 minutes.'),
   cores: z.int().optional(),
+  memory: usageSchema.optional().describe('In bytes, without the file cache.'),
+  disk: usageSchema.optional().describe('In bytes: the file system of its data directory.'),
   queries: names.optional().describe('Names of queries that its handlers listen for.'),
   problems: z.array(problemSchema),
 });

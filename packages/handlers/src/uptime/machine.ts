@@ -1,7 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { cpus, loadavg, release, type, uptime } from 'node:os';
-import { diskUsage, type z } from '@tserf/agent/plugin';
-import { memoryUsage } from './memory.js';
+import { diskUsage, memoryUsage, type z } from '@tserf/agent/plugin';
 import type { machineSchema, Usage } from './protocol.js';
 
 /** All packages of tserf share it. */

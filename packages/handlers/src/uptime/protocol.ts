@@ -1,10 +1,7 @@
-import { checkTargetShape, defineProtocol, z } from '@tserf/agent/plugin';
+import { checkTargetShape, defineProtocol, usageSchema, z } from '@tserf/agent/plugin';
 
 /** Maximum duration of a check for another member. */
 export const longestCheckMs = 30_000;
-
-/** In bytes. */
-const usageSchema = z.object({ used: z.number(), total: z.number() });
 
 export type Usage = z.output<typeof usageSchema>;
 

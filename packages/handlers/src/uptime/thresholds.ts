@@ -1,5 +1,4 @@
-import { diskUsage, duration, reasonOf, type Services, z } from '@tserf/agent/plugin';
-import { memoryUsage } from './memory.js';
+import { diskUsage, duration, memoryUsage, reasonOf, type Services, z } from '@tserf/agent/plugin';
 import type { Usage } from './protocol.js';
 
 const percentError = 'must be a percentage, such as 90%';

@@ -214,6 +214,8 @@ export class ClusterView {
       since: Math.max(since ?? 0, report?.startedAtMs ?? 0) || undefined,
       load: report?.load,
       cores: report?.cores,
+      memory: report?.memory,
+      disk: report?.disk,
       queries: report?.queries,
       problems: [
         ...down.map((service) => this.#serviceProblem(name, service)),

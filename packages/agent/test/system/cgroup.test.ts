@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { cgroupMemory } from '../../src/uptime/cgroup.js';
+import { cgroupMemory } from '../../src/system/cgroup.js';
 
 /** The memory on a machine of 10,000 bytes, with these files below `/sys/fs/cgroup`. */
 function memoryWith(membership: string, files: Record<string, string>) {

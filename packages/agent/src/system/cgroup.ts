@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { posix } from 'node:path';
-import type { Usage } from './protocol.js';
+import type { Usage } from './disk.js';
 
 /** The files of each version of the memory controller, and the prefix in `memory.stat` of figures that include subgroups. */
 const layouts = {

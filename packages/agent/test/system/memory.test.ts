@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { usedBytesInVmStat } from '../../src/uptime/memory.js';
+import { usedBytesInVmStat } from '../../src/system/memory.js';
 
 const vmStat = `Mach Virtual Memory Statistics: (page size of 16384 bytes)
 Pages free:                                4000.

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { freemem, totalmem } from 'node:os';
 import { promisify } from 'node:util';
 import { cgroupMemory } from './cgroup.js';
-import type { Usage } from './protocol.js';
+import type { Usage } from './disk.js';
 
 /** Other queries wait for `vm_stat` meanwhile. */
 const vmStatLimitMs = 2_000;

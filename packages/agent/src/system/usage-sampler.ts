@@ -1,0 +1,48 @@
+import { within } from '@tserf/core/internal';
+import { diskUsage, type Usage } from './disk.js';
+import { memoryUsage } from './memory.js';
+
+/** Measuring a disk starts a process, so a sample is reused for this long. */
+const maxAgeMs = 15_000;
+
+/** How long a caller waits for a new sample before it gets the previous one. */
+const waitMs = 300;
+
+/** What could not be measured is missing. */
+export interface UsageSample {
+  readonly memory?: Usage | undefined;
+  readonly disk?: Usage | undefined;
+}
+
+/** Measures the memory and the disk of this machine on demand. An agent that is not asked measures nothing. */
+export class UsageSampler {
+  readonly #dataDir: string;
+  #latest: UsageSample = {};
+  #measuring = Promise.resolve();
+  #dueMs = 0;
+
+  /** The disk is the file system of `dataDir`, or of `/` if that directory does not exist. */
+  constructor(dataDir: string) {
+    this.#dataDir = dataDir;
+  }
+
+  /** Never rejects. */
+  async sample(): Promise<UsageSample> {
+    if (performance.now() >= this.#dueMs) {
+      this.#dueMs = performance.now() + maxAgeMs;
+      this.#measuring = this.#measure();
+    }
+    await within(waitMs, this.#measuring, undefined);
+    return this.#latest;
+  }
+
+  async #measure(): Promise<void> {
+    const [memory, disk] = await Promise.all([
+      memoryUsage().catch(() => undefined),
+      diskUsage(this.#dataDir)
+        .catch(() => diskUsage('/'))
+        .catch(() => undefined),
+    ]);
+    this.#latest = { memory, disk };
+  }
+}
