@@ -1,6 +1,5 @@
 import { arch, availableParallelism, cpus, platform } from 'node:os';
 import type {
-  Asker,
   DeclaredRequest,
   GaugeRecord,
   HandlerRecord,
@@ -9,38 +8,21 @@ import type {
   RequestOptions,
   Stats,
 } from '@tserf/client';
-import { callBody, declaredQueryPrefix, requestOutput } from '@tserf/client/protocol';
-import {
-  type Cluster,
-  ClusterError,
-  type ClusterEvent,
-  type Coordinate,
-  type EventOptions,
-  JoinError,
-  type KeyReport,
-  type Query,
-  type QueryOptions,
-  type QueryResponder,
-  type SerfMember,
-  type TagChanges,
-} from '@tserf/core';
-import { errorText, goQuote, printable, statsOf } from '@tserf/core/internal';
-import { unwrapPayload } from '@tserf/signing';
+import { callBody, requestOutput } from '@tserf/client/protocol';
+import { type Cluster, ClusterError, type ClusterEvent, type TagChanges } from '@tserf/core';
+import { errorText, statsOf } from '@tserf/core/internal';
 import { Access } from '../auth/access.js';
 import { pluginAction } from '../auth/actions.js';
 import type { Action } from '../auth/permissions.js';
 import type { AccessConfig } from '../auth/settings.js';
 import type { Log } from '../system/log/log-record.js';
 import type { LogRing } from '../system/log/log-ring.js';
-import { limitedLog } from '../system/log/rare-log.js';
 import type { SystemConfig } from '../system/settings.js';
 import type { TelemetryConfig } from '../telemetry/settings.js';
 import { Telemetry } from '../telemetry/telemetry.js';
-import { askerOf, declaredQueryOptions } from './declared-queries.js';
+import { ClusterOperations } from './cluster-operations.js';
 import type { EventLoop } from './events/event-loop.js';
 import { eventText } from './events/event-pattern.js';
-import type { Peers } from './peers.js';
-import { isProviderAddress, maskSecrets } from './provider-address.js';
 import type { PluginRequest, Service } from './service.js';
 import type { NodeConfig } from './settings.js';
 import type { LocalTags, TagsListener } from './tags/local-tags.js';
@@ -73,16 +55,13 @@ export interface AgentParts<Config> {
 }
 
 /**
- * A running agent: one node of the cluster, with the operations that RPC clients, services and the command line call.
- * Each operation writes the log lines that Serf writes. `startAgent` creates it.
+ * A running agent: one node of the cluster, with its settings, its tags and the services that run beside it. `startAgent` creates it.
  *
  * `Config` is the further settings that its user reads: the RPC server takes an `Agent<RpcConfig>`.
  */
-export class Agent<Config = unknown> {
+export class Agent<Config = unknown> extends ClusterOperations {
   /** The latest log records, for monitors. */
   readonly logs: LogRing;
-  /** Writes a log record. `text` begins with its component: `agent: …`. */
-  readonly log: Log;
   readonly telemetry: Telemetry;
   /** The permissions of clients. The methods of the agent do not check them: the service that takes a request does. */
   readonly access: Access;
@@ -90,35 +69,24 @@ export class Agent<Config = unknown> {
   readonly closed: Promise<AgentEnd>;
   /** The timeline entries that this node's plugins add. */
   readonly timeline = new Timeline();
-  /** Sends a declared query to the plugins of members, and yields their replies. */
-  readonly ask: Asker['ask'] = askerOf((name, payload, options) =>
-    this.query(name, payload, options),
-  ).ask;
   #config: BaseConfig & Config;
   readonly #reloadableOf: (config: object) => object;
   readonly #rpcListener: RpcPort;
   readonly #cluster: Cluster;
   readonly #tags: LocalTags;
   readonly #events: EventLoop;
-  /** Clients can cause these lines at will. */
-  readonly #failureLog = limitedLog(
-    (...line) => this.log(...line),
-    60,
-    'agent: Too many requests fail; further ones are not logged for a minute',
-  );
   readonly #services: Service[] = [];
   readonly #leaving = new AbortController();
   #online: Promise<void> = Promise.resolve();
-  #hasJoined = false;
   #shutdown: Promise<void> | undefined;
 
   constructor(parts: AgentParts<Config>) {
     const { config, logs, log, events, tags, cluster, rpcListener } = parts;
+    super(cluster, log);
     this.#config = config;
     this.#reloadableOf = parts.reloadableOf;
     this.access = new Access(config);
     this.logs = logs;
-    this.log = log;
     this.#rpcListener = rpcListener;
     this.#events = events;
     this.#tags = tags;
@@ -147,19 +115,9 @@ export class Agent<Config = unknown> {
     return this.#cluster.bind;
   }
 
-  /** This node as the others see it. */
-  get local(): SerfMember {
-    return this.#cluster.local;
-  }
-
   /** Aborted when this node begins to leave the cluster, or ends without a leave. */
   get leaving(): AbortSignal {
     return this.#leaving.signal;
-  }
-
-  /** Requests between members, and the owners of keys. */
-  get peers(): Peers {
-    return this.#cluster;
   }
 
   /** Resolves when this node talks to others, or has ended. `join` waits for it. */
@@ -177,47 +135,11 @@ export class Agent<Config = unknown> {
     })();
   }
 
-  /** Whether a call of `join` has ever reached an agent, which may have been this one. */
-  get hasJoined(): boolean {
-    return this.#hasJoined;
-  }
-
-  members(): readonly SerfMember[] {
-    return this.#cluster.members;
-  }
-
-  /**
-   * Contacts all addresses and resolves to the number of those that answered.
-   *
-   * @throws {JoinError} when none answered
-   */
-  async join(
-    addresses: readonly string[],
-    options: { readonly replay?: boolean } = {},
-  ): Promise<number> {
-    const { replay = false } = options;
-    const shown = printable(maskSecrets(addresses.join(' ')));
-    this.log('INFO', `agent: joining: [${shown}] replay: ${replay}`);
-    if (addresses.some(isProviderAddress)) throw new JoinError([providerRefusal]);
-    const joining = this.#cluster.join(addresses, { replay });
-    const count = await this.#logFailure('error joining', joining);
-    this.#hasJoined ||= count > 0;
-    if (count > 0) this.log('INFO', `agent: joined: ${count} nodes`);
-    return count;
-  }
-
   /** Leaves the cluster. Resolves when the others know, after about a second. The agent still answers until `shutdown`. */
   leave(): Promise<void> {
     this.log('INFO', 'agent: requesting graceful leave from Serf');
     this.#leaving.abort();
     return this.#cluster.leave();
-  }
-
-  /** Changes a failed member to a member that left. `prune` removes it from the member list at once. */
-  async forceLeave(node: string, options: { readonly prune: boolean }): Promise<void> {
-    const how = options.prune ? ' (prune)' : '';
-    this.log('INFO', `agent: Force leaving node${how}: ${printable(node)}`);
-    await this.#logFailure('failed to remove node', this.#cluster.forceLeave(node, options));
   }
 
   /** Changes this node's tags, first in the tags file. Resolves when the change was sent to the cluster. */
@@ -248,62 +170,6 @@ export class Agent<Config = unknown> {
   /** Calls `listener` now, and whenever this node sends new tags. */
   onTags(listener: TagsListener): void {
     this.#tags.listen(listener);
-  }
-
-  /** Sends a user event to every member, or to those that `to` selects. Resolves when it was sent. */
-  async event(
-    name: string,
-    payload: Uint8Array | undefined,
-    coalesce: boolean,
-    to?: EventOptions['to'],
-  ): Promise<void> {
-    const text = `${printable(name)}. Coalesced: ${coalesce}. Payload: ${shown(payload)}`;
-    this.log('DEBUG', `agent: Requesting user event send: ${text}`);
-    const sending = this.#cluster.event(name, payload, { coalesce, ...(to && { to }) });
-    await this.#logFailure('failed to send user event', sending);
-  }
-
-  /** Sends a query. Resolves when it was sent; the answers come over the returned query. */
-  query(name: string, payload: Uint8Array | undefined, options: QueryOptions): Promise<Query> {
-    // Declared queries are frequent and may carry secrets, so they stay out of the log.
-    if (name.startsWith(declaredQueryPrefix))
-      return this.#cluster.query(name, payload, declaredQueryOptions(options));
-    const text = `${printable(name)}. Payload: ${shown(payload)}`;
-    this.log('DEBUG', `agent: Requesting query send: ${text}`);
-    const sending = this.#cluster.query(name, payload, options).catch((error) => {
-      const isTooLarge = errorText(error).includes('query exceeds limit');
-      if (!isTooLarge || unwrapPayload(payload) === undefined) throw error;
-      // With the signature of an RSA key, no query is small enough for gossip.
-      const alive = this.members().flatMap((each) => (each.status === 'alive' ? each.name : []));
-      const filterNodes = options.filterNodes?.length ? options.filterNodes : alive;
-      return this.#cluster.query(name, payload, { ...options, filterNodes, isDirect: true });
-    });
-    return this.#logFailure('failed to start user query', sending);
-  }
-
-  installKey(key: string): Promise<KeyReport> {
-    this.log('INFO', 'agent: Initiating key installation');
-    return this.#cluster.installKey(key);
-  }
-
-  useKey(key: string): Promise<KeyReport> {
-    this.log('INFO', 'agent: Initiating primary key change');
-    return this.#cluster.useKey(key);
-  }
-
-  removeKey(key: string): Promise<KeyReport> {
-    this.log('INFO', 'agent: Initiating key removal');
-    return this.#cluster.removeKey(key);
-  }
-
-  listKeys(): Promise<KeyReport> {
-    this.log('INFO', 'agent: Initiating key listing');
-    return this.#cluster.listKeys();
-  }
-
-  /** The network coordinate of a member; undefined when it is unknown. */
-  coordinate(node: string): Promise<Coordinate | undefined> {
-    return this.#cluster.coordinate(node);
   }
 
   /**
@@ -385,11 +251,6 @@ export class Agent<Config = unknown> {
     return this.#services.flatMap((service) => service.gauges?.() ?? []);
   }
 
-  /** Answers queries between agents, which are no events: their names begin with `_serf_tserf_`. */
-  onQuery(name: string, responder: QueryResponder): void {
-    this.#cluster.onQuery(name, responder);
-  }
-
   /** Calls `listener` for every event, coalesced as in Serf, until the returned function is called. */
   subscribe(listener: (event: ClusterEvent) => void): () => void {
     return this.#events.subscribe(listener);
@@ -426,15 +287,6 @@ export class Agent<Config = unknown> {
     }
     return { type: 'failed', error };
   }
-
-  async #logFailure<T>(what: string, work: Promise<T>): Promise<T> {
-    try {
-      return await work;
-    } catch (error) {
-      this.#failureLog('WARN', `agent: ${what}: ${errorText(error)}`);
-      throw error;
-    }
-  }
 }
 
 /** How long the `setup` of plugins may keep this node offline. */
@@ -444,19 +296,3 @@ const goArchitectures: ReadonlyMap<string, string> = new Map([
   ['x64', 'amd64'],
   ['ia32', '386'],
 ]);
-
-/** A provider can be any file, and RPC clients must not choose what code an agent runs. */
-const providerRefusal =
-  'an agent asks providers only for start_join and retry_join (use "tserf join", which asks them itself)';
-
-/**
- * The log shows at most this much of a payload. It is written before the size is checked, each byte may take four
- * characters when it is quoted, and a log record has a size limit.
- */
-const shownBytes = 2_048;
-
-/** A payload for the log, quoted as in Go. */
-function shown(payload: Uint8Array = new Uint8Array()): string {
-  const quoted = goQuote(payload.subarray(0, shownBytes));
-  return payload.length > shownBytes ? `${quoted}… (${payload.length} bytes in all)` : quoted;
-}
