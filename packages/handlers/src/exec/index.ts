@@ -1,7 +1,8 @@
 import { defineHandler, type HandlerDefinition } from '@tserf/agent/plugin';
-import { Jobs } from './jobs.js';
+import { Sessions } from '../shared/sessions/sessions.js';
 import { optionsSchema } from './options.js';
 import { protocol } from './protocol.js';
+import { execTask } from './task.js';
 
 /** Runs the commands of `tserf exec` on this node, if an operator with the role `exec@tserf` has signed them. */
 const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
@@ -11,16 +12,10 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
   options: optionsSchema,
   protocol,
   setup(context) {
-    const jobs = new Jobs(context);
+    const sessions = new Sessions(context);
     return {
-      queries: {
-        async poll(poll, call) {
-          const { output, end } = await jobs.answer(poll, call.bytes);
-          if (output !== undefined) call.attach(output);
-          return { end };
-        },
-      },
-      stop: () => jobs.stop(),
+      queries: { poll: (poll, call) => sessions.answer(poll, call, execTask(context, call.bytes)) },
+      stop: () => sessions.stop(),
     };
   },
 });

@@ -17,8 +17,9 @@ import {
 } from '@tserf/command';
 import { signCommand } from '@tserf/command/signing';
 import { newTickets } from '@tserf/signing';
-import { digestOf, type ExecEnd, type ExecTerms, protocol, subject } from '../protocol.js';
-import { follow } from './follow.js';
+import { follow, interruptSignal, type SessionCommand } from '../../shared/sessions/follow.js';
+import type { SessionEnd } from '../../shared/sessions/protocol.js';
+import { digestOf, type ExecTerms, protocol, subject } from '../protocol.js';
 import { MergedOutput } from './merged-output.js';
 import { readStdin, stdinFlag } from './stdin.js';
 
@@ -51,7 +52,7 @@ export const command = defineAgentCommand({
     const { args, flags, io } = context;
     const { names } = await findTargets(client, flags.to);
     const isSelected = await memberSelector(flags.to);
-    const ends = new Map<string, ExecEnd>();
+    const ends = new Map<string, SessionEnd>();
     for (const member of await client.members())
       if (member.status === 'failed' && isSelected(member))
         ends.set(member.name, { result: 'failed', reason: 'the node is down' });
@@ -75,29 +76,22 @@ export const command = defineAgentCommand({
       ...terms,
     });
 
-    const ending = new AbortController();
-    for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
-      // A second Ctrl-C ends the process.
-      const ignore = io.onSignal(name, () => {
-        ignore();
-        ending.abort();
-      });
-    }
-    const output = new MergedOutput(context, names);
-    const run = {
-      ask: memberAsker(client, protocol.queries.poll),
+    const ask = memberAsker(client, protocol.queries.poll);
+    const sessions: SessionCommand = {
+      plugin: '@tserf/handlers/exec',
       signedCommand,
-      stdin,
-      output,
-      signal: ending.signal,
+      ticketFor,
+      ask: (node, poll) => ask(node, poll, poll.signedCommand === undefined ? undefined : stdin),
+      output: new MergedOutput(context, names),
+      signal: interruptSignal(io),
     };
     await Promise.all(
       names.map(async (node) => {
-        ends.set(node, await follow(node, ticketFor(node), run));
+        ends.set(node, await follow(node, sessions));
       }),
     );
     const code = printEnds(context, ends);
-    return ending.signal.aborted ? 130 : code;
+    return sessions.signal?.aborted ? 130 : code;
   },
 });
 
@@ -105,7 +99,7 @@ export const command = defineAgentCommand({
 const commandLimitBytes = 8_000;
 
 /** Returns the exit code. */
-function printEnds({ flags, io }: FormatContext, ends: ReadonlyMap<string, ExecEnd>): number {
+function printEnds({ flags, io }: FormatContext, ends: ReadonlyMap<string, SessionEnd>): number {
   const succeeded = [...ends.values()].filter(({ result }) => result === 'succeeded').length;
   for (const { nodes, value } of groupNodes(ends)) {
     if (flags.format === 'json') printLine(io.stdout, formatJsonLine(toJson({ nodes, ...value })));

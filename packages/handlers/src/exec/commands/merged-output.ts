@@ -7,6 +7,7 @@ import {
   showText,
   showValue,
 } from '@tserf/command';
+import type { SessionOutput } from '../../shared/sessions/follow.js';
 
 /** How long lines wait for equal ones of other nodes. */
 const waitMs = 1_000;
@@ -18,7 +19,7 @@ const waitingLimit = 256 * 1_024;
 const labelLimit = 40;
 
 /** Prints the output of many nodes as it arrives. What several print at about the same time appears once. */
-export class MergedOutput {
+export class MergedOutput implements SessionOutput {
   readonly #context: FormatContext;
   readonly #running: Set<string>;
   readonly #waiting = new Map<string, string>();
@@ -29,7 +30,6 @@ export class MergedOutput {
     this.#running = new Set(nodes);
   }
 
-  /** Whether the reader, such as a pager, has fallen behind. */
   get isBlocked(): boolean {
     return (this.#context.io.stdout.writableLength ?? 0) > waitingLimit;
   }

@@ -1,0 +1,43 @@
+import { type HandlerContext, runCommand, ShellCommandError, type z } from '@tserf/agent/plugin';
+import type { SessionTask } from '../shared/sessions/sessions.js';
+import { isAllowed, type optionsSchema } from './options.js';
+import { digestOf, type ExecTerms, subject, termsSchema } from './protocol.js';
+
+type Context = HandlerContext<z.output<typeof optionsSchema>>;
+
+/** Runs the signed command line with this standard input. Stopping the session kills its process group. */
+export function execTask(context: Context, stdin: Uint8Array): SessionTask<ExecTerms> {
+  const { options } = context;
+  return {
+    subject,
+    termsSchema,
+    refusal({ commandLine, stdinSha256 }) {
+      if (!isAllowed(commandLine, options.allow))
+        return `the command is not in the option 'allow': ${JSON.stringify(options.allow)}`;
+      if (stdinSha256 !== digestOf(stdin)) return 'the standard input is not the signed one';
+      // An allowed program may take commands from its input, as a database client does.
+      if (stdin.length > 0 && !(options.allow_stdin ?? options.allow === undefined))
+        return "standard input needs the option 'allow_stdin' (to send none, use -stdin=none)";
+      return undefined;
+    },
+    async run({ commandLine, timeoutMs = options.time_limit }, io, signer) {
+      const { signal } = io;
+      try {
+        await runCommand(commandLine, {
+          signal,
+          timeoutMs: Math.min(timeoutMs, options.time_limit),
+          dir: '/',
+          input: stdin,
+          environment: { TSERF_SIGNER: signer, SERF_SELF_NAME: context.self.name },
+          onOutput: (chunk) => io.write(chunk),
+        });
+      } catch (error) {
+        // The usual message would repeat the command and its output.
+        if (!signal.aborted)
+          throw error instanceof ShellCommandError ? new Error(error.failure) : error;
+      }
+      if (signal.aborted) throw new Error(signal.reason);
+    },
+    onEnd: ({ result }) => context.count(result),
+  };
+}

@@ -1,0 +1,35 @@
+// A session is work that one signed command starts on a node, such as `tserf exec`. The CLI polls it until it has finished.
+
+import { z } from '@tserf/agent/plugin';
+
+/** Starts, reads or stops a session. It may be lost or repeated. */
+export const pollSchema = z.object({
+  /**
+   * The name of the node, signed with the command's `ticketKey`, in base64url. All targets know the signed command, but each knows only its
+   * own ticket. So they cannot start, read or stop the session on other nodes.
+   */
+  ticket: z.string().max(100),
+  /** Sent until the node has replied once. */
+  signedCommand: z.string().optional(),
+  /** How many bytes of the output have arrived. The node discards them. */
+  offset: z.int().nonnegative(),
+  /** `wait` asks for no output, because the reader is slow. */
+  action: z.enum(['read', 'wait', 'stop']),
+});
+
+export type Poll = z.output<typeof pollSchema>;
+
+const endSchema = z.object({
+  result: z.enum(['succeeded', 'failed', 'refused']),
+  reason: z.string().optional(),
+});
+
+export type SessionEnd = z.output<typeof endSchema>;
+
+/** The output after the poll's `offset` is attached to the reply, and `end` comes with the last bytes. */
+export const pollReplySchema = z.object({ end: endSchema.optional() });
+
+export type PollReply = z.output<typeof pollReplySchema>;
+
+/** A node stops a session, and the CLI gives up on a node, after this time without contact. */
+export const silenceLimitMs = 15_000;

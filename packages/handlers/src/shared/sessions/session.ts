@@ -1,0 +1,98 @@
+import { reasonOf } from '@tserf/agent/plugin';
+import type { Poll, SessionEnd } from './protocol.js';
+
+/** The next part of a session's output. `end` comes with the last one. */
+interface Page {
+  readonly output?: Uint8Array;
+  readonly end?: SessionEnd | undefined;
+}
+
+/** What the work of a session gets. */
+export interface SessionIo {
+  /** Aborted when the CLI stops the session or is gone, and when the plugin stops. Its `reason` is a text. */
+  readonly signal: AbortSignal;
+  /** Whether 2 MiB are unread. `write` discards its chunk then. */
+  readonly isFull: boolean;
+  /** Returns a promise if the reader has fallen behind. It resolves when the reader has caught up, or the session is stopped. */
+  write(chunk: Uint8Array): Promise<void> | undefined;
+}
+
+/** Maximum output in one reply. */
+const pageBytes = 128 * 1_024;
+
+const unreadLimitBytes = 16 * pageBytes;
+
+/** Work on this node, with the output that has not reached the CLI. */
+export class Session implements SessionIo {
+  /** Resolves when the work has finished and `onEnd` is done. */
+  readonly done: Promise<void>;
+  readonly #stopping = new AbortController();
+  #unread: Uint8Array[] = [];
+  #unreadBytes = 0;
+  /** Where `#unread` begins in the whole output. */
+  #offset = 0;
+  #caughtUp: { readonly promise: Promise<void>; resolve(): void } | undefined;
+  #end: SessionEnd | undefined;
+
+  constructor(work: (io: SessionIo) => Promise<void>, onEnd: (end: SessionEnd) => Promise<void>) {
+    this.done = work(this)
+      .then(
+        (): SessionEnd => ({ result: 'succeeded' }),
+        (error): SessionEnd => ({ result: 'failed', reason: reasonOf(error) }),
+      )
+      .then(async (end) => {
+        await onEnd(end);
+        this.#end = end;
+      });
+  }
+
+  get signal(): AbortSignal {
+    return this.#stopping.signal;
+  }
+
+  get isRunning(): boolean {
+    return this.#end === undefined;
+  }
+
+  get isFull(): boolean {
+    return this.#unreadBytes > unreadLimitBytes;
+  }
+
+  write(chunk: Uint8Array): Promise<void> | undefined {
+    if (this.isFull) return undefined;
+    this.#unread.push(Buffer.from(chunk));
+    this.#unreadBytes += chunk.length;
+    if (this.#unreadBytes <= 2 * pageBytes || this.signal.aborted) return undefined;
+    if (this.#caughtUp === undefined) {
+      let resolve = () => {};
+      const promise = new Promise<void>((given) => {
+        resolve = given;
+      });
+      this.#caughtUp = { promise, resolve };
+    }
+    return this.#caughtUp.promise;
+  }
+
+  stop(reason: string): void {
+    this.#stopping.abort(reason);
+    this.#resumeWriter();
+  }
+
+  answer({ offset, action }: Poll): Page {
+    if (action === 'stop') this.stop('interrupted');
+    const arrivedBytes = offset - this.#offset;
+    if (action === 'wait' || arrivedBytes < 0 || arrivedBytes > this.#unreadBytes) return {};
+    const unread = Buffer.concat(this.#unread).subarray(arrivedBytes);
+    this.#unread = [unread];
+    this.#unreadBytes = unread.length;
+    this.#offset = offset;
+    const isAll = unread.length <= pageBytes;
+    if (isAll) this.#resumeWriter();
+    return { output: unread.subarray(0, pageBytes), end: isAll ? this.#end : undefined };
+  }
+
+  #resumeWriter(): void {
+    this.#caughtUp?.resolve();
+    this.#caughtUp = undefined;
+  }
+}

@@ -1,0 +1,133 @@
+import {
+  after,
+  type Call,
+  type HandlerContext,
+  oneAtATime,
+  readJson,
+  type Timer,
+  type z,
+} from '@tserf/agent/plugin';
+import { type SignedCommand, type Subject, ticketRefusal, type Verdict } from '@tserf/signing';
+import { type Poll, type PollReply, type SessionEnd, silenceLimitMs } from './protocol.js';
+import { Session, type SessionIo } from './session.js';
+
+/** What a poll asks this node to do. */
+export interface SessionTask<Terms> {
+  /** Decides which role the signer needs. */
+  readonly subject: Subject;
+  /** The fields that the signed command adds. */
+  readonly termsSchema: z.ZodType<Terms>;
+  /** Why this node does not accept a command with a valid signature. */
+  refusal?(terms: Terms): string | undefined;
+  /** Rejects with a reason for the operator. */
+  run(terms: Terms, io: SessionIo, signer: string): Promise<void>;
+  onEnd?(end: SessionEnd): void;
+}
+
+type Context = Pick<HandlerContext, 'operators' | 'self'>;
+
+const runningLimit = 32;
+
+/** The sessions of one type on this node. Each needs a valid signature, also with `signatures: log`, and is written to the audit log. */
+export class Sessions {
+  readonly #context: Context;
+  readonly #isUnsigned: () => boolean;
+  readonly #byTicket = new Map<string, { readonly session: Session; lease?: Timer }>();
+  /** The signed commands that are being verified, by ticket. A repeated poll must not count as a replay. */
+  readonly #starting = new Map<string, Promise<string | undefined>>();
+  /** Concurrent starts could exceed `runningLimit` together. */
+  readonly #inTurn = oneAtATime();
+
+  /** @param isUnsigned Whether a node without operators accepts commands, which are plain JSON then. */
+  constructor(context: Context, isUnsigned: () => boolean = () => false) {
+    this.#context = context;
+    this.#isUnsigned = isUnsigned;
+  }
+
+  async answer<Terms>(poll: Poll, call: Call, task: SessionTask<Terms>): Promise<PollReply> {
+    const { ticket, signedCommand } = poll;
+    if (signedCommand !== undefined && !this.#byTicket.has(ticket) && !this.#starting.has(ticket))
+      this.#starting.set(
+        ticket,
+        this.#inTurn(() => this.#start(ticket, signedCommand, task)).finally(() =>
+          this.#starting.delete(ticket),
+        ),
+      );
+    const refusal = await this.#starting.get(ticket);
+    if (refusal !== undefined) return { end: { result: 'refused', reason: refusal } };
+    const known = this.#byTicket.get(ticket);
+    if (known === undefined) {
+      const reason =
+        'the node does not know the command (its agent has restarted, or lost contact)';
+      return { end: { result: 'failed', reason } };
+    }
+    known.lease?.cancel();
+    known.lease = after(
+      silenceLimitMs,
+      () => void this.#forget(ticket, 'the command line is gone'),
+    );
+    const { output, end } = known.session.answer(poll);
+    if (output !== undefined) call.attach(output);
+    return { end };
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(this.#starting.values());
+    const tickets = [...this.#byTicket.keys()];
+    await Promise.all(tickets.map((ticket) => this.#forget(ticket, 'the plugin was stopped')));
+  }
+
+  /** Resolves to the reason if the command is refused. */
+  async #start<Terms>(ticket: string, text: string, task: SessionTask<Terms>) {
+    const { refusal, signer = '', key } = await this.#verify(ticket, text, task);
+    if (refusal !== undefined) return refusal;
+    const terms = termsIn(text, task);
+    if (terms === undefined) return unreadable;
+    const session = new Session(
+      async (io) => task.run(terms, io, signer),
+      async (end) => {
+        task.onEnd?.(end);
+        await this.#context.operators?.record({ ...task.subject, text, signer, key, ...end });
+      },
+    );
+    this.#byTicket.set(ticket, { session });
+    return undefined;
+  }
+
+  async #verify<Terms>(ticket: string, text: string, task: SessionTask<Terms>): Promise<Verdict> {
+    const { operators, self } = this.#context;
+    const terms = termsIn(text, task);
+    const ownRefusal = (known: Terms) => task.refusal?.(known) ?? this.#limitRefusal();
+    if (operators === undefined) {
+      if (!this.#isUnsigned()) return { refusal: "the agent has no setting 'operators'" };
+      return { refusal: terms === undefined ? unreadable : ownRefusal(terms) };
+    }
+    const check = (command: SignedCommand) =>
+      terms === undefined
+        ? unreadable
+        : (ticketRefusal(command, self.name, ticket) ?? ownRefusal(terms));
+    return operators.accept(text, { ...task.subject, isStrict: true, check });
+  }
+
+  #limitRefusal(): string | undefined {
+    const running = [...this.#byTicket.values()].filter(({ session }) => session.isRunning);
+    return running.length < runningLimit
+      ? undefined
+      : `${runningLimit} commands are running already`;
+  }
+
+  async #forget(ticket: string, reason: string): Promise<void> {
+    const known = this.#byTicket.get(ticket);
+    known?.session.stop(reason);
+    await known?.session.done;
+    known?.lease?.cancel();
+    this.#byTicket.delete(ticket);
+  }
+}
+
+const unreadable = 'the command cannot be read';
+
+/** The first line of a command is the JSON that its signature covers. */
+function termsIn<Terms>(text: string, { termsSchema }: SessionTask<Terms>): Terms | undefined {
+  return readJson(termsSchema, text.split('\n', 1).join(''));
+}
