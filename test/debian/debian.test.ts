@@ -333,7 +333,7 @@ test('a rotated key survives a restart of the service', async () => {
 test('tserf init signs the key for secrets with a host key that the service cannot read', async () => {
   const web = machine('web-1');
   const hostKey = '/etc/ssh/ssh_host_ed25519_key';
-  const saved = '/var/lib/tserf/web-1/config-push/secret.key.signed';
+  const saved = '/var/lib/tserf/web-1/secret.key.signed';
   inside(web, `ssh-keygen -q -t ed25519 -N "" -f ${hostKey}`);
   inside(balancer, `echo "web-1 ${inside(web, `cat ${hostKey}.pub`)}" >> /root/.ssh/known_hosts`);
 

@@ -38,7 +38,7 @@ test('tserf members loads its bundle and nothing that only other commands need',
       '@tserf/agent',
       '@tserf/aws-tools',
       '@tserf/docker-tools',
-      '@tserf/handlers/config-push/secret',
+      '@tserf/handlers/shared/secrets',
       '@tserf/simulator',
     ],
   });

@@ -4,20 +4,22 @@ import { errorText } from '@tserf/core/internal';
 import { asUser } from './service-user.js';
 import { pushPlugin, serviceState } from './write-setup.js';
 
+const secretPlugins: readonly string[] = [pushPlugin, '@tserf/handlers/deploy'];
+
 /** Signs the key for secrets with the SSH host keys, which the service cannot read. Returns a line that says how it went. */
 export async function signNodeKey(
   config: AgentConfig,
   user: ServiceUser,
 ): Promise<string | undefined> {
-  const entry = config.handlers.find(
-    ({ runs }) => typeof runs === 'object' && 'use' in runs && runs.use === pushPlugin,
+  const takesSecrets = config.handlers.some(
+    ({ runs }) => typeof runs === 'object' && 'use' in runs && secretPlugins.includes(runs.use),
   );
-  if (entry === undefined) return undefined;
+  if (!takesSecrets) return undefined;
   const { dataDirOf } = await import('@tserf/agent');
   const { createDir } = await import('@tserf/agent/plugin');
-  const secret = await import('@tserf/handlers/config-push/secret');
+  const secret = await import('@tserf/handlers/shared/secrets');
   const { node, trustDomain: cluster = '', dataDir = serviceState } = config;
-  const dir = dataDirOf({ ...config, dataDir }, entry.name ?? 'config-push');
+  const dir = dataDirOf({ ...config, dataDir });
   try {
     const { publicKey: key } = await asUser(user, () => {
       createDir(dir, 0o700);

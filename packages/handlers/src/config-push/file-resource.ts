@@ -11,6 +11,8 @@ import {
   sha256Of,
   stepError,
 } from '@tserf/rollout';
+import { decryptSecret, hasHint } from '../shared/secrets/encryption.js';
+import type { NodeKey } from '../shared/secrets/node-key.js';
 import { type Accepted, accept, commandRefusal, requireRoles } from './acceptance.js';
 import { type FileContent, fileContentSchema, problemsOf } from './file-content.js';
 import { FileService } from './file-service.js';
@@ -18,8 +20,6 @@ import { type FileWrite, ManagedFiles } from './managed-files.js';
 import type { Options, Rule } from './options.js';
 import { previewChanges } from './preview.js';
 import type { PushStates } from './push-states.js';
-import { decryptSecret, hasHint } from './secret/index.js';
-import type { NodeKey } from './secret/node-key.js';
 import { renderTemplate } from './template.js';
 import type { TemplateMembers } from './template-members.js';
 import { checkTrustFile, refuseAliases, stampTrustFile, trustFileAt } from './trust-file.js';

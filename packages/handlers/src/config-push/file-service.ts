@@ -9,8 +9,8 @@ import {
   serviceLog,
 } from '@tserf/rollout';
 import { type Accepted, accept } from './acceptance.js';
+import { hideOutput, withoutOutput } from './hide-output.js';
 import type { Options, Rule } from './options.js';
-import { hideOutput, withoutOutput } from './secret/hide-output.js';
 
 export interface FileServiceHost extends Pick<Rollouts, 'specs'> {
   readonly context: Pick<HandlerContext<Options>, 'dir' | 'operators' | 'options' | 'signal'> & {

@@ -1,5 +1,7 @@
 import { reasonOf } from '@tserf/agent/plugin';
 import { defineRolloutPlugin, type ProposedUpdate, type Rollouts } from '@tserf/rollout';
+import { askForKeys } from '../shared/secrets/claims.js';
+import { openRecipient } from '../shared/secrets/recipient.js';
 import { accept } from './acceptance.js';
 import { overlaps } from './destination.js';
 import { fileContentSchema, problemsOf, pushLimits } from './file-content.js';
@@ -7,9 +9,6 @@ import { fileResource } from './file-resource.js';
 import { options } from './options.js';
 import { adminAction, kind, protocol } from './protocol.js';
 import { PushStates } from './push-states.js';
-import { askForKeys } from './secret/claimed-keys.js';
-import { hostProofIn, keyStatement } from './secret/host-proof.js';
-import { makeNodeKey, nodeKeyIn } from './secret/node-key.js';
 import { renderTemplate } from './template.js';
 import { TemplateMembers } from './template-members.js';
 import { isSensitive, recordInitialFiles, trustFileAt } from './trust-file.js';
@@ -23,11 +22,8 @@ export default defineRolloutPlugin({
   options,
   files: pushLimits,
   async setup(context, rollouts) {
-    // With a full disk, the first use tries again and reports the error.
-    await makeNodeKey(context.dir).catch(() => {});
+    const { key, claim } = await openRecipient(context);
     await recordInitialFiles(context).catch((error) => context.log.warn(reasonOf(error)));
-    const key = nodeKeyIn(context.dir);
-    const proofOf = hostProofIn(context.dir);
     const members = new TemplateMembers(context, rollouts.refresh);
     const states = await PushStates.open(context.dir);
     const host = { context, states, members, key, files: rollouts.files, specs: rollouts.specs };
@@ -46,16 +42,12 @@ export default defineRolloutPlugin({
       stop: () => members.stop(),
       requests: {
         key: async () => (await key()).publicKey,
-        keys: ({ path, to }) => askForKeys(context, path, to),
+        keys: ({ path, to }) =>
+          askForKeys(context, to, (asked) => context.ask(protocol.queries.claim, { path }, asked)),
       },
       queries: {
-        async claim({ path }) {
-          if (typeof accept(path, context) === 'string') return null;
-          const { publicKey } = await key();
-          const cluster = context.operators?.policy.trustDomain ?? '';
-          const statement = keyStatement({ cluster, node: context.self.name, key: publicKey });
-          return { key: publicKey, proof: await proofOf(statement, context.options.root) };
-        },
+        claim: ({ path }) =>
+          typeof accept(path, context) === 'string' ? null : claim(context.options.root),
       },
     };
   },

@@ -1,5 +1,6 @@
 import { defineProtocol, z } from '@tserf/agent/plugin';
 import { defineRolloutKind, specSchema } from '@tserf/rollout/protocol';
+import { claimedKeysSchema, claimSchema } from '../shared/secrets/claims.js';
 
 /** The resource is the path of a file, of several files, or of a directory: see `Destination`. */
 export const kind = defineRolloutKind({ plugin: 'config-push', command: 'push', noun: 'file' });
@@ -8,25 +9,6 @@ export const kind = defineRolloutKind({ plugin: 'config-push', command: 'push', 
 export const adminAction = 'admin';
 
 const { resource, to } = specSchema.shape;
-
-/** What a member says about its key for secrets. Nothing in it is proven. */
-const claimSchema = z.object({
-  key: z.string().regex(/^age1\w{58}$/),
-  /** Signatures by the SSH host keys of the machine, and their certificates, in base64. */
-  proof: z
-    .array(z.string())
-    .max(6)
-    // Enough for three signatures and three certificates, with large RSA keys.
-    .refine((proof) => proof.join('').length <= 12_000, 'is too long')
-    .readonly(),
-});
-
-const claimedKeysSchema = z.object({
-  cluster: z.string(),
-  claims: z.array(claimSchema.extend({ node: z.string() })),
-});
-
-export type ClaimedKeys = z.output<typeof claimedKeysSchema>;
 
 /** What secrets need, in addition to the protocol of all rollouts. */
 export const protocol = defineProtocol({

@@ -15,8 +15,8 @@ import { fileResource } from '../../src/config-push/file-resource.js';
 import { options as optionsSchema } from '../../src/config-push/options.js';
 import { kind } from '../../src/config-push/protocol.js';
 import { PushStates } from '../../src/config-push/push-states.js';
-import { nodeKeyIn } from '../../src/config-push/secret/node-key.js';
 import { TemplateMembers } from '../../src/config-push/template-members.js';
+import { nodeKeyIn } from '../../src/shared/secrets/node-key.js';
 import { testStore } from '../shared/files.js';
 import { testSpec } from '../shared/rollouts.js';
 

@@ -4,7 +4,7 @@ import type { Spec } from '@tserf/rollout';
 import { Operators } from '@tserf/signing';
 import { describe, expect, test } from 'vitest';
 import { TestKey } from '../../../signing/test/keys.js';
-import { encryptSecret } from '../../src/config-push/secret/index.js';
+import { encryptSecret } from '../../src/shared/secrets/encryption.js';
 import { readTree, testDir, writeTree } from '../shared/files.js';
 import { specFor, step, testNode } from './test-node.js';
 

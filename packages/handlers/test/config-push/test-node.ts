@@ -9,7 +9,7 @@ import { type FileResourceHost, fileResource } from '../../src/config-push/file-
 import { options as optionsSchema } from '../../src/config-push/options.js';
 import { kind } from '../../src/config-push/protocol.js';
 import { PushStates } from '../../src/config-push/push-states.js';
-import { nodeKeyIn } from '../../src/config-push/secret/node-key.js';
+import { nodeKeyIn } from '../../src/shared/secrets/node-key.js';
 import { readTree, type Texts, testDir, testStore, writeTree } from '../shared/files.js';
 import { testSpec } from '../shared/rollouts.js';
 

@@ -9,11 +9,11 @@ import {
   text,
 } from '@tserf/command';
 import { defineRolloutCommand } from '@tserf/rollout/commands';
+import { recipientsFlags } from '../../shared/recipients/choose-recipients.js';
 import { adminAction, kind, protocol } from '../protocol.js';
+import { encrypt, refuseKnownSecret } from './encrypt.js';
 import { withMissedNodes } from './missed-nodes.js';
 import { readFiles, resourceOf, versionOf } from './read-files.js';
-import { recipientsFlags } from './secrets/choose-recipients.js';
-import { encrypt, refuseKnownSecret } from './secrets/encrypt.js';
 import { trustWarnings } from './trust-warnings.js';
 
 export const command = defineRolloutCommand(kind, {

@@ -13,7 +13,8 @@ import {
   showValue,
   text,
 } from '@tserf/command';
-import type { ClaimedKeys } from '../../protocol.js';
+import type { ClaimedKeys } from '../secrets/claims.js';
+import { recipientsLimit } from '../secrets/encryption.js';
 import { checkHost } from './known-hosts.js';
 import { type Recipient, readRecipients, recipientsFile } from './recipients-file.js';
 
@@ -38,6 +39,8 @@ export interface RecipientsContext {
     readonly 'trust-domain': string | undefined;
   };
   readonly io: Io;
+  /** The command that shows a node its own key, such as `tserf push key`. */
+  readonly keyCommand: string;
 }
 
 /**
@@ -50,9 +53,8 @@ export async function chooseRecipients(
   { path, to }: Pick<Recipient, 'path' | 'to'>,
   claimed: ClaimedKeys,
 ): Promise<{ readonly known: readonly Recipient[]; readonly added: readonly Recipient[] }> {
-  const { flags, io } = context;
+  const { flags, io, keyCommand } = context;
   const tell = (line: string) => printLine(io.stderr, showValue(line));
-  const { recipientsLimit } = await import('../../secret/index.js');
   if (claimed.claims.length > recipientsLimit)
     throw new CommandError(
       `more than ${recipientsLimit} nodes have these tags (divide them with -to)`,
@@ -74,7 +76,7 @@ export async function chooseRecipients(
   for (const { node, key } of unknown) {
     if (!known.some((each) => each.node === node)) continue;
     const warning = `THE KEY OF ${node} HAS CHANGED to ${word(key)}. Another member may be using its name.`;
-    const remedy = `If "tserf push key" on that machine prints this key, delete its lines in ${file}. Otherwise, use -new-recipients=skip.`;
+    const remedy = `If "${keyCommand}" on that machine prints this key, delete its lines in ${file}. Otherwise, use -new-recipients=skip.`;
     if (!skips) throw new CommandError(showValue(`${warning} ${remedy}`));
     tell(warning);
   }
@@ -94,14 +96,17 @@ export async function chooseRecipients(
       tell(`  ${host ? 'known host' : 'UNPROVEN  '}  ${word(key)}  ${word(node)}${where}`);
     }
     const unsigned = proofs.filter((host) => host === undefined).length;
-    if (flags['new-recipients'] === 'ask') await confirm(io, unknown.length, unsigned);
+    if (flags['new-recipients'] === 'ask') await confirm(context, unknown.length, unsigned);
   }
   const added = skips ? [] : unknown.map(({ node, key }) => ({ node, key, path, to, cluster }));
-  const names = [...known, ...added].map(({ node }) => node);
-  if (names.length === 0)
-    throw new CommandError(`no confirmed node has these tags and accepts ${path}`);
-  tell(`Encrypting for ${names.map(word).join(', ')}`);
+  if (known.length + added.length === 0)
+    throw new CommandError(`no confirmed node accepts ${path}`);
   return { known, added };
+}
+
+/** The names of recipients, safe for a terminal. */
+export function recipientNames(recipients: readonly Recipient[]): string {
+  return recipients.map(({ node }) => word(node)).join(', ');
 }
 
 /** What a member has chosen, without blanks: they could fill a row of the terminal, and begin a false one. */
@@ -144,12 +149,12 @@ function clusterOf(
   if (named) return named;
   if (all.every((each) => each.cluster === cluster)) return cluster;
   throw new CommandError(
-    'you push secrets to several clusters: name this one with -trust-domain or $TSERF_TRUST_DOMAIN',
+    'you send secrets to several clusters: name this one with -trust-domain or $TSERF_TRUST_DOMAIN',
   );
 }
 
-async function confirm(io: Io, count: number, unsigned: number): Promise<void> {
-  const compare = `No known SSH host has signed for ${countNodes(unsigned)}: compare with "tserf push key" there.`;
+async function confirm({ io, keyCommand }: RecipientsContext, count: number, unsigned: number) {
+  const compare = `No known SSH host has signed for ${countNodes(unsigned)}: compare with "${keyCommand}" there.`;
   if (unsigned > 0) printLine(io.stderr, compare);
   printLine(io.stderr, 'Any member can claim tags, so check that each name belongs here.');
   if (io.onKey && (await isConfirmed(io, `May ${countNodes(count)} read the secret?`, false)))

@@ -1,30 +1,39 @@
 import { errorText } from '@tserf/agent/plugin';
 import type { RpcClient } from '@tserf/command';
-import { CommandError } from '@tserf/command';
-import { parseDestination } from '../../destination.js';
-import { protocol } from '../../protocol.js';
-import type { LocalFile } from '../read-files.js';
-import { chooseRecipients, type RecipientsContext } from './choose-recipients.js';
+import { CommandError, printLine } from '@tserf/command';
+import {
+  chooseRecipients,
+  type RecipientsContext,
+  recipientNames,
+} from '../../shared/recipients/choose-recipients.js';
 import {
   addRecipients,
   type Recipient,
   readRecipients,
   recipientsFile,
-} from './recipients-file.js';
+} from '../../shared/recipients/recipients-file.js';
+import { encryptSecret } from '../../shared/secrets/encryption.js';
+import { parseDestination } from '../destination.js';
+import { protocol } from '../protocol.js';
+import type { LocalFile } from './read-files.js';
+
+type Context = Omit<RecipientsContext, 'keyCommand'>;
 
 const privateKey = /-----BEGIN [A-Z ]*PRIVATE KEY-----/;
 
 /** Encrypts files for their confirmed recipients, and saves the new ones. `path` is the resource. */
 export async function encrypt(
-  context: RecipientsContext & { readonly flags: { readonly 'dry-run': boolean } },
+  context: Context & { readonly flags: { readonly 'dry-run': boolean } },
   client: RpcClient,
   { path, to }: Pick<Recipient, 'path' | 'to'>,
   plain: readonly LocalFile[],
 ): Promise<{ readonly files: readonly LocalFile[]; readonly hints: string }> {
   const claimed = await client.call(protocol.requests.keys, { path, to });
-  const { known, added } = await chooseRecipients(context, { path, to }, claimed);
-  const keys = [...known, ...added].map(({ key }) => key);
-  const { encryptSecret } = await import('../../secret/index.js');
+  const asking = { ...context, keyCommand: 'tserf push key' };
+  const { known, added } = await chooseRecipients(asking, { path, to }, claimed);
+  const recipients = [...known, ...added];
+  printLine(context.io.stderr, `Encrypting for ${recipientNames(recipients)}`);
+  const keys = recipients.map(({ key }) => key);
   const files: LocalFile[] = [];
   let hints = '';
   for (const file of plain) {
@@ -42,7 +51,7 @@ export async function encrypt(
 
 /** Rejects if the user has probably forgotten `-secret`. */
 export async function refuseKnownSecret(
-  { flags, io }: RecipientsContext,
+  { flags, io }: Context,
   resource: string,
   files: readonly LocalFile[],
 ): Promise<void> {

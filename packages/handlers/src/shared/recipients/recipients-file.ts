@@ -9,6 +9,7 @@ import { CommandError } from '@tserf/command';
 export interface Recipient {
   readonly node: string;
   readonly key: string;
+  /** The path of a pushed file, or `APP/*` for the secrets of an app. */
   readonly path: string;
   readonly to: Patterns;
   readonly cluster: string;

@@ -3,13 +3,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { signedTextLimit } from '@tserf/signing';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { hostProofIn, saveSignatures } from '../../src/config-push/secret/host-proof.js';
 import {
   decryptSecret,
   encryptSecret,
   recipientsLimit,
-} from '../../src/config-push/secret/index.js';
-import { nodeKeyIn } from '../../src/config-push/secret/node-key.js';
+} from '../../src/shared/secrets/encryption.js';
+import { hostProofIn, saveSignatures } from '../../src/shared/secrets/host-proof.js';
+import { nodeKeyIn } from '../../src/shared/secrets/node-key.js';
 
 let folder: string;
 beforeEach(async () => {

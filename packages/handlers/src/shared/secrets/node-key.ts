@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { replaceFile } from '@tserf/agent/plugin';
-import { unlessMissing } from '../../shared/unless-missing.js';
+import { oneAtATime, replaceFile } from '@tserf/agent/plugin';
+import { unlessMissing } from '../unless-missing.js';
 
 /** The key pair with which this node receives secrets. */
 export interface NodeKey {
@@ -12,14 +12,19 @@ export interface NodeKey {
   readonly publicKey: string;
 }
 
+/** Two plugins that start together must not make a key each. */
+const inTurn = oneAtATime();
+
 /** Makes the key, unless it exists, and returns its path. Does not load the large library of age, which most agents never need. */
-export async function makeNodeKey(dir: string): Promise<string> {
+export function makeNodeKey(dir: string): Promise<string> {
   const path = join(dir, 'secret.key');
-  if (await unlessMissing(stat(path))) return path;
-  const { bech32 } = await import('@scure/base');
-  const identity = bech32.encodeFromBytes('age-secret-key-', randomBytes(32)).toUpperCase();
-  await replaceFile(path, `${identity}\n`, 0o600);
-  return path;
+  return inTurn(async () => {
+    if (await unlessMissing(stat(path))) return path;
+    const { bech32 } = await import('@scure/base');
+    const identity = bech32.encodeFromBytes('age-secret-key-', randomBytes(32)).toUpperCase();
+    await replaceFile(path, `${identity}\n`, 0o600);
+    return path;
+  });
 }
 
 /** The returned function reads the key when it is first needed. */
@@ -44,5 +49,5 @@ async function openKey(dir: string): Promise<NodeKey> {
   // The errors of the library quote the key.
   const publicKey = await identityToRecipient(identity).catch(() => undefined);
   if (publicKey !== undefined) return { identity, publicKey };
-  throw new Error(`${path} is damaged (delete it, and push the secrets again)`);
+  throw new Error(`${path} is damaged (delete it, and send the secrets again)`);
 }

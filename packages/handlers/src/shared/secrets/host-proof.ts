@@ -33,7 +33,7 @@ export async function signAsHost(statement: string, root = '/'): Promise<string[
 
 const savedIn = (dir: string) => join(dir, 'secret.key.signed');
 
-/** For an agent that cannot read the host keys. `directory` is that of its plugin. */
+/** For an agent that cannot read the host keys. `dir` is that of the node's key. */
 export function saveSignatures(dir: string, statement: string, signatures: readonly string[]) {
   return replaceFile(savedIn(dir), [statement, ...signatures].join('\n'), 0o600);
 }

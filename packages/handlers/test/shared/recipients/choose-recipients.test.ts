@@ -6,11 +6,8 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import {
   chooseRecipients,
   type RecipientsContext,
-} from '../../../src/config-push/commands/secrets/choose-recipients.js';
-import {
-  addRecipients,
-  type Recipient,
-} from '../../../src/config-push/commands/secrets/recipients-file.js';
+} from '../../../src/shared/recipients/choose-recipients.js';
+import { addRecipients, type Recipient } from '../../../src/shared/recipients/recipients-file.js';
 
 const db: Recipient = {
   node: 'db-1',
@@ -42,7 +39,10 @@ function choose(
     ...given,
   } as const;
   const claims = [claim, ...others.map((other) => ({ ...other, proof: [] }))];
-  return chooseRecipients({ flags, io }, claim, { cluster: claim.cluster, claims });
+  return chooseRecipients({ flags, io, keyCommand: 'tserf push key' }, claim, {
+    cluster: claim.cluster,
+    claims,
+  });
 }
 
 test('a confirmation holds for one path, one selection of nodes and one cluster', async () => {

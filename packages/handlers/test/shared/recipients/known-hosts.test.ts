@@ -3,11 +3,11 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { recordIo } from '@tserf/command/testing';
-import { keyStatement, signAsHost } from '@tserf/handlers/config-push/secret';
+import { keyStatement, signAsHost } from '@tserf/handlers/shared/secrets';
 import { afterAll, beforeEach, expect, test } from 'vitest';
 import { TestKey } from '../../../../signing/test/keys.js';
-import { chooseRecipients } from '../../../src/config-push/commands/secrets/choose-recipients.js';
-import { checkHost } from '../../../src/config-push/commands/secrets/known-hosts.js';
+import { chooseRecipients } from '../../../src/shared/recipients/choose-recipients.js';
+import { checkHost } from '../../../src/shared/recipients/known-hosts.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'tserf-hosts-'));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -141,7 +141,8 @@ test('a signed key needs a confirmation, and no flag accepts a false signature',
     };
     // The agent names the cluster for which the signature is.
     const claimed = { cluster: claims[0]?.cluster ?? '', claims };
-    return chooseRecipients({ flags, io: { ...io, env } }, { path: '/env', to: {} }, claimed);
+    const context = { flags, io: { ...io, env }, keyCommand: 'tserf push key' };
+    return chooseRecipients(context, { path: '/env', to: {} }, claimed);
   };
 
   await expect(choose('ask', { ...claim, proof })).rejects.toThrow('nothing was sent');

@@ -4,7 +4,8 @@ import { isAbsolute } from 'node:path';
 import type { Io } from '@tserf/command';
 import { CommandError } from '@tserf/command';
 import { isSignedBy, readKey, readSignature, type SshKey } from '@tserf/signing';
-import type { ClaimedKeys } from '../../protocol.js';
+import type { ClaimedKeys } from '../secrets/claims.js';
+import { keyNamespace, keyStatement } from '../secrets/host-proof.js';
 
 /**
  * Checks whether the machine that `ssh NODE` would trust has signed the key of a node. Returns the name of this known host, and no
@@ -55,7 +56,6 @@ export async function checkHost(
     readAll((part) =>
       certifies(readKey(part, 'host'), signer, alias ?? name, isAuthority),
     ).includes(true);
-  const { keyNamespace, keyStatement } = await import('../../secret/index.js');
   const statement = keyStatement({ cluster, node, key });
   const signatures = readAll(readSignature);
   // A revoked certificate contains its key.

@@ -1,9 +1,6 @@
-/** The entry point `@tserf/handlers/config-push/secret`: the format of secrets, for the command line and for their recipients. */
+// The format of secrets, for the command line and for their recipients. The large library of age is loaded on first use.
 
 import { createHash } from 'node:crypto';
-
-export { keyNamespace, keyStatement, saveSignatures, signAsHost } from './host-proof.js';
-export { nodeKeyIn } from './node-key.js';
 
 /** Each recipient adds a hint to the spec, and the spec of a rollback contains five lists of hints. */
 export const recipientsLimit = 1_000;

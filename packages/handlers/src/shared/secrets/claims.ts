@@ -1,0 +1,46 @@
+import { type HandlerContext, memberSelector, type Reply, z } from '@tserf/agent/plugin';
+import type { Spec } from '@tserf/rollout';
+
+export const publicKeySchema = z.string().regex(/^age1\w{58}$/);
+
+/** What a member says about its key for secrets. Nothing in it is proven. */
+export const claimSchema = z.object({
+  key: publicKeySchema,
+  /** Signatures by the SSH host keys of the machine, and their certificates, in base64. */
+  proof: z
+    .array(z.string())
+    .max(6)
+    // Enough for three signatures and three certificates, with large RSA keys.
+    .refine((proof) => proof.join('').length <= 12_000, 'is too long')
+    .readonly(),
+});
+
+export type Claim = z.output<typeof claimSchema>;
+
+export const claimedKeysSchema = z.object({
+  cluster: z.string(),
+  claims: z.array(claimSchema.extend({ node: z.string() })),
+});
+
+export type ClaimedKeys = z.output<typeof claimedKeysSchema>;
+
+/** A member may have to sign its key first. */
+const timeoutMs = 10_000;
+
+/** Asks the live members that `to` selects for their keys. A member replies with null if the secret is not for it. */
+export async function askForKeys(
+  context: HandlerContext,
+  to: Spec['to'],
+  ask: (options: { nodes: string[]; timeoutMs: number }) => AsyncIterable<Reply<Claim | null>>,
+): Promise<ClaimedKeys> {
+  const isSelected = await memberSelector(to);
+  const nodes = context
+    .members()
+    .filter((member) => member.status === 'alive' && isSelected(member))
+    .map(({ name }) => name);
+  const claims: ClaimedKeys['claims'] = [];
+  for await (const reply of ask({ nodes, timeoutMs }))
+    if (reply.status === 'ok' && reply.output !== null)
+      claims.push({ node: reply.from, ...reply.output });
+  return { cluster: context.operators?.policy.trustDomain ?? '', claims };
+}
