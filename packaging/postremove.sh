@@ -1,8 +1,8 @@
 #!/bin/sh
 set -e
-# The user stays, as is usual: other files may belong to it.
+# The users stay, as is usual: other files may belong to them. So does the data of apps, in /var/lib/tserf-apps.
 [ "$1" != purge ] || rm -rf /etc/tserf /etc/tserf-control /var/lib/tserf
 case "$1" in remove | 0) rm -rf /run/tserf ;; esac
 # A removed package that is installed again starts again. Hence "remove" of dpkg leaves this link.
-case "$1" in purge | 0) rm -f /etc/systemd/system/*.wants/tserf.service ;; esac
+case "$1" in purge | 0) rm -f /etc/systemd/system/*.wants/tserf.service /etc/systemd/system/*.wants/tserf-app-run@*.service ;; esac
 [ ! -d /run/systemd/system ] || systemctl daemon-reload

@@ -7,7 +7,7 @@ handlers:
       apps:
         example-shop: # also the name of the container
           image: 10.0.0.5:5000/shop # the version is the tag
-          run: -p 10.0.0.11:8080:80 # more options for `docker run`
+          docker_options: -p 10.0.0.11:8080:80 # for `docker run`
           health: http://10.0.0.11:8080/
           health_timeout: 10s
           healthy_for: 3s # by default 10s: then the next servers change

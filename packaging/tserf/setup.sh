@@ -14,7 +14,7 @@ if [ -z "$(ls -A /etc/tserf)" ]; then
   echo "encrypt_key: \"$key\"" | cat /usr/lib/tserf/agent.yaml - | install -T -m 640 -g tserf /dev/stdin /etc/tserf/agent.yaml
 fi
 # Not in /etc/tserf, which the agent may be allowed to write.
-install -d -m 755 /etc/tserf-control
+install -d -m 755 /etc/tserf-control /var/lib/tserf-apps
 [ -e /etc/tserf-control/units ] || install -m 644 /usr/lib/tserf/units /etc/tserf-control/
 
 command -v systemctl >/dev/null || exit 0

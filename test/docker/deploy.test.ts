@@ -2,8 +2,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { ContainerResource } from '../../packages/handlers/src/deploy/container-resource.js';
-import { optionsSchema } from '../../packages/handlers/src/deploy/options.js';
+import { optionsSchema } from '../../packages/handlers/src/deploy/app/options.js';
+import { ContainerApp } from '../../packages/handlers/src/deploy/container/container-app.js';
+import { appContext } from '../../packages/handlers/test/deploy/app-context.js';
 import { testSpec } from '../../packages/handlers/test/shared/rollouts.js';
 import type { AcceptedSpec, StepContext } from '../../packages/rollout/src/resource/resource.js';
 import { docker } from '../harness/docker.ts';
@@ -61,11 +62,12 @@ function publish(version: string, script: string): void {
   docker('image', 'rm', name);
 }
 
-function open(): ContainerResource {
+function open(): ContainerApp {
   const run = `--init -p 127.0.0.1:${port}:80 -e GREETING="hello from $DEPLOY_VERSION"`;
-  const options = optionsSchema.parse({ apps: { [app]: { image, run, keep: 2 } } }).apps[app];
+  const options = optionsSchema.parse({ apps: { [app]: { image, docker_options: run, keep: 2 } } })
+    .apps[app];
   if (options === undefined) throw new Error('no options');
-  return new ContainerResource(app, { ...options, image }, join(folder, 'images.json'));
+  return new ContainerApp({ ...appContext(folder), name: app }, { ...options, image });
 }
 
 function specFor(version: string, content: AcceptedSpec['content'] = {}): AcceptedSpec {

@@ -12,6 +12,7 @@ export {
   defineHandler,
   type HandlerDefinition,
   type HandlerFunctions,
+  type OptionsReview,
 } from './plugins/define-handler.js';
 export type { EventContext, HandlerContext, HandlerLog } from './plugins/handler-context.js';
 export { problemText } from './plugins/problem-text.js';
@@ -97,6 +98,12 @@ export { redactUrl } from './http-client/urls.js';
 // Processes, threads and files.
 
 export { freeBytes } from '@tserf/core/free-bytes';
+export {
+  ControlError,
+  type ControlOptions,
+  controlLines,
+  requestControl,
+} from './system/control-socket.js';
 export { createDir } from './system/create-dir.js';
 export { diskUsage, fromDisk, removeDir } from './system/disk.js';
 export { isDiskFull, writingTo } from './system/disk-full.js';

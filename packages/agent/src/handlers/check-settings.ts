@@ -55,6 +55,15 @@ export async function pluginRoles(
   return results.flatMap((result) => (result.status === 'fulfilled' && result.value?.roles) || []);
 }
 
+/** What the plugins have noted about their options. `handlerProblems` reports plugins that cannot be loaded. */
+export async function pluginNotes(
+  configs: readonly HandlerConfig[],
+  isElsewhere: boolean,
+): Promise<string[]> {
+  const results = await Promise.allSettled(loadShapes(configs, true, isElsewhere));
+  return results.flatMap((result) => (result.status === 'fulfilled' && result.value?.notes) || []);
+}
+
 /** Loads all plugins at once, because threads start slowly. The entry of a script is undefined. */
 function loadShapes(
   configs: readonly HandlerConfig[],

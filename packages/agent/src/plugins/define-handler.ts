@@ -39,6 +39,11 @@ export interface HandlerDefinition<
   readonly name: string;
   /** Checks the `with:` of the configuration: a schema of Zod, or of any library that supports Standard Schema. */
   readonly options?: Schema;
+  /**
+   * Looks at valid options in the light of this machine, when the plugin is loaded. With `isElsewhere`, they are for another machine.
+   * It must be quick, and change nothing.
+   */
+  review?(options: OptionsOf<Schema>, place: { readonly isElsewhere: boolean }): OptionsReview;
   /** The requests and queries that it answers, from `defineProtocol`. `setup` returns their functions. */
   readonly protocol?: P;
   /** Such as `['member-join', 'user:deploy']`. */
@@ -67,6 +72,14 @@ export interface HandlerDefinition<
    * where a handler keeps its state.
    */
   setup?(context: HandlerContext<OptionsOf<Schema>>): SetupResult<OptionsOf<Schema>, NoInfer<P>>;
+}
+
+/** What a plugin has to say about its options. */
+export interface OptionsReview {
+  /** They make the configuration invalid. `path` has the keys that lead to the value inside `with:`. */
+  readonly problems?: readonly { readonly path: readonly string[]; readonly message: string }[];
+  /** Consequences that the user should know. `tserf config check` prints them. */
+  readonly notes?: readonly string[];
 }
 
 /** With a protocol, `setup` must return a function for each of its requests and queries. */

@@ -63,6 +63,8 @@ export interface LoadedPlugin {
   readonly shape?: PluginShape;
   /** The checked options, with defaults. */
   readonly options: unknown;
+  /** From the plugin's `review`. */
+  readonly notes?: readonly string[] | undefined;
 }
 
 /**
@@ -100,8 +102,7 @@ export function registerPlugin(definition: HandlerDefinition): { use: string; re
 
 async function load(config: PluginConfig): Promise<LoadedPlugin> {
   const known = registered.get(config.use);
-  if (known !== undefined)
-    return { file: '', definition: known, options: await checkOptions(known, config.with) };
+  if (known !== undefined) return { file: '', ...(await withOptions(known, config)) };
   const url = moduleUrl(config.use, config.dir);
   const definition = await importPlugin(config.use.replace(versionSuffix, ''), url);
   // Before the options, whose problems would only be symptoms.
@@ -110,8 +111,15 @@ async function load(config: PluginConfig): Promise<LoadedPlugin> {
     throw new PluginError(
       `the plugin '${definition.name}' does not run on ${platform} (remove it from this node's configuration)`,
     );
+  return { file: fileURLToPath(url), ...(await withOptions(definition, config)) };
+}
+
+async function withOptions(definition: HandlerDefinition, config: PluginConfig) {
   const options = await checkOptions(definition, config.with);
-  return { file: fileURLToPath(url), definition, options };
+  const { isElsewhere = false } = config;
+  const { problems = [], notes } = definition.review?.(options, { isElsewhere }) ?? {};
+  if (problems.length > 0) throw new PluginError(problems);
+  return { definition, options, notes };
 }
 
 /** What checks its options by a schema: a plugin, or a provider of join addresses. */

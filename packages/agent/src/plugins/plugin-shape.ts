@@ -12,6 +12,7 @@ const functionNames = [...eventFunctions, 'reconfigure', 'stop'] as const;
 const definitionKeys = [
   'name',
   'options',
+  'review',
   'protocol',
   'on',
   'platforms',
@@ -28,6 +29,8 @@ export interface PluginShape
   readonly protocol: ProtocolShape;
   /** The roles of all signed commands that it takes, in the form of `takesSignedCommands.roles`. */
   readonly roles: readonly string[];
+  /** What the plugin has noted about the options with which it was loaded. */
+  readonly notes?: readonly string[] | undefined;
   /** Undefined until `setup` has run, because that may return functions. */
   readonly functions: readonly (keyof HandlerFunctions)[] | undefined;
 }

@@ -61,8 +61,8 @@ function update(members: Snapshot): void {
 /** Checks the plugin and its options. A clone of a PluginError would lose its problems. */
 export async function load(config: PluginConfig): Promise<Loaded> {
   try {
-    const { definition, file } = await loadPlugin(config);
-    return { shape: shapeOf(definition), file };
+    const { definition, file, notes } = await loadPlugin(config);
+    return { shape: { ...shapeOf(definition), notes }, file };
   } catch (error) {
     if (error instanceof PluginError) return { problems: error.problems };
     throw new Error(reasonOf(error));

@@ -17,7 +17,7 @@ export interface PreparedPlugin {
 export async function preparePlugin(config: PluginConfig): Promise<PreparedPlugin> {
   if (config.threads === 0) {
     const loaded = await loadPlugin(config);
-    const shape = shapeOf(loaded.definition);
+    const shape = { ...shapeOf(loaded.definition), notes: loaded.notes };
     return {
       shape,
       create: (name, host, before) =>

@@ -1,11 +1,12 @@
+import { ControlError, requestControl } from '@tserf/agent/plugin';
 import {
+  CommandError,
   commandTable,
   defineCommand,
   defineCommandGroup,
   formatFlag,
   integer,
 } from '@tserf/command';
-import { requestControl } from '../control/request-control.js';
 
 const reload = defineCommand({
   usage: 'unit reload [options] name',
@@ -13,7 +14,7 @@ const reload = defineCommand({
   flags: formatFlag,
   examples: [['tserf unit reload haproxy', 'Apply a pushed configuration file.']],
   async run({ args: [unit = ''] }) {
-    await requestControl(['unit', 'reload', unit]);
+    await request(['reload', unit]);
     return { json: { unit } };
   },
 });
@@ -24,7 +25,7 @@ const restart = defineCommand({
   flags: formatFlag,
   examples: [['tserf unit restart shop', 'Run the release that was just deployed.']],
   async run({ args: [unit = ''] }) {
-    await requestControl(['unit', 'restart', unit]);
+    await request(['restart', unit]);
     return { json: { unit } };
   },
 });
@@ -35,7 +36,7 @@ const log = defineCommand({
   flags: { lines: integer('N', 'Number of entries, at most 999. Default: 20.'), ...formatFlag },
   examples: [['tserf unit log shop', 'Show why a release does not start.']],
   async run({ args: [unit = ''], flags }) {
-    const lines = await requestControl(['unit', 'log', unit, String(flags.lines ?? 20)]);
+    const lines = await request(['log', unit, String(flags.lines ?? 20)]);
     return { text: lines.join('\n'), json: { unit, lines } };
   },
 });
@@ -50,3 +51,9 @@ export const command = defineCommandGroup({
     log: ["Prints the end of a service's log", async () => log],
   }),
 });
+
+function request(words: readonly string[]): Promise<string[]> {
+  return requestControl(['unit', ...words]).catch((cause) => {
+    throw cause instanceof ControlError ? new CommandError(cause.message, { cause }) : cause;
+  });
+}

@@ -1,18 +1,19 @@
-import { join } from 'node:path';
 import { z } from '@tserf/agent/plugin';
 import {
   type Content,
   defineRolloutPlugin,
   manifestOf,
   type ProposedUpdate,
-  type Resource,
   type RolloutContext,
   type Rollouts,
 } from '@tserf/rollout';
-import { ContainerResource } from './container-resource.js';
-import { appNameSchema, nameSchema, optionsSchema } from './options.js';
+import type { App, AppSecrets } from './app/app.js';
+import { appNameSchema, nameSchema, optionsSchema } from './app/options.js';
+import { reviewApps } from './app/review.js';
+import { ContainerApp } from './container/container-app.js';
+import { HooksApp } from './hooks/hooks-app.js';
 import { kind } from './protocol.js';
-import { ReleaseResource } from './release-resource.js';
+import { SupervisedApp } from './supervised/supervised-app.js';
 
 /** Installs releases of apps on this node, and coordinates the deploys that `tserf deploy` starts on this agent. */
 export default defineRolloutPlugin({
@@ -20,6 +21,7 @@ export default defineRolloutPlugin({
   // A release is activated by renaming a symbolic link, and keeps the modes of its files.
   platforms: ['!win32'],
   options: optionsSchema,
+  review: ({ apps }, place) => reviewApps(apps, place),
   files: ({ limits }) => ({
     maxEntries: limits.max_files,
     maxBytes: limits.max_mib * 1_024 ** 2,
@@ -39,8 +41,7 @@ export default defineRolloutPlugin({
       resolveContent: (update) =>
         resolveContent(update, apps.get(update.resource), rollouts, context.signal),
       async keptManifests() {
-        const withFiles = [...apps.values()].filter((app) => app instanceof ReleaseResource);
-        const releases = await Promise.all(withFiles.map((app) => app.releases()));
+        const releases = await Promise.all([...apps.values()].map((app) => app.releases()));
         return releases.flat().flatMap((release) => manifestOf(release) ?? []);
       },
       reconfigure() {
@@ -52,16 +53,28 @@ export default defineRolloutPlugin({
 
 const updateSchema = z.object({ app: appNameSchema, version: nameSchema });
 
+type LocalApp = App | ContainerApp;
+
+const noSecrets: AppSecrets = {
+  missing: async () => undefined,
+  values: async () => ({}),
+  wasMissed: async () => false,
+  markApplied: async () => {},
+};
+
 /** The apps that may be deployed to this node, by name. */
-function appsOf(
-  context: RolloutContext<z.output<typeof optionsSchema>>,
-): ReadonlyMap<string, Resource> {
-  const apps = new Map<string, Resource>();
-  for (const [name, { dir, image, ...app }] of Object.entries(context.options.apps)) {
-    const imageList = join(context.dir, `images-${name}.json`);
-    if (dir !== undefined) apps.set(name, new ReleaseResource(name, { ...app, dir }, context.log));
-    else if (image !== undefined)
-      apps.set(name, new ContainerResource(name, { ...app, image }, imageList));
+function appsOf({
+  options,
+  dir: stateDir,
+  log,
+}: RolloutContext<z.output<typeof optionsSchema>>): ReadonlyMap<string, LocalApp> {
+  const apps = new Map<string, LocalApp>();
+  for (const [name, app] of Object.entries(options.apps)) {
+    const context = { name, stateDir, log, secrets: noSecrets };
+    const { run, dir, image } = app;
+    if (run !== undefined) apps.set(name, new SupervisedApp(context, { ...app, run }));
+    else if (dir !== undefined) apps.set(name, new HooksApp(context, { ...app, dir }));
+    else if (image !== undefined) apps.set(name, new ContainerApp(context, { ...app, image }));
   }
   return apps;
 }
@@ -69,13 +82,13 @@ function appsOf(
 /** A release is a set of uploaded files, an image, or a version that some node has kept. */
 async function resolveContent(
   { resource, version, content }: ProposedUpdate,
-  app: Resource | undefined,
+  app: LocalApp | undefined,
   rollouts: Rollouts,
   signal: AbortSignal,
 ): Promise<Content> {
   if (Object.keys(content).length > 0) return content;
   const found =
-    app instanceof ContainerResource
+    app instanceof ContainerApp
       ? await app.resolve(version, signal)
       : await rollouts.find(resource, version);
   if (found !== undefined) return found;

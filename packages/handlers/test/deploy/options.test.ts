@@ -1,8 +1,8 @@
 import { TestHandler } from '@tserf/agent/testing';
 import { expect, test } from 'vitest';
+import { optionsSchema } from '../../src/deploy/app/options.js';
 import { command } from '../../src/deploy/commands/index.js';
 import deploy from '../../src/deploy/index.js';
-import { optionsSchema } from '../../src/deploy/options.js';
 
 test('two apps in one directory are refused: each would delete the releases of the other', () => {
   const apps = (shop: string, blog: string) =>
@@ -30,8 +30,23 @@ test.each([
 
 test.each([
   [{ keep: 3, apps: { blog: { dir: '/srv/blog' } } }, 'Unrecognized key'],
-  [{ apps: { shop: {} } }, "needs either 'dir'"],
-  [{ apps: { shop: { dir: '/srv/shop', run: '-p 80:80' } } }, "'run' and 'command' need 'image'"],
+  [{ apps: { shop: {} } }, "needs exactly one of 'run'"],
+  [{ apps: { shop: { dir: '/srv/shop', run: './shop' } } }, "needs exactly one of 'run'"],
+  [{ apps: { shop: { image: 'shop', run: '-p 80:80' } } }, "go into 'docker_options'"],
+  [{ apps: { shop: { dir: '/srv/shop', command: 'serve' } } }, "is only for apps with 'image'"],
+  [{ apps: { shop: { image: 'shop', build: 'make' } } }, "only for apps with 'run' or 'dir'"],
+  // They would run as the agent, in a directory that the app controls.
+  [{ apps: { shop: { run: './shop', before: './x' } } }, "only for apps with 'dir' or 'image'"],
+  [{ apps: { shop: { run: './shop', after: './x' } } }, "only for apps with 'dir' or 'image'"],
+  [{ apps: { shop: { run: './shop', log: './x' } } }, "only for apps with 'dir' or 'image'"],
+  [{ apps: { My_Shop: { run: './shop' } } }, 'up to 21 lowercase letters'],
+  [{ apps: { shop: { run: './shop', env: { 'A;B': 'x' } } } }, 'letters, digits and underscores'],
+  [{ apps: { shop: { run: './shop', env: { DEPLOY_APP: 'x' } } } }, 'must not begin with DEPLOY_'],
+  [{ apps: { shop: { run: './shop', shared: ['../up'] } } }, 'a directory in the release'],
+  [{ apps: { shop: { run: './shop', shared: ['/up'] } } }, 'a directory in the release'],
+  [{ apps: { shop: { run: './shop', shared: ['.'] } } }, 'a directory in the release'],
+  [{ apps: { shop: { run: './shop', shared: ['var', 'var/log'] } } }, 'already shared'],
+  [{ apps: { shop: { image: 'shop', shared: ['data'] } } }, 'a directory in the container'],
   [{ apps: { shop: { image: 'localhost:5000/shop:1.7' } } }, 'must not have a tag'],
 ])('refuses %j', (options, message) => {
   expect(optionsSchema.safeParse(options).error?.message).toContain(message);

@@ -6,11 +6,12 @@ import type { Spec } from '@tserf/rollout';
 import { readDirectory } from '@tserf/rollout/commands';
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { manageResource } from '../../../rollout/src/plugin/manage-resource.js';
-import { type AppOptions, optionsSchema } from '../../src/deploy/options.js';
+import { type HooksOptions, optionsSchema } from '../../src/deploy/app/options.js';
+import { HooksApp } from '../../src/deploy/hooks/hooks-app.js';
 import { kind } from '../../src/deploy/protocol.js';
-import { ReleaseResource } from '../../src/deploy/release-resource.js';
 import { limits, readTree, testDir, testStore, unprivileged, writeTree } from '../shared/files.js';
 import { testSpec } from '../shared/rollouts.js';
+import { appContext } from './app-context.js';
 
 vi.mock('@tserf/agent/plugin', async (original) => {
   const actual = await original<{ removeDir: typeof removeDir }>();
@@ -39,7 +40,7 @@ beforeEach(() => {
 function open(options: object = {}) {
   const { shop } = optionsSchema.parse({ apps: { shop: { dir, ...options } } }).apps;
   const resource = manageResource(
-    new ReleaseResource('shop', shop as AppOptions, log),
+    new HooksApp(appContext(root, { log }), shop as HooksOptions),
     kind,
     store,
   );

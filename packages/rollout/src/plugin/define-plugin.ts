@@ -98,6 +98,7 @@ export function defineRolloutPlugin<
     privileged: true,
     takesSignedCommands: { roles: [`${kind.action}.*`], unless: 'unsigned' },
     options: withUnsigned(options),
+    review: (given, place) => untyped.review?.(given, place) ?? {},
     protocol: mergedProtocol(kind, untyped.protocol),
     setup: (context) => start(untyped, context),
   });

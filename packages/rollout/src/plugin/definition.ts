@@ -1,4 +1,4 @@
-import type { HandlerContext, HandlerDefinition, Schema } from '@tserf/agent/plugin';
+import type { HandlerContext, HandlerDefinition, OptionsReview, Schema } from '@tserf/agent/plugin';
 import type { MemberEvent } from '@tserf/core';
 import type { ManifestLimits } from '../manifest/manifest.js';
 import type { Content, RolloutKind } from '../protocol/kind.js';
@@ -82,6 +82,8 @@ export interface RolloutPluginSettings<Options, C extends Content> {
   readonly kind: RolloutKind<C>;
   /** Validates `with:`, apart from `unsigned`. It must accept an object. Default: no other options. */
   readonly options?: Schema<unknown, Options>;
+  /** Looks at the options in the light of this machine, as in `defineHandler`. */
+  review?(options: NoInfer<Options>, place: { readonly isElsewhere: boolean }): OptionsReview;
   /** How many files one version may have. Without it, the plugin accepts none. */
   readonly files?: ManifestLimits | ((options: NoInfer<Options>) => ManifestLimits);
   /** Where the plugin runs, as in `defineHandler`. Default: everywhere. */

@@ -6,7 +6,13 @@ import { diagnosticOf, mergeLayers, originOf } from '../../config/layers.js';
 import { mergeHandlerEntries } from '../../handlers/merge-entries.js';
 import type { Settings, SettingsLayer } from './agent-config.js';
 import { addressProblems, hostProblems } from './check-host.js';
-import { type CheckOptions, roleWarnings, settingsProblems, warningsOf } from './check-settings.js';
+import {
+  type CheckOptions,
+  notesOf,
+  roleWarnings,
+  settingsProblems,
+  warningsOf,
+} from './check-settings.js';
 import { exposedSecrets } from './exposed-secrets.js';
 import { joinLists } from './make-config.js';
 import { agentFormat } from './read-layers.js';
@@ -76,6 +82,8 @@ export async function checkConfigFiles(
   const roleMistakes = isElsewhere
     ? []
     : await roleWarnings(mergeHandlerEntries(layers).layers, { isolatesPlugins: true });
+  const withHandlers = layers.findLast(({ settings }) => settings.handlers);
+  const notes = await notesOf(mergeHandlerEntries(layers).layers, isElsewhere);
   const reports: FileReport[] = [];
   for (const { file, layer, error } of files) {
     const own = findings.filter((finding) => (finding.file ?? files.at(-1)?.file) === file);
@@ -89,6 +97,7 @@ export async function checkConfigFiles(
       warnings: [
         ...(layer === undefined ? [] : await fileWarnings(file, layer, isElsewhere)),
         ...(layer === withOperators ? roleMistakes.map((text) => `${file}: ${text}`) : []),
+        ...(layer === withHandlers ? notes.map((text) => `note: ${text}`) : []),
         ...textsOf('warning').map((text) => `${text}; another file on that machine must set it`),
       ],
       unchecked: textsOf('unchecked').map((text) => `${text}; its options were not checked`),

@@ -10,7 +10,12 @@ import { operatorProblems, operatorWarnings } from '../../auth/operators/check-s
 import { badStart, badValue, type ConfigError, type Problems } from '../../config/config-error.js';
 import { mergeLayers } from '../../config/layers.js';
 import { discoveryProblems } from '../../discovery/mdns/check-settings.js';
-import { handlerProblems, pluginRoles, repeatedPlugin } from '../../handlers/check-settings.js';
+import {
+  handlerProblems,
+  pluginNotes,
+  pluginRoles,
+  repeatedPlugin,
+} from '../../handlers/check-settings.js';
 import { healthProblems, httpProblems } from '../../http/check-settings.js';
 import { secretKeysIn } from '../../node/provider-address.js';
 import { tagProblems } from '../../node/tags/check-settings.js';
@@ -162,6 +167,11 @@ export function warningsOf(layers: readonly SettingsLayer[], ofFlags?: SettingsL
     warnings.push(`Warning: an address to join contains '${key}' (${remedy})`);
   }
   return warnings;
+}
+
+/** Consequences of the plugins' options that the user should know. */
+export function notesOf(layers: readonly SettingsLayer[], isElsewhere: boolean): Promise<string[]> {
+  return pluginNotes(handlersOf(layers), isElsewhere);
 }
 
 /** Describes roles in the operators file that match no command. */

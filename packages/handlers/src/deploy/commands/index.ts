@@ -1,7 +1,7 @@
 import { bool, printLine, showText, text } from '@tserf/command';
 import { defineRolloutCommand } from '@tserf/rollout/commands';
 import type { Content } from '@tserf/rollout/protocol';
-import { subcommands } from '../options.js';
+import { subcommands } from '../app/options.js';
 import { kind } from '../protocol.js';
 import { versionFromGit } from './git-version.js';
 import { readSource } from './read-source.js';

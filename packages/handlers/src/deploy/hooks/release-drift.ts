@@ -2,7 +2,9 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createPublicDir, readJson, replaceFile, z } from '@tserf/agent/plugin';
 import type { Difference, Files } from '@tserf/rollout';
-import { unlessMissing } from '../shared/unless-missing.js';
+import { unlessMissing } from '../../shared/unless-missing.js';
+import { describeDamage } from '../app/file-release.js';
+import { isShared } from '../app/shared-dirs.js';
 
 /** Python rewrites its bytecode cache when the modification time of the source differs, as it does after a deploy. */
 const bytecodeCache = /(^|\/)__pycache__(\/|$)/;
@@ -21,20 +23,25 @@ export interface InstalledRelease {
   readonly files: Files;
   readonly releaseDir: string;
   readonly notesDir: string;
+  /** The paths that were replaced by links. */
+  readonly shared: readonly string[];
 }
 
-/** How a release differs from its manifest, apart from what its `before` command has changed. */
+/** How a release differs from its manifest, apart from what its commands and `shared` have changed. */
 export async function findDrift(
-  { files, releaseDir, notesDir }: InstalledRelease,
+  { files, releaseDir, notesDir, shared }: InstalledRelease,
   signal: AbortSignal,
 ): Promise<Difference[]> {
   const text = await unlessMissing(readFile(expectedPath(notesDir), 'utf8'));
   const expected = new Set((readJson(expectedSchema, text ?? '') ?? []).map(keyOf));
   const differences = await files.verify(releaseDir, signal);
-  return differences.filter((each) => !expected.has(keyOf(each)) && !bytecodeCache.test(each.path));
+  return differences.filter(
+    (each) =>
+      !expected.has(keyOf(each)) && !bytecodeCache.test(each.path) && !isShared(each.path, shared),
+  );
 }
 
-/** Records the present differences as intended. Call it after `before`, which may rewrite a lock file or replace a directory by a link. */
+/** Records the present differences as intended. Call it after a command, which may rewrite a lock file or replace a directory by a link. */
 export async function acceptDifferences(
   { files, releaseDir, notesDir }: InstalledRelease,
   signal: AbortSignal,
@@ -47,11 +54,7 @@ export async function acceptDifferences(
 
 /** Such as `the release is damaged: app.js was changed, and 2 more`. Undefined without differences. */
 export function describeDrift(differences: readonly Difference[]): string | undefined {
-  if (differences.length === 0) return undefined;
-  const named = differences.slice(0, 3).map(({ path, kind }) => `${path} ${words[kind]}`);
-  const more =
-    differences.length > named.length ? [`and ${differences.length - named.length} more`] : [];
-  return `the release is damaged: ${[...named, ...more].join(', ')}`;
+  return describeDamage(differences.map(({ path, kind }) => `${path} ${words[kind]}`));
 }
 
 function keyOf({ path, kind }: { readonly path: string; readonly kind: string }): string {
@@ -59,5 +62,5 @@ function keyOf({ path, kind }: { readonly path: string; readonly kind: string })
 }
 
 function expectedPath(notesDir: string): string {
-  return join(notesDir, 'changed-by-before.json');
+  return join(notesDir, 'changed-by-commands.json');
 }

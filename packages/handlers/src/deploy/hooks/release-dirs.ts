@@ -10,7 +10,7 @@ import {
   runCommand,
   syncDir,
 } from '@tserf/agent/plugin';
-import { unlessMissing } from '../shared/unless-missing.js';
+import { unlessMissing } from '../../shared/unless-missing.js';
 
 /** Releases cannot have names with these prefixes. */
 const draftPrefix = '.tserf-new-';
@@ -19,7 +19,7 @@ const trashPrefix = '.tserf-old-';
 const chmodLimitMs = 60_000;
 
 /** The release to which `current` leads. It may be one that other tools have installed. */
-export interface Running {
+interface Running {
   readonly version: string;
   readonly releaseDir: string;
 }
@@ -31,6 +31,7 @@ export interface Running {
 export class ReleaseDirs {
   readonly current: string;
   readonly releasesDir: string;
+  readonly sharedDir: string;
   readonly #dir: string;
   /** Why directories could not be deleted, by path. */
   readonly #leftovers = new Map<string, string>();
@@ -40,6 +41,7 @@ export class ReleaseDirs {
     this.#dir = dir;
     this.current = join(dir, 'current');
     this.releasesDir = join(dir, 'releases');
+    this.sharedDir = join(dir, 'shared');
   }
 
   pathOf(version: string): string {
@@ -137,6 +139,10 @@ export class ReleaseDirs {
       await this.#delete(trash);
     }
     if (await this.exists(this.notesOf(version))) await this.#delete(this.notesOf(version));
+  }
+
+  removeShared(): Promise<void> {
+    return removeDir(this.sharedDir);
   }
 
   /** Tries again to delete what a crash, or an earlier attempt, has left behind. */

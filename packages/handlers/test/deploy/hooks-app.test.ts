@@ -20,11 +20,12 @@ import type { RolloutHost } from '../../../rollout/src/host/host.js';
 import type { EngineStep, ManagedResource } from '../../../rollout/src/host/managed-resource.js';
 import { manageResource } from '../../../rollout/src/plugin/manage-resource.js';
 import type { Spec } from '../../../rollout/src/protocol/spec.js';
-import { optionsSchema } from '../../src/deploy/options.js';
+import { optionsSchema } from '../../src/deploy/app/options.js';
+import { HooksApp } from '../../src/deploy/hooks/hooks-app.js';
 import { kind } from '../../src/deploy/protocol.js';
-import { ReleaseResource } from '../../src/deploy/release-resource.js';
 import { testStore, unprivileged } from '../shared/files.js';
 import { testSpec } from '../shared/rollouts.js';
+import { appContext } from './app-context.js';
 
 vi.mock('@tserf/agent/plugin', async (original) => {
   const actual = await original<{ replaceFile: typeof replaceFile }>();
@@ -48,11 +49,17 @@ afterEach(() => rmSync(root, { recursive: true, force: true }));
 
 type AppInput = Partial<z.input<typeof optionsSchema>['apps'] & object>[string];
 
-function open(options: Partial<AppInput> = {}): ReturnType<typeof manageResource> {
+function open(
+  options: Partial<AppInput> = {},
+  secrets: Record<string, string> = {},
+): ReturnType<typeof manageResource> {
   const { shop: app } = optionsSchema.parse({ apps: { shop: { dir: appDir, ...options } } }).apps;
   if (app === undefined) throw new Error('no options');
-  const log = { debug() {}, info() {}, warn() {}, error() {} };
-  return manageResource(new ReleaseResource('shop', { ...app, dir: appDir }, log), kind, store);
+  return manageResource(
+    new HooksApp(appContext(root, { secrets }), { ...app, dir: appDir }),
+    kind,
+    store,
+  );
 }
 
 /** A spec for a release with the file `version`, which has this text. */

@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { fromDisk, isDiskFull, readJson, replaceFile, writingTo, z } from '@tserf/agent/plugin';
 import type { Version } from '@tserf/rollout';
-import { unlessMissing } from '../shared/unless-missing.js';
+import { unlessMissing } from '../../shared/unless-missing.js';
 import { nameSchema } from './options.js';
 
 const releaseSchema = z.object({
@@ -10,7 +10,7 @@ const releaseSchema = z.object({
   /** As in its spec. */
   content: z.record(z.string(), z.unknown()),
   /** A good release has been healthy. The others are deleted when the next release is prepared. */
-  state: z.enum(['prepared', 'tried', 'good']),
+  state: z.enum(['installing', 'prepared', 'tried', 'good']),
 });
 
 const fileSchema = z.object({
@@ -52,12 +52,21 @@ export class ReleaseList {
   }
 
   /** Adds a release that is about to be prepared. The others that are not good are deleted, except the one that runs. */
-  async add({ version, content = {} }: Version, running: string | undefined): Promise<void> {
+  async add(
+    { version, content = {} }: Version,
+    running: string | undefined,
+    state: 'installing' | 'prepared' = 'prepared',
+  ): Promise<void> {
     const { keyOf } = this.#options;
-    const release: Release = { version, content, state: 'prepared' };
+    const release: Release = { version, content, state };
     const stays = (other: Release) =>
       keyOf(other) !== keyOf(release) && (other.state === 'good' || keyOf(other) === running);
     await this.#keepOnly(stays, [release]);
+  }
+
+  /** Adds a release that is already installed. */
+  async adopt({ version, content = {} }: Version): Promise<void> {
+    await this.#keepOnly(() => true, [{ version, content, state: 'tried' }]);
   }
 
   async mark(key: string | undefined, state: Release['state'], before?: string | null) {
@@ -84,6 +93,11 @@ export class ReleaseList {
     const spare = good.filter((release) => !needed.has(keyOf(release)));
     const dropped = new Set(spare.slice(0, Math.max(0, good.length - keep)).map(keyOf));
     await this.#keepOnly((release) => !dropped.has(keyOf(release)));
+  }
+
+  /** Deletes all releases. */
+  clear(): Promise<void> {
+    return this.#keepOnly(() => false);
   }
 
   async #keepOnly(stays: (release: Release) => boolean, added: Release[] = []): Promise<void> {

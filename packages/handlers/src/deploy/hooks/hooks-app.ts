@@ -1,20 +1,23 @@
 import { join, resolve } from 'node:path';
-import { type HandlerLog, pause, runCommand, syncTree, z } from '@tserf/agent/plugin';
+import { pause, runCommand, syncTree } from '@tserf/agent/plugin';
 import {
   type Files,
   healthOf,
   manifestOf,
   type Preview,
-  type Resource,
   type ResourceHealth,
   type Spec,
   type StepContext,
   StepError,
-  sha256Schema,
   type Version,
 } from '@tserf/rollout';
-import { type AppOptions, versionProblem } from './options.js';
-import { ReleaseDirs, type Running } from './release-dirs.js';
+import type { App, AppContext, LogLine, LogOptions, Removal, RemoveOptions } from '../app/app.js';
+import { changesSince, isComplete, reuseProblem, specProblem } from '../app/file-release.js';
+import type { HooksOptions } from '../app/options.js';
+import { ReleaseList } from '../app/release-list.js';
+import { AppSettings, environmentOf, type Settings } from '../app/settings.js';
+import { linkSharedScript } from '../app/shared-dirs.js';
+import { ReleaseDirs } from './release-dirs.js';
 import {
   acceptDifferences,
   describeDrift,
@@ -22,21 +25,23 @@ import {
   type InstalledRelease,
 } from './release-drift.js';
 import { checkLinks } from './release-links.js';
-import { ReleaseList } from './release-list.js';
-
-/** What a spec for an app contains: the files of the release. */
-const contentSchema = z.strictObject({ manifest: sha256Schema });
 
 /** A new node also reconciles the app's pushed files, which need the same lease. They get this head start, so that the app starts with them. */
 const filesHeadStartMs = 3_000;
 
-/** The releases of an app on this node. `releases.json` lists them; directories that are not in the list are never deleted. */
-export class ReleaseResource implements Resource {
+type Hook = 'build' | 'migrate' | 'before' | 'after';
+
+/**
+ * An app in a directory, whose hooks run as the agent's user. `releases.json` lists its releases; directories that are not in the list are
+ * never deleted.
+ */
+export class HooksApp implements App {
   readonly service: string;
-  readonly #options: AppOptions;
-  readonly #log: HandlerLog;
+  readonly #context: AppContext;
+  readonly #options: HooksOptions;
   readonly #dirs: ReleaseDirs;
   readonly #list: ReleaseList;
+  readonly #settings: AppSettings;
   /** The output of the last command. A service that does not become healthy often says why. */
   #printed = '';
   /** The ID of the spec whose release was last installed or verified, and has not run since. `prepare` runs twice for each. */
@@ -44,11 +49,12 @@ export class ReleaseResource implements Resource {
   /** Whether the first release has failed, so that none runs. */
   #isGone = false;
 
-  constructor(app: string, options: AppOptions, log: HandlerLog) {
-    this.service = app;
+  constructor(context: AppContext, options: HooksOptions) {
+    this.service = context.name;
+    this.#context = context;
     this.#options = options;
-    this.#log = log;
     this.#dirs = new ReleaseDirs(options.dir);
+    this.#settings = new AppSettings(context, options);
     this.#list = new ReleaseList({
       path: join(options.dir, 'releases.json'),
       keep: options.keep,
@@ -58,11 +64,9 @@ export class ReleaseResource implements Resource {
   }
 
   async refuses(spec: Spec): Promise<string | undefined> {
-    const { version, content } = spec;
+    const { version } = spec;
     const dirs = this.#dirs;
-    if (!contentSchema.safeParse(content).success)
-      return `${this.service} is installed from files, and the spec has none`;
-    const problem = versionProblem(version);
+    const problem = specProblem(spec) ?? (await this.#context.secrets.missing());
     if (problem !== undefined) return problem;
     const { current } = dirs;
     if ((await dirs.exists(current)) && (await dirs.target()) === undefined)
@@ -72,21 +76,28 @@ export class ReleaseResource implements Resource {
     const known = await this.#list.find(version);
     if (known === undefined)
       return `${releaseDir} is from no deploy: move it away, or choose a new version`;
-    const mayGo = known.state !== 'good' && (await dirs.running())?.version !== version;
-    return mayGo || manifestOf(known) === manifestOf(spec)
-      ? undefined
-      : `${version} is here with other content: choose a new version (tserf deploy ${this.service} VERSION SOURCE)`;
+    return reuseProblem(spec, known, (await dirs.running())?.version);
   }
 
   async prepare(spec: Spec, step: StepContext): Promise<void> {
     const isInstalled = await this.#isInstalled(spec);
     if (isInstalled && this.#prepared === spec.id) return;
-    if (!isInstalled) await this.#install(spec, step);
+    const isRunning = (await this.#dirs.running())?.version === spec.version;
+    // A release that has never been healthy is built again, because `build` may have been corrected.
+    const isUnproven = !isRunning && (await this.#list.find(spec.version))?.state !== 'good';
+    if (!isInstalled || (isUnproven && this.#options.build !== undefined))
+      await this.#install(spec, step);
     // The release that is in use is repaired by `activate`, when the node is drained.
-    else if ((await this.#dirs.running())?.version === spec.version) await step.fetchFiles();
+    else if (isRunning) await step.fetchFiles();
     else await this.#repair(spec, step);
     if (step.isReconciling && (await this.isEmpty())) await pause(filesHeadStartMs, step.signal);
     this.#prepared = spec.id;
+  }
+
+  get migrate(): App['migrate'] {
+    if (this.#options.migrate === undefined) return undefined;
+    return async ({ version }, step) =>
+      this.#runInRelease('migrate', await this.#settings.desired(version), step);
   }
 
   async activate(spec: Spec | undefined, step: StepContext): Promise<void> {
@@ -99,14 +110,16 @@ export class ReleaseResource implements Resource {
       const { before } = await this.#list.read();
       // Undefined if no release has been tried yet, so there is nothing to restore.
       if (before !== undefined) await dirs.link(before);
-      return;
+      return this.#settings.clear();
     }
     const { version } = spec;
     const releaseDir = dirs.pathOf(version);
     if (!(await dirs.exists(releaseDir))) throw new StepError(`${releaseDir} is missing`);
     if (running === version && !step.isRollingBack) await this.#repair(spec, step);
+    const settings = await this.#settings.activate(version, step);
+    await this.#linkShared(settings, step);
     if ((await this.#list.find(version))?.state === 'prepared') {
-      await this.#runBefore({ version, releaseDir }, step);
+      await this.#runInRelease('before', settings, step);
       await this.#list.mark(version, 'tried', (await dirs.target()) ?? null);
     }
     await dirs.link(join('releases', version));
@@ -115,16 +128,18 @@ export class ReleaseResource implements Resource {
   async start(_spec: Spec | undefined, step: StepContext): Promise<void> {
     const running = await this.#dirs.running();
     this.#isGone = running === undefined;
-    if (running !== undefined) await this.#run('after', running, step);
+    if (running === undefined) return;
+    await this.#run('after', running.releaseDir, await this.#settings.of(running.version), step);
   }
 
   get health(): ResourceHealth | undefined {
-    if (this.#isGone) return undefined;
-    const where = async () => {
-      const running = await this.#dirs.running();
-      return running === undefined ? {} : this.#runOptions(running);
+    const health = healthOf(this.#options, () => this.#whereRunning(), this.#printed);
+    if (this.#isGone || health === undefined) return undefined;
+    return {
+      ...health,
+      check: (signal) => this.#settings.masked(health.check(signal)),
+      output: async (signal) => (await this.#settings.masker())(await health.output(signal)),
     };
-    return healthOf(this.#options, where, this.#printed);
   }
 
   /** What other tools have installed at `current` counts as a release. */
@@ -136,7 +151,12 @@ export class ReleaseResource implements Resource {
     return this.#options.drain;
   }
 
+  isStale(): Promise<boolean> {
+    return this.#context.secrets.wasMissed();
+  }
+
   async prune(specs: readonly Spec[]): Promise<void> {
+    await this.#settings.confirm();
     await this.#list.prune((await this.#dirs.running())?.version, specs);
   }
 
@@ -146,7 +166,6 @@ export class ReleaseResource implements Resource {
     return isHere ? release.content : undefined;
   }
 
-  /** Everything that is here, also if it has not been healthy. */
   async releases(): Promise<readonly Version[]> {
     return (await this.#list.read()).releases;
   }
@@ -155,7 +174,8 @@ export class ReleaseResource implements Resource {
     const dirs = this.#dirs;
     const target = (await dirs.target()) ?? 'nothing';
     if (target !== join('releases', version)) return `${dirs.current} leads to ${target}`;
-    return (await dirs.exists(dirs.current)) ? undefined : `${dirs.pathOf(version)} is missing`;
+    if (!(await dirs.exists(dirs.current))) return `${dirs.pathOf(version)} is missing`;
+    return this.#settings.pendingChange();
   }
 
   async verify(spec: Spec, step: StepContext): Promise<string | undefined> {
@@ -179,12 +199,33 @@ export class ReleaseResource implements Resource {
       });
       return { changes };
     }
-    const changes =
-      (await files.changesSince(running?.manifest)) ?? (await files.changesSince(undefined)) ?? [];
+    const changes = await changesSince(files, running?.manifest);
     return this.#checkLinks(spec, files).then(
       () => ({ changes }),
       (problem) => ({ changes, problem }),
     );
+  }
+
+  async *logs({ lines, follows, signal }: LogOptions): AsyncGenerator<LogLine> {
+    const { log, command_timeout: timeoutMs } = this.#options;
+    if (log === undefined)
+      throw new Error(`tserf does not run ${this.service}: set its option 'log' to see its output`);
+    if (follows) throw new Error("the output of the option 'log' cannot be followed");
+    const options = { ...(await this.#whereRunning()), signal, timeoutMs };
+    const command = runCommand(log, { ...options, name: "the command in 'log'" });
+    const output = (await this.#settings.masker())(await this.#settings.masked(command));
+    const all = output === '' ? [] : output.trimEnd().split('\n');
+    for (const text of all.slice(Math.max(0, all.length - lines))) yield { text };
+  }
+
+  /** Stopping the app is up to whatever runs it. */
+  async remove({ deletesData }: RemoveOptions): Promise<Removal> {
+    const dirs = this.#dirs;
+    await this.#settings.clear();
+    if ((await this.#runningRelease()) !== undefined) await dirs.link(null);
+    await this.#list.clear();
+    if (deletesData) await dirs.removeShared();
+    return (await dirs.exists(dirs.sharedDir)) ? { keptData: dirs.sharedDir } : {};
   }
 
   async #install(spec: Spec, step: StepContext): Promise<void> {
@@ -199,13 +240,17 @@ export class ReleaseResource implements Resource {
     if (running === version && !(await dirs.exists(dirs.pathOf(version)))) await dirs.link(null);
     const previous = await this.#runningRelease();
     // Before the directory exists: one that is not in the list would not be ours.
-    await this.#list.add({ version, content }, running);
+    await this.#list.add({ version, content }, running, 'installing');
     const files = await step.fetchFiles();
     enter('installing');
     const onProgress = (fraction: number) => enter(`installing ${Math.floor(100 * fraction)} %`);
     await dirs.add(version, (draft) =>
       files.install(draft, { previous, modifiedMs: atMs, signal, onProgress }),
     );
+    const settings = await this.#settings.desired(version);
+    await this.#linkShared(settings, step);
+    await this.#runInRelease('build', settings, step);
+    await this.#list.mark(version, 'prepared');
   }
 
   async #repair(spec: Spec, step: StepContext): Promise<void> {
@@ -222,21 +267,20 @@ export class ReleaseResource implements Resource {
       modifiedMs: spec.atMs,
       signal,
     });
-    this.#log.warn(
+    this.#context.log.warn(
       `${this.service} ${spec.version}: repaired, because ${describeDrift(drift)}; replaced files are kept in ${asideDir}`,
     );
   }
 
   async #checkLinks({ version }: Spec, files: Files): Promise<void> {
     const { links, dir } = this.#options;
-    const allowed = links.map((link) => resolve(dir, link));
+    const allowed = [this.#dirs.sharedDir, ...links.map((link) => resolve(dir, link))];
     await checkLinks((await files.summary()).externalLinks, this.#dirs.pathOf(version), allowed);
   }
 
   async #isInstalled(wanted: Version): Promise<boolean> {
     const known = await this.#list.find(wanted.version);
-    if (known === undefined || manifestOf(known) !== manifestOf(wanted)) return false;
-    return this.#dirs.exists(this.#dirs.pathOf(wanted.version));
+    return isComplete(known, wanted) && this.#dirs.exists(this.#dirs.pathOf(wanted.version));
   }
 
   /** Undefined unless `current` leads to a release from a deploy. */
@@ -250,34 +294,55 @@ export class ReleaseResource implements Resource {
   }
 
   #release({ version }: Pick<Spec, 'version'>, files: Files): InstalledRelease {
-    return { files, releaseDir: this.#dirs.pathOf(version), notesDir: this.#dirs.notesOf(version) };
+    const dirs = this.#dirs;
+    const { shared } = this.#options;
+    return { files, releaseDir: dirs.pathOf(version), notesDir: dirs.notesOf(version), shared };
   }
 
   /** What the command has written is part of the release: it must survive a power cut, and it is not drift. */
-  async #runBefore(release: Running, step: StepContext): Promise<void> {
-    if (this.#options.before === undefined) return;
-    await this.#run('before', release, step);
+  async #runInRelease(
+    hook: Exclude<Hook, 'after'>,
+    settings: Settings,
+    step: StepContext,
+  ): Promise<void> {
+    if (this.#options[hook] === undefined) return;
+    const { version } = settings;
+    await this.#run(hook, this.#dirs.pathOf(version), settings, step);
     const files = await step.fetchFiles({ isListOnly: true });
-    await acceptDifferences(this.#release(release, files), step.signal);
-    await syncTree(release.releaseDir, step.signal);
+    await acceptDifferences(this.#release(settings, files), step.signal);
+    await syncTree(this.#dirs.pathOf(version), step.signal);
   }
 
-  async #run(hook: 'before' | 'after', release: Running, step: StepContext): Promise<void> {
+  async #linkShared({ version, shared }: Settings, { signal }: StepContext): Promise<void> {
+    if (shared.length === 0) return;
+    const dir = this.#dirs.pathOf(version);
+    const timeoutMs = this.#options.command_timeout;
+    const script = linkSharedScript(this.#dirs.sharedDir, shared);
+    await runCommand(script, { name: "linking 'shared'", dir, signal, timeoutMs });
+    await syncTree(dir, signal);
+  }
+
+  async #run(hook: Hook, dir: string, settings: Settings, step: StepContext): Promise<void> {
     const command = this.#options[hook];
     if (command === undefined) return;
     step.enter(`running '${hook}'`);
-    const { signal } = step;
-    const timeoutMs = this.#options.command_timeout;
-    this.#printed = await runCommand(command, {
-      ...this.#runOptions(release),
+    const running = runCommand(command, {
+      dir,
+      environment: environmentOf(this.service, settings),
       name: `the hook '${hook}'`,
-      signal,
-      timeoutMs,
-      leavesGroup: true,
+      signal: step.signal,
+      timeoutMs: this.#options.command_timeout,
+      leavesGroup: hook === 'before' || hook === 'after',
     });
+    const output = await this.#settings.masked(running);
+    if (hook === 'before' || hook === 'after') this.#printed = output;
   }
 
-  #runOptions({ version, releaseDir }: Running) {
-    return { dir: releaseDir, environment: { DEPLOY_APP: this.service, DEPLOY_VERSION: version } };
+  /** For the commands in `health` and `log`. */
+  async #whereRunning() {
+    const running = await this.#dirs.running();
+    if (running === undefined) return {};
+    const settings = await this.#settings.of(running.version);
+    return { dir: running.releaseDir, environment: environmentOf(this.service, settings) };
   }
 }

@@ -1,15 +1,17 @@
+import { join } from 'node:path';
 import { checkSchema, runCommand, withSignal, z } from '@tserf/agent/plugin';
-import type { Spec, Version } from '@tserf/rollout';
 import {
   type Content,
   healthOf,
-  type Resource,
   type ResourceHealth,
+  type Spec,
   type StepContext,
   StepError,
+  type Version,
 } from '@tserf/rollout';
-import { type ContainerOptions, versionProblem } from './options.js';
-import { ReleaseList } from './release-list.js';
+import type { App, AppContext } from '../app/app.js';
+import { type ContainerOptions, versionProblem } from '../app/options.js';
+import { ReleaseList } from '../app/release-list.js';
 
 /** The same digest means the same files on all nodes. Without it, each node downloads what the tag VERSION leads to. */
 const contentSchema = z.strictObject({
@@ -44,7 +46,7 @@ const lookupLimitMs = 5_000;
  * An app that runs in a container with the name of the app. Its versions are the tags of its image. Docker keeps the state, except for a list
  * of the images that were downloaded.
  */
-export class ContainerResource implements Resource {
+export class ContainerApp implements Omit<App, 'logs' | 'remove'> {
   readonly service: string;
   readonly #app: string;
   readonly #options: ContainerOptions;
@@ -54,13 +56,12 @@ export class ContainerResource implements Resource {
   #isGone = false;
   #emptiness: { readonly atMs: number; readonly isEmpty: Promise<boolean> } | undefined;
 
-  /** @param path the file in which the images are listed */
-  constructor(app: string, options: ContainerOptions, path: string) {
+  constructor({ name: app, stateDir }: AppContext, options: ContainerOptions) {
     this.service = app;
     this.#app = app;
     this.#options = options;
     this.#list = new ReleaseList({
-      path,
+      path: join(stateDir, `images-${app}.json`),
       keep: options.keep,
       keyOf: (release) => this.#imageOf(release),
       // Docker refuses to delete an image that another container uses.
@@ -106,7 +107,7 @@ export class ContainerResource implements Resource {
       await this.#runHook('before', spec, context);
       await this.#list.mark(image, 'tried');
     }
-    const { run = '', command = '' } = this.#options;
+    const { docker_options: run = '', command = '' } = this.#options;
     const own = `--name ${this.#next} --label ${label}=${image}`;
     const create = `docker create --restart unless-stopped ${run} ${own} ${image} ${command}`;
     await this.#run(create, signal, spec, "'docker create'");
@@ -154,6 +155,10 @@ export class ContainerResource implements Resource {
 
   async prune(specs: readonly Spec[]): Promise<void> {
     await this.#list.prune(await this.#imageIn(this.#app, noSignal), specs);
+  }
+
+  async releases(): Promise<readonly Version[]> {
+    return (await this.#list.read()).releases;
   }
 
   /** Without a digest: what the tag leads to on each node. */

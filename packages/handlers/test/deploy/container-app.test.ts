@@ -3,9 +3,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCommand } from '@tserf/agent/plugin';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { ContainerResource } from '../../src/deploy/container-resource.js';
-import { type ContainerOptions, optionsSchema } from '../../src/deploy/options.js';
+import { type ContainerOptions, optionsSchema } from '../../src/deploy/app/options.js';
+import { ContainerApp } from '../../src/deploy/container/container-app.js';
 import { testSpec } from '../shared/rollouts.js';
+import { appContext } from './app-context.js';
 
 vi.mock('@tserf/agent/plugin', async (original) => ({
   ...(await original<object>()),
@@ -40,9 +41,9 @@ afterEach(() => {
   rmSync(dir, { recursive: true });
 });
 
-function open(): ContainerResource {
+function open(): ContainerApp {
   const { shop } = optionsSchema.parse({ apps: { shop: { image: 'shop' } } }).apps;
-  return new ContainerResource('shop', shop as ContainerOptions, join(dir, 'images.json'));
+  return new ContainerApp(appContext(dir), shop as ContainerOptions);
 }
 
 test('has nothing to serve until its container exists, and again when that is removed', async () => {

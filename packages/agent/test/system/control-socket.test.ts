@@ -4,7 +4,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
-import { requestControl } from '../../src/control/request-control.js';
+import { requestControl } from '../../src/system/control-socket.js';
 
 const dir = mkdtempSync(join(tmpdir(), 'control-'));
 const socketPath = join(dir, 'sock');
@@ -26,7 +26,7 @@ async function serve(respond: (request: string) => string): Promise<void> {
 test('a request is one line, and resolves to the output before the status', async () => {
   await serve((request) => `${request}exit 3\nexit 0\n`);
 
-  const lines = await requestControl(['unit', 'log', 'shop', '2'], socketPath);
+  const lines = await requestControl(['unit', 'log', 'shop', '2'], { socketPath });
 
   expect(lines).toEqual(['unit log shop 2', 'exit 3']);
 });
@@ -39,11 +39,13 @@ test.each([
 ])('the response %j is a failure', async (response, message) => {
   await serve(() => response);
 
-  await expect(requestControl(['unit', 'restart', 'shop'], socketPath)).rejects.toThrow(message);
+  await expect(requestControl(['unit', 'restart', 'shop'], { socketPath })).rejects.toThrow(
+    message,
+  );
 });
 
 test('without the service, the error says what provides the socket', async () => {
-  await expect(requestControl(['unit', 'restart', 'shop'], socketPath)).rejects.toThrow(
+  await expect(requestControl(['unit', 'restart', 'shop'], { socketPath })).rejects.toThrow(
     /no such file or directory \(the service tserf provides it/,
   );
 });

@@ -1,0 +1,85 @@
+import { connect } from 'node:net';
+import { createInterface } from 'node:readline';
+import { errorCode, systemErrorText } from '@tserf/core/internal';
+
+export interface ControlOptions {
+  /** Closes the connection. What root has already started continues. */
+  readonly signal?: AbortSignal | undefined;
+  /** Default: `/run/tserf-control.sock`. */
+  readonly socketPath?: string | undefined;
+}
+
+/** The root script is unreachable, has refused a request, or has failed. */
+export class ControlError extends Error {
+  override readonly name = 'ControlError';
+  /** The script's exit status; undefined if it has not reported one. */
+  readonly status: number | undefined;
+
+  constructor(message: string, status?: number, options?: ErrorOptions) {
+    super(message, options);
+    this.status = status;
+  }
+}
+
+const remedies: Readonly<Record<string, string>> = {
+  ENOENT: ' (the service tserf provides it: see docs/service.md)',
+  EACCES: ' (only root and the user tserf may use it)',
+};
+
+/** How many of the last lines of output an error quotes. */
+const quotedLines = 20;
+
+/**
+ * Sends a request to `tserf-control`, the root script of the systemd service, which documents the requests. Resolves to its output.
+ *
+ * @throws {ControlError} If the script is unreachable, refuses the request, or fails.
+ * @example
+ * await requestControl(['unit', 'reload', 'haproxy']);
+ */
+export async function requestControl(
+  words: readonly string[],
+  options?: ControlOptions,
+): Promise<string[]> {
+  const lines: string[] = [];
+  for await (const line of controlLines(words, options)) lines.push(line);
+  return lines;
+}
+
+/** Like `requestControl`, but yields the lines as they arrive. */
+export async function* controlLines(
+  words: readonly string[],
+  { signal, socketPath = '/run/tserf-control.sock' }: ControlOptions = {},
+): AsyncGenerator<string> {
+  const request = words.join(' ');
+  const socket = connect({ path: socketPath, ...(signal && { signal }) }).end(`${request}\n`);
+  const recent: string[] = [];
+  // Only the last line is the status, so one that looks like it is held back.
+  let held: string | undefined;
+  try {
+    for await (const line of createInterface({ input: socket })) {
+      const output = held === undefined ? [] : [held];
+      held = /^exit \d+$/.test(line) ? line : undefined;
+      if (held === undefined) output.push(line);
+      recent.push(...output);
+      recent.splice(0, recent.length - quotedLines);
+      yield* output;
+    }
+  } catch (cause) {
+    signal?.throwIfAborted();
+    const remedy = remedies[errorCode(cause) ?? ''] ?? '';
+    const message = `cannot use ${socketPath}: ${systemErrorText(cause)}${remedy}`;
+    throw new ControlError(message, undefined, { cause });
+  } finally {
+    socket.destroy();
+  }
+  if (held === undefined)
+    throw new ControlError(
+      `the result of '${request}' is unknown (see: journalctl -u 'tserf-control*')`,
+    );
+  const status = Number(held.slice('exit '.length));
+  if (status !== 0)
+    throw new ControlError(
+      recent.join('\n') || `'${request}' failed with exit status ${status}`,
+      status,
+    );
+}

@@ -1,0 +1,177 @@
+import { resolve } from 'node:path';
+import { serviceNamePattern, z } from '@tserf/agent/plugin';
+import { serviceShape } from '@tserf/rollout';
+import { isShared } from './shared-dirs.js';
+
+/** Names of apps and versions are names of directories, too. */
+export const nameSchema = z
+  .string()
+  .regex(
+    /^[A-Za-z0-9][A-Za-z0-9._+-]{0,63}$/,
+    'must have 1 to 64 letters, digits, dots, dashes, plus signs or underscores, and begin with a letter or digit',
+  );
+
+/** `tserf deploy` would take an app with one of these names for its subcommand. */
+export const subcommands = ['cancel', 'forget', 'promote', 'rollback', 'status', 'unlock'];
+
+/** An app is a service, so its name appears in the tags `down` and `drain`. */
+export const appNameSchema = z
+  .string()
+  .refine(
+    (name) => serviceNamePattern.test(name) && nameSchema.safeParse(name).success,
+    "must have 1 to 64 letters, digits, dots, dashes or underscores, begin with a letter or digit, and be neither 'true' nor 'false'",
+  )
+  .refine(
+    (name) => !subcommands.includes(name),
+    'is a subcommand of "tserf deploy": give the app another name',
+  );
+
+/** Why a spec cannot have this version. It becomes part of paths and commands. */
+export function versionProblem(version: string): string | undefined {
+  const { error } = nameSchema.safeParse(version);
+  return error && `the version ${error.issues[0]?.message}`;
+}
+
+/** Apps that are restarted, rather than reloaded, leave their load balancers this long before, unless they have the option `drain`. */
+export const defaultDrainMs = 5_000;
+
+/** With `tserf-app-`, the name of a supervised app is that of a user. */
+const supervisedNamePattern = /^[a-z][a-z0-9-]{0,20}$/;
+
+const variableNameSchema = z
+  .string()
+  .regex(/^[A-Za-z_]\w*$/, 'must consist of letters, digits and underscores')
+  .refine((name) => !name.startsWith('DEPLOY_'), 'must not begin with DEPLOY_');
+
+const variableValueSchema = z
+  .union([z.string(), z.number(), z.boolean()], 'must be a text, a number, true or false')
+  .transform(String)
+  .refine((value) => !value.includes('\0'), 'must not contain a null character');
+
+const commandSchema = z.string().min(1).optional();
+
+const appFieldsSchema = z.strictObject({
+  ...serviceShape,
+  /** The command that runs the app in the foreground. systemd supervises it, as the app's own user. */
+  run: commandSchema,
+  /** For an app that you run yourself. It contains `releases/VERSION` for each release, and `current`, a link to the one in use. */
+  dir: z.string().regex(/^\//, 'must be an absolute path').optional(),
+  /** The app runs in a container of this image. The version is its tag. */
+  image: z
+    .string()
+    .regex(/^[a-z0-9][a-z0-9._:/-]*$/, 'must be the name of an image')
+    .refine((name) => !/:[^/]*$/.test(name), 'must not have a tag: the version is the tag')
+    .optional(),
+  /** Runs once for each release on each node, in the release's directory, while the previous release still serves. */
+  build: commandSchema,
+  /** Runs once for each new version, on one node, before any node switches to it. */
+  migrate: commandSchema,
+  /** Environment variables for the app and its commands. */
+  env: z.record(variableNameSchema, variableValueSchema).default({}),
+  /** Directories that outlive releases, such as `uploads`. For a container, they are absolute paths in it. */
+  shared: z.array(z.string().transform((path) => path.replace(/(?<=.)\/$/, ''))).default([]),
+  /** Runs once for each release, when the node is drained and about to switch to it. */
+  before: commandSchema,
+  /** Runs after each switch, also after a rollback. With `dir`, it restarts or reloads the app. */
+  after: commandSchema,
+  /** Files and directories outside of a release to which its links may lead. */
+  links: z.array(z.string().min(1)).default([]),
+  /** Options of `docker run`, such as `-p 80:8080`. */
+  docker_options: commandSchema,
+  /** What follows the image in `docker run`. */
+  command: commandSchema,
+  /** How many releases are kept. The current one and the one before always stay. */
+  keep: z.int().min(2).default(5),
+});
+
+export type AppOptions = Readonly<z.output<typeof appFieldsSchema>>;
+
+/** An app that systemd runs as a user of its own. */
+export type SupervisedOptions = AppOptions & { readonly run: string };
+
+/** An app whose releases are in a directory, and that hooks restart. */
+export type HooksOptions = AppOptions & { readonly dir: string };
+
+export type ContainerOptions = AppOptions & { readonly image: string };
+
+const kindKeys = ['run', 'dir', 'image'] as const;
+
+/** The options that only some kinds of app have, with the keys that select those kinds. */
+const kindsWith: Partial<Record<keyof AppOptions, readonly (typeof kindKeys)[number][]>> = {
+  build: ['run', 'dir'],
+  before: ['dir', 'image'],
+  after: ['dir', 'image'],
+  log: ['dir', 'image'],
+  links: ['dir'],
+  docker_options: ['image'],
+  command: ['image'],
+};
+
+const appSchema = appFieldsSchema.superRefine((app, context) => {
+  for (const problem of appProblems(app)) context.addIssue({ code: 'custom', ...problem });
+});
+
+function* appProblems(app: AppOptions): Generator<{ path: PropertyKey[]; message: string }> {
+  const [kind, second] = kindKeys.filter((key) => app[key] !== undefined);
+  if (kind === undefined || second !== undefined) {
+    const hint = app.run && app.image ? " (Docker's options go into 'docker_options')" : '';
+    const message = `needs exactly one of 'run' (tserf runs the app), 'dir' (your hooks do) and 'image' (a container)${hint}`;
+    yield { path: [], message };
+    return;
+  }
+  for (const [key, kinds] of Object.entries(kindsWith)) {
+    const value = app[key as keyof AppOptions];
+    const isSet = Array.isArray(value) ? value.length > 0 : value !== undefined;
+    if (isSet && !kinds.includes(kind))
+      yield { path: [key], message: `is only for apps with '${kinds.join("' or '")}'` };
+  }
+  for (const [index, path] of app.shared.entries()) {
+    const message = sharedProblem(path, app.shared.toSpliced(index, 1), kind === 'image');
+    if (message !== undefined) yield { path: ['shared', index], message };
+  }
+}
+
+function sharedProblem(
+  path: string,
+  others: readonly string[],
+  isInContainer: boolean,
+): string | undefined {
+  const names = (isInContainer ? path.slice(1) : path).split('/');
+  const isPlain = names.every((name) => /^(?!\.\.?$)[^\p{Cc}]+$/u.test(name));
+  if (isInContainer && !(isPlain && path.startsWith('/')))
+    return 'must be the absolute path of a directory in the container, such as /data';
+  if (!isPlain) return 'must be the path of a directory in the release, such as uploads';
+  return isShared(path, others) ? 'is already shared by another entry' : undefined;
+}
+
+/** Without any app, the agent can only start deploys. */
+export const optionsSchema = z
+  .strictObject({
+    /** How large a release may be. */
+    limits: z
+      .strictObject({
+        /** The size of all files together. */
+        max_mib: z.int().positive().default(4_096),
+        /** The number of files, directories and links. */
+        max_files: z.int().positive().default(250_000),
+      })
+      .prefault({}),
+    /** The apps that may be deployed to this node. */
+    apps: z.record(appNameSchema, appSchema).default({}),
+  })
+  .refine(
+    ({ apps }) => {
+      const dirs = Object.values(apps).flatMap(({ dir }) =>
+        dir === undefined ? [] : resolve(dir),
+      );
+      return new Set(dirs).size === dirs.length;
+    },
+    { path: ['apps'], error: 'each app needs its own directory' },
+  )
+  .superRefine(({ apps }, context) => {
+    const message =
+      "an app with 'run' gets a user, so its name must have up to 21 lowercase letters, digits and dashes, and begin with a letter";
+    for (const [name, { run }] of Object.entries(apps))
+      if (run !== undefined && !supervisedNamePattern.test(name))
+        context.addIssue({ code: 'custom', path: ['apps', name], message });
+  });

@@ -1,0 +1,33 @@
+import { existsSync } from 'node:fs';
+import type { OptionsReview } from '@tserf/agent/plugin';
+import type { AppOptions } from './options.js';
+
+/** Refuses `run` on a machine without systemd, and points out the apps whose releases get the agent's permissions. */
+export function reviewApps(
+  apps: Readonly<Record<string, AppOptions>>,
+  { isElsewhere }: { readonly isElsewhere: boolean },
+  hasSystemd = existsSync('/run/systemd/system'),
+): OptionsReview {
+  const entries = Object.entries(apps);
+  const unsupported = hasSystemd || isElsewhere ? [] : entries.filter(([, { run }]) => run);
+  return {
+    problems: unsupported.map(([name]) => ({
+      path: ['apps', name, 'run'],
+      message:
+        "needs systemd, which is not running here. Use 'dir' instead, and restart the app in the hook 'after'",
+    })),
+    notes: entries.flatMap(([name, app]) => permissionsNote(name, app) ?? []),
+  };
+}
+
+function permissionsNote(name: string, app: AppOptions): string | undefined {
+  if (app.image !== undefined)
+    return `${name} runs in Docker, which the agent controls as if it were root; only 'docker_options' and Docker's defaults confine its images`;
+  const { run, build, migrate, before, after, log, health } = app;
+  if (
+    run !== undefined ||
+    (build ?? migrate ?? before ?? after ?? log ?? health?.command) === undefined
+  )
+    return undefined;
+  return `the commands of ${name} run as the agent's user. If they execute files of a release, a key that may deploy ${name} controls this agent; with 'run', an app gets its own user`;
+}

@@ -1,0 +1,157 @@
+import { readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { isDiskFull, readJson, replaceFile, writingTo, z } from '@tserf/agent/plugin';
+import { type StepContext, StepError, stepError } from '@tserf/rollout';
+import { unlessMissing } from '../../shared/unless-missing.js';
+import type { AppContext } from './app.js';
+
+/** The options that take effect when the app starts. */
+const startOptionsSchema = z.object({
+  run: z.string().optional(),
+  command: z.string().optional(),
+  docker_options: z.string().optional(),
+  shared: z.array(z.string()),
+  env: z.record(z.string(), z.string()),
+});
+
+const settingsSchema = startOptionsSchema.extend({
+  version: z.string(),
+  secrets: z.record(z.string(), z.string()),
+});
+
+/** Everything with which a release is started. */
+export type Settings = Readonly<z.output<typeof settingsSchema>>;
+
+const fileSchema = z.object({
+  /** The app was last started with these. */
+  active: settingsSchema.optional(),
+  /** The last healthy settings of the two most recent versions, oldest first. */
+  healthy: z.array(settingsSchema),
+});
+
+/** Masking a shorter value would garble the output, and reveal the value. */
+const shortestMasked = 4;
+
+/**
+ * Remembers the options and secrets with which an app runs. That shows which changes are pending, and lets a failed change restore the
+ * previous settings along with the previous release.
+ */
+export class AppSettings {
+  readonly #context: AppContext;
+  readonly #options: z.output<typeof startOptionsSchema>;
+  readonly #path: string;
+
+  constructor(context: AppContext, options: z.input<typeof startOptionsSchema>) {
+    this.#context = context;
+    this.#options = startOptionsSchema.parse(options);
+    this.#path = join(context.stateDir, `settings-${context.name}.json`);
+  }
+
+  /** The configured options and the current secrets. */
+  async desired(version: string): Promise<Settings> {
+    return { ...this.#options, version, secrets: { ...(await this.#context.secrets.values()) } };
+  }
+
+  /** The settings with which a version runs, or would run if it is not the active one. */
+  async of(version: string): Promise<Settings> {
+    const { active } = await this.#read();
+    return active?.version === version ? active : this.desired(version);
+  }
+
+  /** Chooses and records the settings for a start: the desired ones, or after a failure those with which the version was last healthy. */
+  async activate(
+    version: string,
+    { isRollingBack }: Pick<StepContext, 'isRollingBack'>,
+  ): Promise<Settings> {
+    const { healthy } = await this.#read();
+    const restored = isRollingBack ? healthy.find((each) => each.version === version) : undefined;
+    const active = restored ?? (await this.desired(version));
+    try {
+      await this.#write({ active, healthy });
+      if (restored === undefined) await this.#context.secrets.markApplied();
+    } catch (error) {
+      // The failed release may be what has filled the disk.
+      if (!isRollingBack || !isDiskFull(Object(error).cause ?? error)) throw error;
+    }
+    return active;
+  }
+
+  /** Records that the app is healthy with the active settings. */
+  async confirm(): Promise<void> {
+    const { active, healthy } = await this.#read();
+    if (active === undefined || isDeepStrictEqual(active, healthy.at(-1))) return;
+    const previous = healthy.filter(({ version }) => version !== active.version).slice(-1);
+    await this.#write({ active, healthy: [...previous, active] });
+  }
+
+  /** Names what has changed since the app was started; undefined if nothing has. It never contains a value. */
+  async pendingChange(): Promise<string | undefined> {
+    const { active } = await this.#read();
+    if (active === undefined) return undefined;
+    const desired = await this.desired(active.version);
+    const options = (['run', 'command', 'docker_options', 'shared'] as const).filter(
+      (key) => !isDeepStrictEqual(active[key], desired[key]),
+    );
+    const changes = [
+      ...options.map((key) => `'${key}'`),
+      ...changedNames(active.env, desired.env).map((name) => `env ${name}`),
+      ...changedNames(active.secrets, desired.secrets).map((name) => `secret ${name}`),
+    ];
+    if (changes.length === 0) return undefined;
+    return `restart pending: ${changes.join(', ')} changed (run "tserf deploy restart ${this.#context.name}")`;
+  }
+
+  /** Returns a function that replaces the current and recent secrets in a text by `***`. */
+  async masker(): Promise<(text: string) => string> {
+    const { active, healthy } = await this.#read();
+    const recent = [active, ...healthy].map((settings) => settings?.secrets ?? {});
+    const values = [await this.#context.secrets.values(), ...recent].flatMap(Object.values);
+    // Output is handled in lines, and a private key has many.
+    const lines = new Set(values.flatMap((value: string) => value.split(/\r?\n/)));
+    const longestFirst = [...lines]
+      .filter((line) => line.length >= shortestMasked)
+      .sort((one, other) => other.length - one.length);
+    return (text) => longestFirst.reduce((rest, line) => rest.replaceAll(line, '***'), text);
+  }
+
+  /** Masks the secrets in the error of a command. */
+  async masked<T>(command: Promise<T>): Promise<T> {
+    try {
+      return await command;
+    } catch (error) {
+      const { message, output } = stepError(error);
+      const mask = await this.masker();
+      throw new StepError(mask(message), mask(output));
+    }
+  }
+
+  async clear(): Promise<void> {
+    await rm(this.#path, { force: true });
+  }
+
+  async #read(): Promise<z.output<typeof fileSchema>> {
+    const text = await unlessMissing(readFile(this.#path, 'utf8'));
+    return readJson(fileSchema, text ?? '') ?? { healthy: [] };
+  }
+
+  #write(content: z.output<typeof fileSchema>): Promise<void> {
+    const text = JSON.stringify(content);
+    return writingTo(this.#context.stateDir, replaceFile(this.#path, text, 0o600));
+  }
+}
+
+/** The variables that an app and its commands get. A secret overrides `env`. */
+export function environmentOf(app: string, settings: Settings): Record<string, string> {
+  return {
+    ...settings.env,
+    ...settings.secrets,
+    DEPLOY_APP: app,
+    DEPLOY_VERSION: settings.version,
+  };
+}
+
+function changedNames(before: Settings['env'], after: Settings['env']): string[] {
+  const names = new Set([...Object.keys(before), ...Object.keys(after)]);
+  return [...names].filter((name) => before[name] !== after[name]).sort();
+}

@@ -1,0 +1,41 @@
+import { shellWord } from '@tserf/agent/plugin';
+
+/**
+ * A POSIX shell script that replaces paths in the current directory, a release, by links to directories of the same name in `sharedDir`.
+ * Files that the release has there are copied first, unless they exist. It never deletes or overwrites anything in `sharedDir`, and sets the
+ * variable `relinked` if it has changed the release.
+ */
+export function linkSharedScript(sharedDir: string, paths: readonly string[]): string {
+  const calls = paths.map((path) => `link_shared ${shellWord(path)}`);
+  return `set -e
+shared=${shellWord(sharedDir)}
+link_shared() {
+  mkdir -p "$shared/$1"
+  [ "$(readlink "./$1")" != "$shared/$1" ] || return 0
+  parent=$(dirname "./$1")
+  mkdir -p "$parent"
+  # Behind a link, the path could be in the shared directory already, and must not be deleted.
+  if [ "$(cd -P "$parent" && pwd)" != "$(pwd -P)\${parent#.}" ]; then
+    echo "cannot share $1: a directory above it is a link"
+    exit 1
+  fi
+  if [ ! -L "./$1" ] && [ -d "./$1" ]; then
+    (cd "./$1" && find . -exec sh -c 'to=$1; shift; for path; do
+      [ -e "$to/$path" ] || [ -L "$to/$path" ] || cp -RPp "$path" "$to/$path" || exit 1
+    done' sh "$shared/$1" {} +)
+  elif [ ! -L "./$1" ] && [ -e "./$1" ]; then
+    echo "cannot share $1: it is a file, and only directories can be shared"
+    exit 1
+  fi
+  rm -rf "./$1"
+  ln -s "$shared/$1" "./$1"
+  relinked=yes
+}
+${calls.join('\n')}
+`;
+}
+
+/** Whether a path of a release is one of the shared directories, or inside one. */
+export function isShared(path: string, shared: readonly string[]): boolean {
+  return shared.some((dir) => path === dir || path.startsWith(`${dir}/`));
+}

@@ -1,0 +1,55 @@
+import { controlLines, readJson, z } from '@tserf/agent/plugin';
+import type { LogLine, LogOptions } from '../app/app.js';
+
+/** The JSON form of `journalctl`. A message with control characters is an array of bytes. */
+const entrySchema = z.object({
+  __REALTIME_TIMESTAMP: z.string(),
+  _PID: z.string().optional(),
+  MESSAGE: z.union([z.string(), z.array(z.number())]),
+});
+
+export interface JournalEntry extends LogLine {
+  readonly atMs: number;
+  /** systemd has written it about the unit. */
+  readonly isFromSystemd: boolean;
+}
+
+/** The journal of an app's unit, oldest first. */
+export async function* readJournal(
+  app: string,
+  { lines, follows, signal }: LogOptions,
+): AsyncGenerator<JournalEntry> {
+  const request = ['app', follows ? 'follow' : 'log', app, String(lines)];
+  try {
+    for await (const line of controlLines(request, { signal })) {
+      const entry = readJson(entrySchema, line);
+      if (entry === undefined) continue;
+      const { MESSAGE: message } = entry;
+      yield {
+        atMs: Number(entry.__REALTIME_TIMESTAMP) / 1_000,
+        text: typeof message === 'string' ? message : Buffer.from(message).toString(),
+        isFromSystemd: entry._PID === '1',
+      };
+    }
+  } catch (error) {
+    if (!follows || !signal.aborted) throw error;
+  }
+}
+
+/** What explains an unhealthy app, since it was last restarted on purpose: the output of the last process that exited, or else all of it. */
+export function failureOutput(entries: readonly JournalEntry[]): string[] {
+  let runs: string[][] = [[]];
+  let isCrashLoop = false;
+  for (const { text, isFromSystemd } of entries) {
+    if (!isFromSystemd) runs.at(-1)?.push(text);
+    else if (text.includes('Main process exited')) {
+      runs.at(-1)?.push(text.replace(/^\S+: /, ''));
+      runs.push([]);
+    } else if (text.includes('Scheduled restart job')) isCrashLoop = true;
+    else if (text.startsWith('Started ')) {
+      if (!isCrashLoop) runs = [[]];
+      isCrashLoop = false;
+    }
+  }
+  return runs.at(-2) ?? runs[0] ?? [];
+}

@@ -1,0 +1,115 @@
+import { join } from 'node:path';
+import { removeDir, shellWord } from '@tserf/agent/plugin';
+import type { Spec, StepContext } from '@tserf/rollout';
+import { describeDamage } from '../app/file-release.js';
+import { linkSharedScript } from '../app/shared-dirs.js';
+import type { AppUnits } from './units.js';
+
+/** Lists the current directory: types, modes and link targets, and then a hash of each file. Python rewrites its bytecode cache at will. */
+const inventoryFunction = `inventory() {
+  find . -name __pycache__ -prune -o -printf '%y%m%l\\t%P\\n'
+  find . -name __pycache__ -prune -o -type f -printf '%P\\0' | xargs -0 -r sha256sum -- | sed 's/  /\\t/'
+}`;
+
+/** Tools such as Go make their directories read-only. */
+const deleteFunction = `delete() {
+  if [ -d "$1" ] && [ ! -L "$1" ]; then chmod -R u+rwX "$1" || true; fi
+  rm -rf "$1"
+}`;
+
+/** For jobs that only their time limit stops. */
+const noSignal = new AbortController().signal;
+
+/**
+ * Installs, verifies and deletes the releases of a supervised app, in jobs that run as its user. Beside each release is its inventory,
+ * taken after the build. The running app cannot write to either, so any later difference is damage.
+ */
+export class ReleaseJobs {
+  readonly #units: AppUnits;
+  readonly #timeoutMs: number;
+
+  constructor(units: AppUnits, timeoutMs: number) {
+    this.#units = units;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  /** Writes a release to its final place, because a build may store absolute paths. A directory that is there is set aside. */
+  async copy(spec: Spec, shared: readonly string[], step: StepContext): Promise<void> {
+    const { enter, signal } = step;
+    const staging = join(this.#units.controlDir, 'incoming');
+    const files = await step.fetchFiles();
+    enter('installing');
+    await removeDir(staging);
+    try {
+      const onProgress = (fraction: number) => enter(`installing ${Math.floor(100 * fraction)} %`);
+      await files.install(staging, { modifiedMs: spec.atMs, signal, onProgress });
+      const script = `delete "$aside"
+[ ! -e "$release" ] || mv -T "$release" "$aside"
+cp -RP --preserve=mode,timestamps --reflink=auto ${shellWord(staging)} "$release"
+cd "$release"
+${linkSharedScript(this.#units.sharedDir, shared)}`;
+      await this.#run('installing the release', spec.version, script, signal);
+    } finally {
+      await removeDir(staging);
+    }
+  }
+
+  /** Takes the inventory, and syncs the release to disk. */
+  async seal(version: string, signal: AbortSignal): Promise<void> {
+    await this.#run('syncing the release', version, 'seal\ndelete "$aside"', signal);
+  }
+
+  /** Puts back the directory that `copy` has set aside. */
+  async restore(version: string): Promise<void> {
+    const script = 'if [ -e "$aside" ]; then delete "$release"; mv -T "$aside" "$release"; fi';
+    await this.#run('restoring the release', version, script, noSignal);
+  }
+
+  /** Adds the links for directories that were not shared yet when the release was installed. */
+  async link(version: string, shared: readonly string[], signal: AbortSignal): Promise<void> {
+    if (shared.length === 0) return;
+    const script = `cd "$release"
+${linkSharedScript(this.#units.sharedDir, shared)}
+[ -z "\${relinked-}" ] || seal`;
+    await this.#run("linking 'shared'", version, script, signal);
+  }
+
+  /** Describes how the release differs from its inventory; undefined if it doesn't. Additional files are not damage. */
+  async verify(version: string, signal: AbortSignal): Promise<string | undefined> {
+    const script = `[ -e "$inventory" ] || { printf '1\\nits inventory is missing\\n'; exit; }
+cd "$release"
+inventory 2>/dev/null | sort | comm -13 - "$inventory" | cut -f 2- | sort -u >/tmp/damaged
+wc -l </tmp/damaged
+head -n 3 /tmp/damaged | while IFS= read -r path; do
+  if [ -e "./$path" ] || [ -L "./$path" ]; then echo "\${path:-.} was changed"; else echo "$path is missing"; fi
+done`;
+    const output = await this.#run('verifying the release', version, script, signal);
+    const [count, ...findings] = output.trimEnd().split('\n');
+    return describeDamage(findings, Number(count));
+  }
+
+  async delete(version: string): Promise<void> {
+    const script = 'delete "$aside"\ndelete "$release"\nrm -f "$inventory"';
+    await this.#run('deleting the release', version, script, noSignal);
+  }
+
+  #run(name: string, version: string, body: string, signal: AbortSignal): Promise<string> {
+    // No version begins with a dot.
+    const pathOf = (prefix: string) => shellWord(join(this.#units.releasesDir, prefix + version));
+    const script = `set -e
+export LC_ALL=C
+release=${pathOf('')} aside=${pathOf('.replaced-')} inventory=${pathOf('.inventory-')}
+${inventoryFunction}
+${deleteFunction}
+seal() {
+  cd "$release"
+  inventory | sort >"$inventory.new"
+  sync -f .
+  mv "$inventory.new" "$inventory"
+  sync ..
+}
+${body}
+`;
+    return this.#units.run(script, { name, timeoutMs: this.#timeoutMs, signal });
+  }
+}

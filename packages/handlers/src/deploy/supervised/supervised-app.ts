@@ -1,0 +1,283 @@
+import { join } from 'node:path';
+import { checkSchema, reasonOf } from '@tserf/agent/plugin';
+import {
+  healthOf,
+  manifestOf,
+  type Preview,
+  type ResourceHealth,
+  type Spec,
+  type StepContext,
+  StepError,
+  type Version,
+} from '@tserf/rollout';
+import type { App, AppContext, LogLine, LogOptions, Removal, RemoveOptions } from '../app/app.js';
+import { changesSince, isComplete, reuseProblem, specProblem } from '../app/file-release.js';
+import { defaultDrainMs, type SupervisedOptions } from '../app/options.js';
+import { ReleaseList } from '../app/release-list.js';
+import { AppSettings, environmentOf, type Settings } from '../app/settings.js';
+import { failureOutput, type JournalEntry, readJournal } from './journal.js';
+import { ReleaseJobs } from './release-jobs.js';
+import { AppUnits, commandScript, type JobOptions, startScript } from './units.js';
+
+/** Without `health`, an app is healthy while its process runs. This only supplies the schedule. */
+const processCheck = checkSchema.parse({ command: 'true', every: '5s' });
+
+/** A process in a crash loop never gets this old. Meanwhile, another one on the same port might answer the health check. */
+const startedMs = 2_000;
+
+const shownLines = 20;
+
+/** An app that systemd runs as a user of its own. All its commands run as that user too. */
+export class SupervisedApp implements App {
+  readonly service: string;
+  readonly #context: AppContext;
+  readonly #options: SupervisedOptions;
+  readonly #units: AppUnits;
+  readonly #jobs: ReleaseJobs;
+  readonly #list: ReleaseList;
+  readonly #settings: AppSettings;
+  /** The spec that was last prepared, and has not run since. `prepare` runs twice for each. */
+  #prepared: { readonly id: string; readonly damage: string | undefined } | undefined;
+  /** Whether the first release has failed, so that none runs. */
+  #isGone = false;
+
+  constructor(context: AppContext, options: SupervisedOptions) {
+    this.service = context.name;
+    this.#context = context;
+    this.#options = options;
+    this.#units = new AppUnits(context.name);
+    this.#jobs = new ReleaseJobs(this.#units, options.command_timeout);
+    this.#settings = new AppSettings(context, options);
+    this.#list = new ReleaseList({
+      path: join(this.#units.controlDir, 'releases.json'),
+      keep: options.keep,
+      keyOf: ({ version }) => version,
+      remove: ({ version }) => this.#jobs.delete(version),
+    });
+  }
+
+  async refuses(spec: Spec): Promise<string | undefined> {
+    const known = await this.#list.find(spec.version);
+    return (
+      specProblem(spec) ??
+      (known && reuseProblem(spec, known, await this.#units.current())) ??
+      this.#context.secrets.missing()
+    );
+  }
+
+  async prepare(spec: Spec, step: StepContext): Promise<void> {
+    const { id, version } = spec;
+    const isInstalled = await this.#isInstalled(spec);
+    if (isInstalled && this.#prepared?.id === id) return;
+    await this.#units.create();
+    await step.fetchFiles();
+    const current = await this.#units.current();
+    if (current === version && !(await this.isEmpty())) {
+      // The release is in use, so `activate` repairs it, when the node is drained.
+      step.enter('verifying');
+      this.#prepared = { id, damage: await this.verify(spec, step) };
+      return;
+    }
+    // A release that has never been healthy is built again, because `build` may have been corrected.
+    const isKept = isInstalled && (await this.#list.find(version))?.state === 'good';
+    if (isKept) await this.#repair(spec, await this.verify(spec, step), step);
+    else {
+      // Its directory was deleted. systemd must not start what is only half installed.
+      if (current === version) await this.#units.deselect();
+      await this.#list.add(spec, current, 'installing');
+      await this.#install(spec, step);
+      await this.#list.mark(version, 'prepared');
+    }
+    this.#prepared = { id, damage: undefined };
+  }
+
+  get migrate(): App['migrate'] {
+    const { migrate } = this.#options;
+    if (migrate === undefined) return undefined;
+    return async ({ version }, { signal }) => {
+      const settings = await this.#settings.desired(version);
+      await this.#run(migrate, settings, { name: "'migrate'", signal, isUninterruptible: true });
+      // It may have written to the release, as Rails does. That it has succeeded is what counts.
+      await this.#jobs
+        .seal(version, signal)
+        .catch((error) => this.#context.log.warn(`${this.service}: ${reasonOf(error)}`));
+    };
+  }
+
+  async activate(spec: Spec | undefined, step: StepContext): Promise<void> {
+    const current = await this.#units.current();
+    const prepared = this.#prepared;
+    this.#prepared = undefined;
+    if (step.isRollingBack && current !== spec?.version) await this.#list.markFailed(current);
+    if (spec === undefined) {
+      if (current !== undefined) await this.#units.deselect();
+      return this.#settings.clear();
+    }
+    const { version } = spec;
+    if (current === version && !step.isRollingBack) {
+      const damage = prepared?.id === spec.id ? prepared.damage : await this.verify(spec, step);
+      if (damage !== undefined) await this.#units.stop();
+      await this.#repair(spec, damage, step);
+    }
+    if (!(await this.#units.hasRelease(version))) throw new StepError(this.#missing(version));
+    const settings = await this.#settings.activate(version, step);
+    await this.#jobs.link(version, settings.shared, step.signal);
+    const { run = this.#options.run } = settings;
+    const environment = environmentOf(this.service, settings);
+    await this.#units.select(version, startScript(run, this.#dirOf(version), environment));
+  }
+
+  async start(spec: Spec | undefined, { enter }: StepContext): Promise<void> {
+    this.#isGone = spec === undefined;
+    if (spec === undefined) return;
+    enter('starting');
+    await this.#units.start();
+  }
+
+  /** The process must run, and pass the check of the options, if there is one. */
+  get health(): ResourceHealth | undefined {
+    const { health = processCheck } = this.#options;
+    const service = healthOf({ ...this.#options, health });
+    if (this.#isGone || service === undefined) return undefined;
+    return {
+      ...service,
+      check: async (signal) => {
+        const uptimeMs = await this.#units.uptimeMs();
+        if (uptimeMs === undefined) throw new StepError('the app is not running');
+        if (uptimeMs < startedMs) throw new StepError('the app has just been started');
+        if (health === processCheck) return {};
+        if (health.command === undefined) return service.check(signal);
+        const settings = await this.#settings.of((await this.#units.current()) ?? '');
+        const job = { name: 'the health command', timeoutMs: health.timeout, signal };
+        await this.#run(health.command, settings, { ...job, slot: 'check' });
+        return {};
+      },
+      output: (signal) => this.#failureOutput(signal).catch(reasonOf),
+    };
+  }
+
+  async isEmpty(): Promise<boolean> {
+    const current = await this.#units.current();
+    return current === undefined || !(await this.#units.hasRelease(current));
+  }
+
+  get drainMs(): number {
+    return this.#options.drain ?? defaultDrainMs;
+  }
+
+  isStale(): Promise<boolean> {
+    return this.#context.secrets.wasMissed();
+  }
+
+  async prune(specs: readonly Spec[]): Promise<void> {
+    await this.#settings.confirm();
+    await this.#list.prune(await this.#units.current(), specs);
+  }
+
+  async find(version: string): Promise<Version['content']> {
+    const release = await this.#list.find(version);
+    const isHere = release?.state === 'good' && (await this.#isInstalled(release));
+    return isHere ? release.content : undefined;
+  }
+
+  async releases(): Promise<readonly Version[]> {
+    return (await this.#list.read()).releases;
+  }
+
+  async difference({ version }: Spec): Promise<string | undefined> {
+    const current = await this.#units.current();
+    if (current !== version) return `it runs ${current ?? 'no release'}`;
+    if (!(await this.#units.hasRelease(version))) return this.#missing(version);
+    return this.#settings.pendingChange();
+  }
+
+  async verify(spec: Spec, { signal }: StepContext): Promise<string | undefined> {
+    if (!(await this.#isInstalled(spec))) return this.#missing(spec.version);
+    return this.#jobs.verify(spec.version, signal);
+  }
+
+  async preview(_spec: Spec, step: StepContext): Promise<Preview> {
+    const running = await this.#list.find(await this.#units.current());
+    const files = await step.fetchFiles({ isListOnly: true });
+    return { changes: await changesSince(files, manifestOf(running)) };
+  }
+
+  async *logs(options: LogOptions): AsyncGenerator<LogLine> {
+    for await (const { atMs, text } of readJournal(this.service, options)) {
+      // A secret may change while the log is followed.
+      const mask = await this.#settings.masker();
+      yield { atMs, text: mask(text) };
+    }
+  }
+
+  async remove({ deletesData }: RemoveOptions): Promise<Removal> {
+    await this.#settings.clear();
+    if (!(await this.#units.exists())) return {};
+    await this.#units.deselect();
+    if (deletesData) {
+      await this.#units.destroy();
+      return {};
+    }
+    await this.#list.clear();
+    return { keptData: this.#units.sharedDir };
+  }
+
+  async #install(spec: Spec, step: StepContext): Promise<void> {
+    const { build, shared } = this.#options;
+    const { enter, signal } = step;
+    await this.#jobs.copy(spec, shared, step);
+    if (build !== undefined) {
+      enter("running 'build'");
+      const settings = await this.#settings.desired(spec.version);
+      await this.#run(build, settings, { name: "'build'", signal });
+    }
+    enter('syncing');
+    await this.#jobs.seal(spec.version, signal);
+  }
+
+  /** Installs and builds a damaged release again. If that fails, the damaged one is better than none. */
+  async #repair(spec: Spec, damage: string | undefined, step: StepContext): Promise<void> {
+    if (damage === undefined) return;
+    try {
+      await this.#install(spec, step);
+    } catch (error) {
+      await this.#jobs.restore(spec.version);
+      throw error;
+    }
+    // The agent may have lost its list while the app kept running.
+    if ((await this.#list.find(spec.version)) === undefined) await this.#list.adopt(spec);
+    this.#context.log.warn(`${this.service} ${spec.version}: rebuilt, because ${damage}`);
+  }
+
+  async #run(
+    command: string,
+    settings: Settings,
+    job: Omit<JobOptions, 'timeoutMs'> & { readonly timeoutMs?: number },
+  ): Promise<void> {
+    const environment = environmentOf(this.service, settings);
+    const script = commandScript(command, this.#dirOf(settings.version), environment);
+    const timeoutMs = job.timeoutMs ?? this.#options.command_timeout;
+    await this.#settings.masked(this.#units.run(script, { ...job, timeoutMs }));
+  }
+
+  async #failureOutput(signal: AbortSignal): Promise<string> {
+    const entries: JournalEntry[] = [];
+    for await (const entry of readJournal(this.service, { lines: 500, follows: false, signal }))
+      entries.push(entry);
+    const mask = await this.#settings.masker();
+    return mask(failureOutput(entries).slice(-shownLines).join('\n'));
+  }
+
+  async #isInstalled(wanted: Version): Promise<boolean> {
+    const known = await this.#list.find(wanted.version);
+    return isComplete(known, wanted) && this.#units.hasRelease(wanted.version);
+  }
+
+  #dirOf(version: string): string {
+    return join(this.#units.releasesDir, version);
+  }
+
+  #missing(version: string): string {
+    return `${this.#dirOf(version)} is missing`;
+  }
+}

@@ -1,0 +1,228 @@
+import { lstat, open, readlink, rename, rm, symlink } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import {
+  ControlError,
+  errorCode,
+  formatGoDuration,
+  oneAtATime,
+  pause,
+  replaceFile,
+  requestControl,
+  ShellCommandError,
+  shellWord,
+  syncDir,
+  withSignal,
+} from '@tserf/agent/plugin';
+import { unlessMissing } from '../../shared/unless-missing.js';
+
+/** The units and the root script `tserf-control` have the same paths. */
+const appsDir = '/var/lib/tserf-apps';
+
+/** A `job` may write to releases. A `check` is a health command, which must not wait for a build. */
+type Slot = 'job' | 'check';
+
+export interface JobOptions {
+  /** What errors call the job, such as `'build'`. */
+  readonly name: string;
+  readonly slot?: Slot;
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal;
+  /** The job runs on when the signal aborts, because stopping it halfway would do harm. */
+  readonly isUninterruptible?: boolean;
+}
+
+/** The exit status of `tserf-control` while the slot is in use. */
+const busyStatus = 75;
+const busyRetryMs = 500;
+
+const outputLimitBytes = 64 * 1_024;
+
+/** By app and slot. They outlive an `AppUnits`, which a reload replaces. */
+const queues = new Map<string, ReturnType<typeof oneAtATime>>();
+
+/**
+ * The user, directories and systemd units of one app. The agent writes scripts to `control`, and asks root to have the app's user run them.
+ * It never opens or deletes anything below `releases` and `shared`, where the app could have planted links.
+ */
+export class AppUnits {
+  /** Writable by the agent, and readable by the app. */
+  readonly controlDir: string;
+  /** Writable by jobs. */
+  readonly releasesDir: string;
+  /** Writable by the app, and its home directory. */
+  readonly sharedDir: string;
+  readonly #app: string;
+  readonly #dir: string;
+
+  constructor(app: string) {
+    this.#app = app;
+    this.#dir = join(appsDir, app);
+    this.controlDir = join(this.#dir, 'control');
+    this.releasesDir = join(this.#dir, 'releases');
+    this.sharedDir = join(this.#dir, 'shared');
+  }
+
+  /** Creates the user and the directories. Idempotent. */
+  async create(): Promise<void> {
+    await this.#request('add');
+  }
+
+  async exists(): Promise<boolean> {
+    return (await unlessMissing(lstat(this.controlDir))) !== undefined;
+  }
+
+  async hasRelease(version: string): Promise<boolean> {
+    return (await unlessMissing(lstat(join(this.releasesDir, version)))) !== undefined;
+  }
+
+  /** The version that starts next, and at boot. */
+  async current(): Promise<string | undefined> {
+    const target = await unlessMissing(readlink(join(this.controlDir, 'current')));
+    return target && basename(target);
+  }
+
+  /** Sets the script that starts the app. The link `current` is for web servers that serve the release's static files. */
+  async select(version: string, script: string): Promise<void> {
+    const next = join(this.controlDir, 'current.new');
+    await replaceFile(join(this.controlDir, 'run'), script, 0o640);
+    await rm(next, { force: true });
+    await symlink(join('..', 'releases', version), next);
+    await rename(next, join(this.controlDir, 'current'));
+    await syncDir(this.controlDir);
+  }
+
+  /** Starts or restarts the app, and enables it for the next boot. It also succeeds if the app exits at once. */
+  async start(): Promise<void> {
+    await this.#request('start');
+  }
+
+  /** Stops the app, also for the next boot. */
+  async stop(): Promise<void> {
+    await this.#request('stop');
+  }
+
+  /** Stops the app, and forgets its release. */
+  async deselect(): Promise<void> {
+    await this.stop();
+    for (const name of ['current', 'run']) await rm(join(this.controlDir, name), { force: true });
+    await syncDir(this.controlDir);
+  }
+
+  /** Deletes the user and all files, including `shared`. */
+  async destroy(): Promise<void> {
+    await this.#request('destroy');
+  }
+
+  /** How long the app's process has been running; undefined if it isn't. systemd deletes the runtime directory when the process exits. */
+  async uptimeMs(): Promise<number | undefined> {
+    const stats = await unlessMissing(lstat(`/run/tserf-app-${this.#app}/.started`));
+    // The clock may have been set back.
+    return stats && Math.abs(Date.now() - stats.mtimeMs);
+  }
+
+  /**
+   * Runs a shell script as the app's user, and resolves to the end of its output. Processes that it leaves behind are killed.
+   *
+   * @throws {ShellCommandError} If it fails or times out.
+   */
+  run(script: string, options: JobOptions): Promise<string> {
+    const { slot = 'job', signal } = options;
+    const key = `${this.#app} ${slot}`;
+    const inTurn = queues.get(key) ?? oneAtATime();
+    queues.set(key, inTurn);
+    return inTurn(async () => {
+      signal.throwIfAborted();
+      const path = join(this.controlDir, slot);
+      // The script contains secrets, so it is deleted afterward.
+      await replaceFile(path, script, 0o640);
+      try {
+        const failure = await this.#runScript(slot, options);
+        const output = await tail(join(this.#dir, `${slot}.log`));
+        if (failure !== undefined) throw new ShellCommandError(options.name, failure, output);
+        return output;
+      } finally {
+        await rm(path, { force: true });
+      }
+    });
+  }
+
+  /** Resolves to how the job has failed, or to undefined. */
+  async #runScript(slot: Slot, options: JobOptions): Promise<string | undefined> {
+    const { signal, timeoutMs } = options;
+    return withSignal([signal], timeoutMs, async (limited) => {
+      try {
+        await this.#startWhenFree(slot, limited);
+        return undefined;
+      } catch (error) {
+        if (!limited.aborted) return failureOf(error);
+        if (!signal.aborted || !options.isUninterruptible) await this.#request('cancel', [slot]);
+        signal.throwIfAborted();
+        return `timed out after ${formatGoDuration(timeoutMs)}`;
+      }
+    });
+  }
+
+  /** A job from before a restart of the agent may still be running. */
+  async #startWhenFree(slot: Slot, signal: AbortSignal): Promise<void> {
+    for (;;) {
+      try {
+        await this.#request('run', [slot], signal);
+        return;
+      } catch (error) {
+        if (!(error instanceof ControlError) || error.status !== busyStatus) throw error;
+      }
+      await pause(busyRetryMs, signal);
+      signal.throwIfAborted();
+    }
+  }
+
+  #request(verb: string, words: readonly string[] = [], signal?: AbortSignal): Promise<string[]> {
+    return requestControl(['app', verb, this.#app, ...words], { signal });
+  }
+}
+
+/** A script that runs a command from the configuration in a directory. */
+export function commandScript(
+  command: string,
+  dir: string,
+  environment: Readonly<Record<string, string>>,
+): string {
+  const exports = Object.entries(environment).map(
+    ([name, value]) => `export ${name}=${shellWord(value)}`,
+  );
+  // With -e, a failing line fails a command of several lines.
+  const lines = [`cd ${shellWord(dir)}`, ...exports, `exec /bin/sh -ec ${shellWord(command)}`];
+  return `set -e\n${lines.join('\n')}\n`;
+}
+
+/** The script that starts the app. It leaves the mark that `uptimeMs` reads. */
+export function startScript(...args: Parameters<typeof commandScript>): string {
+  return `: >"$RUNTIME_DIRECTORY/.started"\n${commandScript(...args)}`;
+}
+
+/** Reads the properties of the failed unit, which `tserf-control` has printed. Rethrows other errors. */
+function failureOf(error: unknown): string {
+  const text = error instanceof ControlError ? error.message : '';
+  const result = /^Result=(.+)$/m.exec(text)?.[1];
+  const status = /^ExecMainStatus=(\d+)$/m.exec(text)?.[1];
+  if (result === undefined) throw error;
+  if (result === 'exit-code') return `exit status ${status}`;
+  if (result === 'signal' || result === 'core-dump') return `killed by signal ${status}`;
+  return result === 'oom-kill' ? 'out of memory' : `stopped by systemd: ${result}`;
+}
+
+/** The log of a job has no size limit. */
+async function tail(path: string): Promise<string> {
+  try {
+    const file = await open(path, 'r');
+    try {
+      const position = Math.max(0, (await file.stat()).size - outputLimitBytes);
+      const { buffer, bytesRead } = await file.read(Buffer.alloc(outputLimitBytes), { position });
+      return buffer.toString('utf8', 0, bytesRead);
+    } finally {
+      await file.close();
+    }
+  } catch (error) {
+    return `cannot read ${path}: ${errorCode(error)}`;
+  }
+}

@@ -1,0 +1,20 @@
+import type { AppContext } from '../../src/deploy/app/app.js';
+
+/** The context of the app `shop`. Changes to `secrets` take effect at once. */
+export function appContext(
+  stateDir: string,
+  given: Partial<Pick<AppContext, 'log'>> & { readonly secrets?: Record<string, string> } = {},
+): AppContext {
+  const { log = { debug() {}, info() {}, warn() {}, error() {} }, secrets = {} } = given;
+  return {
+    name: 'shop',
+    stateDir,
+    log,
+    secrets: {
+      missing: async () => undefined,
+      values: async () => secrets,
+      wasMissed: async () => false,
+      markApplied: async () => {},
+    },
+  };
+}
