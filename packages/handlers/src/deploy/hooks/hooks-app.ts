@@ -273,8 +273,11 @@ export class HooksApp implements App {
   }
 
   async #checkLinks({ version }: Spec, files: Files): Promise<void> {
-    const { links, dir } = this.#options;
-    const allowed = [this.#dirs.sharedDir, ...links.map((link) => resolve(dir, link))];
+    const { links, shared, dir } = this.#options;
+    const allowed = [
+      ...shared.map((path) => join(this.#dirs.sharedDir, path)),
+      ...links.map((link) => resolve(dir, link)),
+    ];
     await checkLinks((await files.summary()).externalLinks, this.#dirs.pathOf(version), allowed);
   }
 
