@@ -59,6 +59,19 @@ export { downServices, downTag, serviceNamePattern } from './node/tags/down-tag.
 export { drainedServices, drainTag, isDrained } from './node/tags/drain-tag.js';
 export { warningNames, warnTag } from './node/tags/warn-tag.js';
 
+// The status of the cluster.
+
+export { clusterStatus } from './status/cluster-status.js';
+export type { KnownNode, NodeRecord, StatusFacts } from './status/facts.js';
+export {
+  type ClusterStatus,
+  clusterStatusSchema,
+  type NodeSummary,
+  type ServiceInstance,
+  type ServiceSummary,
+} from './status/protocol.js';
+export { readStatus } from './status/read-status.js';
+
 // Leases on services.
 
 export type {

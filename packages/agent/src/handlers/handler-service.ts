@@ -13,8 +13,10 @@ import { NodeServices } from '../health/node-services.js';
 import { nodeLeases, openPeerFile } from '../leases/node-leases.js';
 import type { Agent } from '../node/agent.js';
 import { agentPlugin } from '../node/declared-queries.js';
-import type { Service } from '../node/service.js';
+import type { PluginRequest, Service } from '../node/service.js';
 import { answerQuery, type QueryTarget } from '../plugins/answer-query.js';
+import { NodeStatus } from '../status/node-status.js';
+import type { StatusConfig } from '../status/settings.js';
 import { dataDirOf } from '../system/data-dir.js';
 import { Handlers } from './handlers.js';
 import { progressRequest } from './schedule/schedules.js';
@@ -22,7 +24,7 @@ import type { HandlersConfig } from './settings.js';
 
 /** Runs the handlers of an agent. */
 export async function startHandlers(
-  agent: Agent<HandlersConfig & OperatorConfig>,
+  agent: Agent<HandlersConfig & OperatorConfig & StatusConfig>,
 ): Promise<Service> {
   const dir = dataDirOf(agent.config);
   let operators: Operators | undefined;
@@ -34,7 +36,9 @@ export async function startHandlers(
   });
   agent.onTags((announced, operatorTags) => services.tagsAnnounced(announced, operatorTags));
   const leases = nodeLeases(services, openPeerFile(join(dir, '.service-peers'), agent.log));
+  const status = new NodeStatus(agent, { records: () => [] });
   const handlers = new Handlers({
+    status: () => status.read(),
     services,
     leases,
     localNode: () => agent.local,
@@ -95,14 +99,21 @@ export async function startHandlers(
     },
     reload: () => configure(agent.config),
     async answerRequest(request) {
-      const outcome = await handlers.plugins.answerRequest(request);
+      const outcome = isStatusRequest(request)
+        ? await (await import('./status-request.js')).answerStatusRequest(request, status)
+        : await handlers.plugins.answerRequest(request);
       return outcome.status === 'ok' ? outcome.reply : encodeFailure(outcome);
     },
-    permissionFor: (request) => handlers.plugins.permissionFor(request),
+    permissionFor: (request) =>
+      isStatusRequest(request) ? 'read' : handlers.plugins.permissionFor(request),
     handlers: () => handlers.states(),
     gauges: () => handlers.plugins.gauges(),
     stats: () => ({ event_handlers: handlers.eventHandlers() }),
   };
+}
+
+function isStatusRequest({ plugin, name }: Pick<PluginRequest, 'plugin' | 'name'>): boolean {
+  return plugin === agentPlugin && name === 'status';
 }
 
 function bytesOf(payload: Payload): Uint8Array | undefined {

@@ -5,7 +5,20 @@ export interface ServiceDeclaration {
   readonly condition: 'ready' | 'empty' | 'changing';
   /** Whether this node's `drain` tag names the service. */
   readonly isDrained: boolean;
+  /** The version that this node runs, for `tserf status` and the dashboard. It is cut to 100 characters. */
+  readonly version?: string | undefined;
 }
+
+/** A service of this node, as the other members get to know it. */
+export interface LocalService {
+  readonly name: string;
+  /** `starting`: no check has passed since the agent started, and `startup_grace` is not over. */
+  readonly condition: 'ready' | 'empty' | 'starting';
+  readonly version?: string | undefined;
+}
+
+/** Maximum length of a service's version. */
+export const versionLimit = 100;
 
 /** Whether a node serves a service; `pending` means "ask again soon". See docs/protocol/rollouts.md, "Availability". */
 export type ServiceAvailability = 'serving' | 'pending' | 'down' | 'drained' | 'empty' | 'changing';

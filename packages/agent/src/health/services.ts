@@ -5,7 +5,7 @@ import { Availability, type AvailabilityHost } from './availability.js';
 import type { CheckResult } from './check.js';
 import type { NodeServices } from './node-services.js';
 import { reasonLimit, type ServiceStatus, serviceLimit, type Warning } from './protocol.js';
-import type { ServiceDeclaration } from './service-report.js';
+import { type ServiceDeclaration, versionLimit } from './service-report.js';
 import { newService } from './service-state.js';
 import { Warnings } from './warnings.js';
 import { type Service, Watcher, type WatcherHost } from './watcher.js';
@@ -259,7 +259,7 @@ export function checkedDeclarations(services: readonly ServiceDeclaration[]): Se
   if (services.length > serviceLimit)
     throw new RangeError(`a plugin can have at most ${serviceLimit} services`);
   const names = new Set<string>();
-  return services.map(({ name, condition, isDrained }) => {
+  return services.map(({ name, condition, isDrained, version }) => {
     checkName(name);
     if (names.has(name)) throw new TypeError(`the service "${name}" is declared twice`);
     names.add(name);
@@ -267,7 +267,12 @@ export function checkedDeclarations(services: readonly ServiceDeclaration[]): Se
       throw new TypeError(
         `the condition of the service "${name}" must be ready, empty or changing, got ${condition}`,
       );
-    return { name, condition, isDrained: Boolean(isDrained) };
+    return {
+      name,
+      condition,
+      isDrained: Boolean(isDrained),
+      ...(version !== undefined && { version: printable(String(version)).slice(0, versionLimit) }),
+    };
   });
 }
 

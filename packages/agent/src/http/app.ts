@@ -2,6 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Asker, Client, HandlerRecord } from '@tserf/client';
 import type { ClusterEvent, Coordinate, Query, QueryOptions, SerfMember } from '@tserf/core';
 import type { Action } from '../auth/permissions.js';
+import type { ClusterStatus } from '../status/protocol.js';
 import type { Log } from '../system/log/log-record.js';
 
 /**
@@ -67,6 +68,8 @@ export interface HttpHost {
   recentLog(): string[];
   /** All members of any status, this node included. */
   members(): readonly SerfMember[];
+  /** The state of all services and nodes, as `tserf status` shows it. It causes no traffic. Grace periods end without an event, so poll it. */
+  status(): Promise<ClusterStatus>;
   /** A member's network coordinate, if it is known. Rejects if coordinates are disabled. */
   coordinate(node: string): Promise<Coordinate | undefined>;
   /** Calls `listener` for every event, until the returned function is called. */

@@ -101,6 +101,10 @@ function hostOf(agent: Agent): HttpHost {
     log: agent.log,
     recentLog: () => agent.logs.recentLines(),
     members: () => agent.members(),
+    async status() {
+      const { statusProtocol } = await import('../status/protocol.js');
+      return agent.call(statusProtocol.requests.status, {});
+    },
     coordinate: (node) => agent.coordinate(node),
     subscribe: (listener) => agent.subscribe(listener),
     query: (name, payload, options) => agent.query(name, payload, options),

@@ -17,6 +17,7 @@ import type { Operators } from '@tserf/signing';
 import type { Services } from '../health/services.js';
 import type { LocalLeases } from '../leases/lease-table.js';
 import type { TimelineNote } from '../node/timeline.js';
+import type { ClusterStatus } from '../status/protocol.js';
 
 /** Writes to the agent's log. Each line begins with the handler's name. */
 export interface HandlerLog {
@@ -77,6 +78,11 @@ export interface HandlerContext<Options = unknown> extends Asker, PeerFunctions 
   setTag(name: string, value: string | undefined): Promise<void>;
   /** Reports the health of services on this node. */
   readonly services: Services;
+  /**
+   * The state of all services and nodes of the cluster, as `tserf status` shows it. It is computed from what this agent knows, without
+   * any traffic. Grace periods end without an event, so poll it. Don't modify the result.
+   */
+  status(): Promise<ClusterStatus>;
   /** The leases that coordinators hold on this node through `leaseProtocol`. Undefined with `thread: true`. */
   readonly leases?: LocalLeases | undefined;
   /**

@@ -26,6 +26,7 @@ import { askerOf } from '../node/declared-queries.js';
 import type { HandlerEvent } from '../node/events/event-pattern.js';
 import type { Peers } from '../node/peers.js';
 import { type TimelineEntry, timelineEntry } from '../node/timeline.js';
+import type { ClusterStatus } from '../status/protocol.js';
 import { createDir } from '../system/create-dir.js';
 import { reasonOf, stackOf, withPlace } from '../system/reason-of.js';
 import {
@@ -59,6 +60,7 @@ export interface PluginHost {
   query(name: string, payload: Payload, options: QueryOptions): Promise<Query>;
   setTag(plugin: object, name: string, value: string | undefined): Promise<void>;
   readonly services: NodeServices;
+  status(): Promise<ClusterStatus>;
   readonly leases?: LocalLeases;
   operators?(): Operators | undefined;
   timeline?(entry: TimelineEntry): void;
@@ -179,6 +181,7 @@ export class PluginRunner {
         return host.setTag(this, tag, value);
       },
       services: { watch, report, warn, remove, list, declare, check },
+      status: () => host.status(),
       leases: host.leases,
       timeline(note) {
         const entry = timelineEntry(note, name, host.self().name);

@@ -255,6 +255,7 @@ const context: HandlerContext = {
     },
     check: (name) => limited(() => agent.runChecks(name)),
   },
+  status: () => limited(() => agent.status()),
   timeline(note) {
     const entry = timelineEntry(note, '', known.self.name);
     limited(() => agent.timeline(entry)).catch(() => undefined);

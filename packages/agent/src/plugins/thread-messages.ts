@@ -80,7 +80,7 @@ export interface ThreadFunctions {
 
 /** What a thread calls in the agent. */
 export interface AgentFunctions
-  extends Pick<HandlerContext, 'count' | 'gauge' | 'problem' | 'timeline'> {
+  extends Pick<HandlerContext, 'count' | 'gauge' | 'problem' | 'timeline' | 'status'> {
   /** Resolves to a snapshot that has the new tags. */
   setTag(name: string, value: string | undefined): Promise<Snapshot>;
   watchService(name: string, options: WatchOptions): void;

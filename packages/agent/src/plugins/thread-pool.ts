@@ -235,6 +235,7 @@ export class PluginThreads {
       warn: services.warn,
       runChecks: services.check,
       authorize: async (id, resource) => this.#hooks.get(id)?.authorize(resource),
+      status: this.#context.status,
       timeline,
       count,
       gauge,

@@ -4,6 +4,7 @@ import { handlerConfig } from '../handlers/handler-config.js';
 import type { HandlerDefinition } from '../plugins/define-handler.js';
 import { checkOptions } from '../plugins/load-plugin.js';
 import { definitionProblem, shapeOf } from '../plugins/plugin-shape.js';
+import type { StatusFacts } from '../status/facts.js';
 import { refuseUnknownKeys } from './option-keys.js';
 import type { SentQuery } from './sent-queries.js';
 import type { TestOperator } from './test-operator.js';
@@ -20,6 +21,8 @@ export interface TestHandlerOptions<Input> {
   readonly tags?: Tags;
   /** The other members. */
   readonly members?: readonly SerfMember[];
+  /** Returns facts for `context.status()`, such as `inventory` and `records`. By default, it knows only the members, and the grace period is 5 minutes. */
+  readonly status?: () => Partial<StatusFacts>;
   /** The operators whom this node trusts. Without this option, it has no setting `operators`. */
   readonly operators?: readonly TestOperator[];
   /**
@@ -48,6 +51,7 @@ export async function checkTestOptions(
     'node',
     'tags',
     'members',
+    'status',
     'operators',
     'reply',
     'answer',

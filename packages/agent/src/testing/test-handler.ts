@@ -53,6 +53,7 @@ import { testMember } from './test-member.js';
 import { type Signing, signedCommandOf } from './test-operator.js';
 import { type SentRequest, TestPeers } from './test-peers.js';
 import { TestQueries } from './test-queries.js';
+import { testStatus } from './test-status.js';
 import { TestTags } from './test-tags.js';
 
 /** How a declared query arrives at the plugin. */
@@ -157,6 +158,7 @@ export class TestHandler {
       query: (name, payload, options) => this.#queries.send(name, payload, options),
       operators: () => this.#operators?.verifier,
       timeline: (entry) => this.#timeline.add(entry),
+      status: testStatus(allMembers, given.status),
       setTag,
       services,
       leases,

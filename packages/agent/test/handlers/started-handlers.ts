@@ -8,6 +8,7 @@ import { handlerSchema } from '../../src/handlers/handler-schema.js';
 import { Handlers } from '../../src/handlers/handlers.js';
 import type { HandlersConfig } from '../../src/handlers/settings.js';
 import { TestPeers } from '../../src/testing/test-peers.js';
+import { testStatus } from '../../src/testing/test-status.js';
 import { incomingQuery } from '../events.js';
 import { idleServices } from '../health/idle-services.js';
 import { member } from '../rpc/fake-host.js';
@@ -47,6 +48,7 @@ export class Started {
         (text.includes(' slow, ') ? this.slow : this.log).push(`[${level}] ${text}`),
       self: () => member('nodeA'),
       services: idleServices(),
+      status: testStatus(() => []),
       members: () => [],
       peers: new TestPeers({ node: 'nodeA', members: () => [] }),
       event: async () => {},

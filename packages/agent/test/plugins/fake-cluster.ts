@@ -7,6 +7,7 @@ import { handlerConfig } from '../../src/handlers/handler-config.js';
 import { Handlers } from '../../src/handlers/handlers.js';
 import { testMember } from '../../src/testing/index.js';
 import { TestPeers } from '../../src/testing/test-peers.js';
+import { testStatus } from '../../src/testing/test-status.js';
 import { idleServices } from '../health/idle-services.js';
 import { eventually } from '../running.js';
 
@@ -23,6 +24,7 @@ export class FakeCluster {
     self: () => this.#self(),
     services: idleServices(),
     members: () => this.members,
+    status: testStatus(() => this.members),
     peers: new TestPeers({ node: 'web-1', members: () => this.members }),
     event: async (name, payload) => void this.sent.push([name, payload]),
     setTag: async (_, ...tag) => void this.sent.push(tag),

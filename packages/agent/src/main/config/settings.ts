@@ -13,6 +13,7 @@ import {
   snapshotSettings,
 } from '../../node/settings.js';
 import { rpcSettings } from '../../rpc/settings.js';
+import { statusSettings } from '../../status/settings.js';
 import { dataDirSettings, logSettings } from '../../system/settings.js';
 import { telemetrySettings } from '../../telemetry/settings.js';
 
@@ -97,6 +98,7 @@ export const settingGroups = {
   'The node': node,
   Addresses: addresses,
   'Joining and leaving': joining,
+  Status: statusSettings,
   'Events and queries': events,
   Encryption: encryptionSettings,
   'Signed commands': operatorSettings,
@@ -110,6 +112,7 @@ export const settings = {
   ...node,
   ...addresses,
   ...joining,
+  ...statusSettings,
   ...events,
   ...encryptionSettings,
   ...operatorSettings,

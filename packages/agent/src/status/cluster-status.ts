@@ -1,0 +1,243 @@
+import type { Tags } from '@tserf/core';
+import { byCodePoint } from '@tserf/core/internal';
+import type { LocalService } from '../health/service-report.js';
+import { downServices } from '../node/tags/down-tag.js';
+import { isDrained } from '../node/tags/drain-tag.js';
+import { warningNames } from '../node/tags/warn-tag.js';
+import { type Absence, absenceOf, type NodeRecord, type StatusFacts } from './facts.js';
+import { headlineOf } from './headline.js';
+import type { ClusterStatus, NodeSummary, ServiceInstance, ServiceSummary } from './protocol.js';
+
+/**
+ * Decides the state of every service and node. The CLI, the dashboard, the metrics and alerts all show its result. It is pure; to get the
+ * status of a running cluster, use `context.status()` in a plugin and `readStatus` in a command.
+ */
+export function clusterStatus(facts: StatusFacts): ClusterStatus {
+  const all = nodesOf(facts);
+  const nodes = all
+    .filter(({ isExempt }) => !isExempt)
+    .map((node) => summarizeNode(node, facts))
+    .sort(worstFirst(nodeOrder, ({ name }) => name));
+  const previous = new Map(facts.previous?.services.map((service) => [service.name, service]));
+  const services = [...placementsOf(all)]
+    .map(([name, placements]) => summarizeService(name, placements, previous.get(name), facts))
+    .sort(worstFirst(serviceOrder, ({ name }) => name));
+  return {
+    atMs: facts.nowMs,
+    graceMs: facts.graceMs,
+    isSettled: facts.isSettled ?? true,
+    headline: headlineOf(services, nodes),
+    services,
+    nodes,
+  };
+}
+
+const nodeOrder = ['failed', 'stopped', 'maintenance', 'alive'];
+const serviceOrder = ['outage', 'degraded', 'starting', 'maintenance', 'undeployed', 'ok'];
+const instanceOrder = ['down', 'offline', 'starting', 'drained', 'maintenance', 'empty', 'serving'];
+
+/** The facts about one node, from all sources. */
+interface Node {
+  readonly name: string;
+  /** Empty unless it is alive. */
+  readonly tags: Tags;
+  readonly services: readonly LocalService[];
+  readonly isEphemeral: boolean;
+  readonly absence: Absence | undefined;
+  readonly maintenance: Extract<NodeRecord, { type: 'maintenance' }> | undefined;
+  /** Whether it is ephemeral and gone for good. It only matters to a service that has no other node. */
+  readonly isExempt: boolean;
+  readonly previous: NodeSummary | undefined;
+}
+
+interface Placement {
+  readonly node: Node;
+  readonly service: LocalService;
+}
+
+function nodesOf(facts: StatusFacts): Node[] {
+  const members = new Map(facts.members.map((member) => [member.name, member]));
+  const inventory = new Map(facts.inventory.map((known) => [known.node, known]));
+  const records = new Map(facts.records.map((record) => [record.node, record]));
+  const summaries = new Map(facts.previous?.nodes.map((node) => [node.name, node]));
+  const names = new Set([...members.keys(), ...inventory.keys(), ...records.keys()]);
+  return [...names].flatMap((name): Node[] => {
+    const member = members.get(name);
+    const known = inventory.get(name);
+    const record = records.get(name);
+    const previous = summaries.get(name);
+    if (record?.type === 'retired') return [];
+    const absence = absenceOf(member?.status, known?.absence ?? absenceIn(previous), facts.nowMs);
+    if (absence !== undefined && known?.isRemoved) return [];
+    // Serf's agents and embedded members are not in the inventory. They are missed only while they are listed as failed.
+    const isMissed = known !== undefined || record !== undefined || member?.status === 'failed';
+    if (absence !== undefined && !isMissed) return [];
+
+    const tags = absence === undefined ? (member?.tags ?? {}) : {};
+    const isEphemeral = known?.isEphemeral ?? false;
+    const isGone = absence?.cause === 'stopped' || (absence && isOverdue(absence, facts));
+    return [
+      {
+        name,
+        tags,
+        services: withDownServices(known?.services ?? [], tags),
+        isEphemeral,
+        absence,
+        maintenance: record,
+        isExempt: isEphemeral && isGone === true && record === undefined,
+        previous,
+      },
+    ];
+  });
+}
+
+function absenceIn(node: NodeSummary | undefined): Absence | undefined {
+  if (node?.state !== 'failed' && node?.state !== 'stopped') return undefined;
+  return { cause: node.state, sinceMs: node.sinceMs };
+}
+
+/** A script can name a service in the `down` tag that no plugin knows. */
+function withDownServices(services: readonly LocalService[], tags: Tags): readonly LocalService[] {
+  const others = downServices(tags).filter((name) => !services.some((each) => each.name === name));
+  return [...services, ...others.map((name): LocalService => ({ name, condition: 'ready' }))];
+}
+
+function summarizeNode(node: Node, facts: StatusFacts): NodeSummary {
+  const { absence, maintenance } = node;
+  const state = maintenance ? 'maintenance' : (absence?.cause ?? 'alive');
+  return {
+    name: node.name,
+    state,
+    sinceMs: maintenance?.atMs ?? absence?.sinceMs ?? sinceOf(state, node.previous, facts),
+    isAlive: absence === undefined,
+    isOverdue: state === 'stopped' && absence !== undefined && isOverdue(absence, facts),
+    isEphemeral: node.isEphemeral,
+    services: node.services.map(({ name }) => name),
+    warnings: [...warningNames(node.tags)],
+    ...(maintenance && {
+      maintenance: { by: maintenance.by, untilMs: maintenance.untilMs, reason: maintenance.reason },
+    }),
+  };
+}
+
+/** The nodes of each service, by its name. */
+function placementsOf(nodes: readonly Node[]): Map<string, Placement[]> {
+  const byService = new Map<string, Placement[]>();
+  for (const node of nodes)
+    for (const service of node.services) {
+      const placements = byService.get(service.name) ?? [];
+      placements.push({ node, service });
+      byService.set(service.name, placements);
+    }
+  for (const [name, placements] of byService) {
+    const isReplaced = placements.some((each) => !each.node.isExempt && hasRelease(each));
+    const counted = placements.filter(
+      (each) => !each.node.isExempt || (!isReplaced && hasRelease(each)),
+    );
+    if (counted.length === 0) byService.delete(name);
+    else byService.set(name, counted);
+  }
+  return byService;
+}
+
+function hasRelease({ service }: Placement): boolean {
+  return service.condition !== 'empty';
+}
+
+function summarizeService(
+  name: string,
+  placements: readonly Placement[],
+  previous: ServiceSummary | undefined,
+  facts: StatusFacts,
+): ServiceSummary {
+  const before = new Map(previous?.nodes.map((instance) => [instance.node, instance]));
+  const nodes = placements
+    .map((placement) => instanceOf(placement, before.get(placement.node.name), facts))
+    .sort(worstFirst(instanceOrder, ({ node }) => node));
+  const state = serviceState(nodes);
+  return {
+    name,
+    state,
+    sinceMs: sinceOf(state, previous, facts),
+    isInGrace: isServiceInGrace(state, nodes),
+    serving: nodes.filter(({ state }) => state === 'serving').length,
+    total: nodes.length,
+    versions: versionsOf(nodes),
+    nodes,
+  };
+}
+
+function instanceOf(
+  placement: Placement,
+  previous: ServiceInstance | undefined,
+  facts: StatusFacts,
+): ServiceInstance {
+  const { name: node, absence } = placement.node;
+  const { version } = placement.service;
+  const state = instanceState(placement);
+  const offline = state === 'offline' ? absence : undefined;
+  const sinceMs = offline?.sinceMs ?? sinceOf(state, previous, facts);
+  const isPlanned = state === 'drained' || offline?.cause === 'stopped';
+  const isInGrace = state === 'starting' || (isPlanned && !isOverdue({ sinceMs }, facts));
+  return { node, state, ...(version !== undefined && { version }), sinceMs, isInGrace };
+}
+
+function instanceState({ node, service }: Placement): ServiceInstance['state'] {
+  if (node.maintenance) return 'maintenance';
+  if (node.absence) return service.condition === 'empty' ? 'empty' : 'offline';
+  // Load balancers follow the tags, so those decide. The inventory only says why a service is drained.
+  if (downServices(node.tags).includes(service.name)) return 'down';
+  if (service.condition === 'empty') return 'empty';
+  if (!isDrained(node.tags, service.name)) return 'serving';
+  return service.condition === 'starting' ? 'starting' : 'drained';
+}
+
+function serviceState(nodes: readonly ServiceInstance[]): ServiceSummary['state'] {
+  const states = new Set(nodes.map(({ state }) => state));
+  const isBroken = states.has('down') || states.has('offline');
+  if (states.has('serving')) return isBroken ? 'degraded' : 'ok';
+  if (isBroken) return 'outage';
+  if (states.has('starting')) return 'starting';
+  if (states.has('maintenance')) return 'maintenance';
+  return states.has('drained') ? 'outage' : 'undeployed';
+}
+
+function isServiceInGrace(
+  state: ServiceSummary['state'],
+  nodes: readonly ServiceInstance[],
+): boolean {
+  if (nodes.some(({ state }) => state === 'down')) return false;
+  if (state === 'degraded')
+    return nodes.every(({ state, isInGrace }) => state !== 'offline' || isInGrace);
+  // One node that returns is enough to end an outage.
+  return (state === 'outage' || state === 'starting') && nodes.some(({ isInGrace }) => isInGrace);
+}
+
+function versionsOf(nodes: readonly ServiceInstance[]): string[] {
+  const counts = new Map<string, number>();
+  for (const { version } of nodes)
+    if (version !== undefined) counts.set(version, (counts.get(version) ?? 0) + 1);
+  return [...counts]
+    .sort(([a, countOfA], [b, countOfB]) => countOfB - countOfA || byCodePoint(a, b))
+    .map(([version]) => version);
+}
+
+function isOverdue({ sinceMs }: { readonly sinceMs: number }, facts: StatusFacts): boolean {
+  return facts.nowMs - sinceMs >= facts.graceMs;
+}
+
+function sinceOf(
+  state: string,
+  previous: { readonly state: string; readonly sinceMs: number } | undefined,
+  { nowMs }: StatusFacts,
+): number {
+  return previous?.state === state ? previous.sinceMs : nowMs;
+}
+
+function worstFirst<T extends { readonly state: string }>(
+  order: readonly string[],
+  nameOf: (item: T) => string,
+): (a: T, b: T) => number {
+  return (a, b) =>
+    order.indexOf(a.state) - order.indexOf(b.state) || byCodePoint(nameOf(a), nameOf(b));
+}
