@@ -182,6 +182,7 @@ export class BusySite extends Site {
         current: true,
         phase: null,
         rollout: null,
+        action: null,
         coordinator: null,
         problem: null,
         warning: null,

@@ -1,5 +1,6 @@
 /** The entry point `@tserf/rollout/commands`: the command line of a rollout kind. */
 
+export { NoReleaseError } from './client/operator.js';
 export { defineRolloutCommand } from './commands/define-command.js';
 export type {
   RolloutCommandDefinition,
@@ -7,6 +8,8 @@ export type {
   UpdateContext,
   UpdateSession,
 } from './commands/definition.js';
+export { restartFlags } from './commands/flags.js';
+export { type RestartOptions, restartProblem, runRestart } from './commands/restart.js';
 export {
   chunkBytes,
   type Entry,

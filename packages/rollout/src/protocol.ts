@@ -2,6 +2,7 @@
 
 export {
   BusyError,
+  NoReleaseError,
   Operator,
   OperatorError,
   type OperatorOptions,

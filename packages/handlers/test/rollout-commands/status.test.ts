@@ -65,7 +65,9 @@ test('a read-only client gets the status without the output', async () => {
 
 test('status names a running rollout, also in its JSON', async () => {
   const agent = agentWith({
-    statusWithOutput: [pageOf({ ...current, phase: 'draining', leasedTo: rollout })],
+    statusWithOutput: [
+      pageOf({ ...current, phase: 'draining', leasedTo: rollout, action: 'update' }),
+    ],
   });
 
   const text = await run(['deploy', 'status'], agent);
@@ -83,6 +85,7 @@ test('status names a running rollout, also in its JSON', async () => {
           current: true,
           phase: 'draining',
           ...rollout,
+          action: 'update',
           problem: null,
           warning: null,
           output: null,

@@ -9,6 +9,7 @@ import { envelopeLimitBytes, jsonBytes } from '../protocol/limits.js';
 import type { Change, Draft, EngineRequests } from '../protocol/requests.js';
 import { RolloutKey } from '../protocol/rollout-key.js';
 import {
+  currentVersion,
   type Envelope,
   type Plan,
   type Signed,
@@ -71,6 +72,15 @@ export class BusyError extends OperatorError {
   }
 }
 
+/** No live target of a restart has a version. Nothing was signed. */
+export class NoReleaseError extends OperatorError {
+  override readonly name = 'NoReleaseError';
+
+  constructor(resource: string) {
+    super(`no live target has a release of ${resource}, so there is nothing to restart`);
+  }
+}
+
 const realEnvironment: OperatorEnvironment = { clockMs: () => Date.now(), pause, randomBytes };
 
 /** Issues the commands of one person. It signs only what that person asked for, so the agent cannot alter it. */
@@ -84,9 +94,10 @@ export class Operator {
   }
 
   /**
-   * Waits for its turn, signs a spec and starts its rollout. If the same change is already running, it resolves to that rollout instead.
+   * Waits for its turn, signs a spec and starts its rollout. If the same update or rollback is already running, it resolves to that rollout instead.
    *
    * @throws {BusyError} If another rollout is ahead and `waits` is false.
+   * @throws {NoReleaseError} If there is nothing to restart.
    * @throws {Error} If the agent refuses the change. Nothing has changed then.
    */
   async submit(
@@ -98,6 +109,7 @@ export class Operator {
     const ticket = options.waits ? this.#environment.randomBytes(12).toString('hex') : undefined;
     for (let redrafts = 0; redrafts < redraftsLimit; ) {
       const turn = await requests.turn({ change, by, ticket });
+      if (turn.status === 'no-release') throw new NoReleaseError(change.resource);
       const reply =
         turn.status === 'ready'
           ? await requests.start({
@@ -169,23 +181,14 @@ export class Operator {
   }
 
   async #seal(change: Change, draft: Draft, plan: Plan, options: SubmitOptions) {
-    const isRollback = change.type === 'rollback';
-    // Only a rollback takes its version and targets from the agent. Targets accept those only with the evidence in the envelope.
-    const { version, content, to } = isRollback ? draft : change;
-    if (version !== (change.version ?? version))
-      throw new OperatorError(`the agent proposes ${version} instead of ${change.version}`);
+    const subject = subjectOf(change, draft);
     options.onDraft?.(draft);
     const key = this.#newKey();
     const fields: SpecFields = {
       resource: change.resource,
-      version,
-      content,
-      to,
+      ...subject,
       by: this.#options.by,
       plan,
-      before: isRollback ? undefined : draft.before,
-      isKept: isRollback || change.isKept || undefined,
-      isRollback: isRollback || undefined,
       atMs: await this.#timeFrom(draft.earliestMs, options),
       rolloutKey: key.publicKey,
     };
@@ -226,5 +229,24 @@ export class Operator {
 
   #newKey(): RolloutKey {
     return new RolloutKey(this.#environment.randomBytes(32).toString('base64url'));
+  }
+}
+
+/** The fields of a spec that say what changes where. */
+function subjectOf(change: Change, draft: Draft) {
+  switch (change.type) {
+    case 'update': {
+      const { version, content, to, isKept } = change;
+      return { version, content, to, before: draft.before, isKept: isKept || undefined };
+    }
+    case 'rollback': {
+      // Only a rollback takes its version and targets from the agent. Targets accept those only with the evidence in the envelope.
+      const { version, content, to } = draft;
+      if (version !== (change.version ?? version))
+        throw new OperatorError(`the agent proposes ${version} instead of ${change.version}`);
+      return { version, content, to, isKept: true, isRollback: true };
+    }
+    case 'restart':
+      return { ...currentVersion, to: change.to, isRestart: true };
   }
 }

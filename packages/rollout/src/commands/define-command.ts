@@ -10,15 +10,17 @@ import {
   showValue,
   signerFlags,
 } from '@tserf/command';
+import { NoReleaseError } from '../client/operator.js';
 import type { ControlVerb } from '../protocol/control.js';
 import type { Content, RolloutKind } from '../protocol/kind.js';
 import { rollbackPlan } from '../protocol/requests.js';
-import { type Plan, planSchema } from '../protocol/spec.js';
+import type { Plan } from '../protocol/spec.js';
 import { controlTexts, findRollout, rolloutFlag, unlockResult } from './control.js';
 import type { RolloutCommandDefinition, UpdateContext } from './definition.js';
 import { dryRunResult } from './dry-run.js';
-import { defaultPauseMs, paceFlags, updateFlags } from './flags.js';
+import { defaultPauseMs, paceFlags, planProblem, restartFlags, updateFlags } from './flags.js';
 import { followRollout } from './follow.js';
+import { restartProblem, runRestart } from './restart.js';
 import { stageUpdate } from './stage-update.js';
 import { askPauses, askStatus, requireKnown, statusResult, verifyAll } from './status.js';
 import { requestsVia, Submitter } from './submit.js';
@@ -45,6 +47,12 @@ export function defineRolloutCommand<
   const untyped = definition as unknown as Definition;
   const subcommands = commandTable({
     rollback: ['Restores the previous version', async () => rollbackCommand(kind, untyped)],
+    ...(definition.canRestart && {
+      restart: [
+        'Restarts the version that each node has',
+        async () => restartCommand(kind, untyped),
+      ],
+    }),
     status: ['Shows what each node has', async () => statusCommand(kind, untyped)],
     promote: ['Continues a paused rollout', async () => controlCommand('promote', kind, untyped)],
     cancel: ['Undoes the running rollout', async () => controlCommand('cancel', kind, untyped)],
@@ -115,18 +123,6 @@ function pauseProblem({ flags }: UpdateContext<FlagTable>): string | undefined {
     : '-pause-timeout needs -pause-after-canary';
 }
 
-/** The agent would only say that it cannot read the spec. */
-function planProblem(plan: Plan): string | undefined {
-  const [issue] = planSchema.safeParse(plan).error?.issues ?? [];
-  const flagNames = {
-    canary: 'canary',
-    batch: 'batch',
-    maxFailures: 'max-failures',
-    pauseMs: 'pause-timeout',
-  };
-  return issue && `-${flagNames[issue.path[0] as keyof typeof flagNames]} ${issue.message}`;
-}
-
 function rollbackCommand(kind: RolloutKind, definition: Definition): Command {
   return defineAgentCommand({
     usage: `${kind.command} rollback [options] ${kind.noun} [version]`,
@@ -145,6 +141,33 @@ function rollbackCommand(kind: RolloutKind, definition: Definition): Command {
       const plan = rollbackPlan(flags.batch, flags['allow-downtime']);
       const rollout = await submitter.rollback(version, { plan, waits: !flags['no-wait'] });
       return followRollout(context, rollout, { client, kind, resource, review: definition.review });
+    },
+  });
+}
+
+function restartCommand(kind: RolloutKind, definition: Definition): Command {
+  return defineAgentCommand({
+    usage: `${kind.command} restart [options] ${kind.noun}`,
+    description:
+      'Restarts the version that each node has, with the same batches, drain and health checks as a rollout. If a node fails, it returns to how it ran before, and no further node restarts. Nodes without a version are skipped.',
+    flags: restartFlags,
+    examples: example(kind, definition, 'restart', 'Restart it everywhere, a batch at a time.'),
+    failure: 'Error restarting',
+    check: ({ flags }) => restartProblem(flags),
+    async run(context, client) {
+      const [resource = ''] = context.args;
+      const { otherActions } = definition;
+      try {
+        return await runRestart(context, { client, kind, resource, otherActions });
+      } catch (error) {
+        if (!(error instanceof NoReleaseError)) throw error;
+        const reason = error.message;
+        return {
+          note: showValue(`Error restarting: ${reason}`),
+          json: { ok: false, resource, action: 'restart', code: 'no_release', reason },
+          exitCode: 1,
+        };
+      }
     },
   });
 }

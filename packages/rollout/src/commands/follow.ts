@@ -116,7 +116,8 @@ function isComplete(progress: Progress): boolean {
 function isUndone(progress: Progress): boolean {
   const result = progress.end?.result;
   const hasEnded = result === 'canceled' || result === 'failed';
-  return hasEnded && countOf(progress, 'done', 'undo-failed') === 0;
+  const isKept = progress.action !== 'restart' && countOf(progress, 'done', 'undo-failed') > 0;
+  return hasEnded && !isKept;
 }
 
 function countOf({ nodes }: Progress, ...states: readonly NodeState[]): number {

@@ -87,6 +87,7 @@ function lineOf(entry: Entry): readonly string[] {
   const what = {
     update: `${command} ${target.join(' ')}`,
     rollback: `rollback ${target.join(' → ')}`,
+    restart: `restart ${resource}`,
     reconcile: target.join(' '),
   }[action];
   const where = nodes.count === 1 ? nodes.names[0] : countNodes(nodes.count);

@@ -12,7 +12,7 @@ export function rolloutJson(progress: Progress, ok: boolean): JsonValue {
     id: progress.id,
     resource: progress.resource,
     action: progress.action,
-    version: progress.version,
+    version: versionOf(progress),
     by: progress.by,
     coordinator: progress.coordinator,
     began_at: isoTime(progress.beganMs) ?? null,
@@ -40,6 +40,7 @@ export function statusJson(status: Status): JsonValue {
       current: node.isCurrent,
       phase: node.phase ?? null,
       rollout: node.leasedTo?.rollout ?? null,
+      action: node.action ?? null,
       coordinator: node.leasedTo?.coordinator ?? null,
       problem: node.problem ?? null,
       warning: node.warning ?? null,
@@ -54,7 +55,7 @@ export function historyJson(entry: HistoryEntry, command: string): JsonValue {
     command,
     resource: entry.resource,
     action: entry.action,
-    version: entry.version,
+    version: versionOf(entry),
     by: entry.by,
     coordinator: entry.coordinator,
     began_at: isoTime(entry.beganMs) ?? null,
@@ -64,4 +65,9 @@ export function historyJson(entry: HistoryEntry, command: string): JsonValue {
     node_count: entry.nodes.count,
     nodes: entry.nodes.names,
   };
+}
+
+/** In a restart, each node keeps its own. */
+function versionOf({ action, version }: Pick<HistoryEntry, 'action' | 'version'>): string | null {
+  return action === 'restart' ? null : version;
 }

@@ -106,11 +106,12 @@ export function resultText(progress: Progress): string {
 }
 
 /** Without `-to`, members that are down or silent do not count as targets, because nobody knows whether they have the resource. */
-export function unknownNote({ end, unknown }: Progress): string | undefined {
+export function unknownNote({ action, end, unknown }: Progress): string | undefined {
   if (end?.result !== 'succeeded' || unknown.count === 0) return undefined;
   const more =
     unknown.count > unknown.names.length ? ` and ${unknown.count - unknown.names.length} more` : '';
-  return `Not reached, and updated later if they have the plugin: ${unknown.names.map(showValue).join(', ')}${more}`;
+  const outlook = action === 'restart' ? 'not restarted' : 'updated later if they have the plugin';
+  return `Not reached, and ${outlook}: ${unknown.names.map(showValue).join(', ')}${more}`;
 }
 
 /** Returns a function that prints a line if it differs from the last one with the same key. */
@@ -138,7 +139,7 @@ function summaryOf(progress: Progress): string {
     return `${title} succeeded on ${where}${end.code === undefined ? '' : `, but ${reason}`}`;
   }
   if (end?.result === 'interrupted') return `${title} was interrupted: ${reason}`;
-  const effect = effectOf(nodes);
+  const effect = effectOf(progress);
   if (end?.code === 'pause-expired') return `${title} was canceled because ${reason}; ${effect}`;
   if (end?.result === 'canceled') return `${title} was ${reason}; ${effect}`;
   if (end?.code === 'last-serving-node')
@@ -150,11 +151,12 @@ function summaryOf(progress: Progress): string {
 }
 
 /** What an unsuccessful rollout has done to the nodes that did not fail. */
-function effectOf(nodes: readonly NodeProgress[]): string {
+function effectOf({ nodes, action }: Progress): string {
   const undone = count(nodes, 'undone');
   const kept = count(nodes, 'done', 'undo-failed');
   if (undone + kept === 0)
     return `no ${count(nodes, 'failed', 'still-down') === 0 ? '' : 'other '}node has changed`;
+  if (action === 'restart') return `${countNodes(kept)} restarted`;
   const parts = [
     ...(undone > 0 ? [`${countNodes(undone)} rolled back`] : []),
     ...(kept > 0 ? [`${countNodes(kept)} not rolled back`] : []),
@@ -164,6 +166,10 @@ function effectOf(nodes: readonly NodeProgress[]): string {
 
 /** What happens next without a further command. */
 function outlookOf({ nodes, end, version, action, spec }: Progress): readonly string[] {
+  if (action === 'restart')
+    return end?.result === 'interrupted'
+      ? ['The nodes finish their current step. To restart the others, repeat the command.']
+      : [];
   if (end?.result === 'interrupted') {
     const isFirst = action === 'update' && spec.before === undefined;
     const next = isFirst
@@ -201,9 +207,12 @@ function count(nodes: readonly NodeProgress[], ...states: readonly NodeState[]):
 
 /** Such as `shop 1.2.3`. */
 function titleOf({ resource, version, action }: Progress): string {
-  return showValue(
-    action === 'rollback' ? `Rollback of ${resource} to ${version}` : `${resource} ${version}`,
-  );
+  const titles = {
+    update: `${resource} ${version}`,
+    rollback: `Rollback of ${resource} to ${version}`,
+    restart: `Restart of ${resource}`,
+  };
+  return showValue(titles[action]);
 }
 
 function nodeLines(nodes: readonly NodeProgress[]): readonly string[] {

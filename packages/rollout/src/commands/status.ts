@@ -121,10 +121,11 @@ export function statusResult(
 
 function resourceText({ resource, nodes }: Status[number], pause: string | undefined): string {
   const rollout = rolloutOf(nodes);
+  const noun = nodes.some(({ action }) => action === 'restart') ? 'restart' : 'rollout';
   const state =
     rollout === undefined
       ? `in sync on ${nodes.filter(isInSync).length} of ${countNodes(nodes.length)}`
-      : `${rollout.coordinator} coordinates the rollout ${shortId(rollout.rollout)}`;
+      : `${rollout.coordinator} coordinates the ${noun} ${shortId(rollout.rollout)}`;
   const rows = nodes.map(
     ({ name, version = '-', desired, isCurrent, phase, problem, warning, leasedTo }) => {
       const isBehind = !isCurrent && leasedTo === undefined && desired !== version;

@@ -10,7 +10,13 @@ import {
 } from '@tserf/command';
 import { findSigner, NoKeyError } from '@tserf/command/signing';
 import { progressBar } from '@tserf/command/terminal';
-import { BusyError, Operator, OperatorError, type OperatorOptions } from '../client/operator.js';
+import {
+  BusyError,
+  NoReleaseError,
+  Operator,
+  OperatorError,
+  type OperatorOptions,
+} from '../client/operator.js';
 import { requestsOf } from '../client/requests.js';
 import type { ControlVerb } from '../protocol/control.js';
 import type { DryRun } from '../protocol/dry-run.js';
@@ -109,6 +115,15 @@ export class Submitter {
     return this.#submit({ type: 'rollback', resource: this.#options.resource, version }, pace);
   }
 
+  /**
+   * Starts a restart.
+   *
+   * @throws {NoReleaseError} If no live target has a version.
+   */
+  restart(to: Spec['to'], pace: Pace): Promise<RolloutRef> {
+    return this.#submit({ type: 'restart', resource: this.#options.resource, to }, pace);
+  }
+
   control(verb: ControlVerb, rollout: RolloutRef): ReturnType<Operator['control']> {
     return this.#operator.control(verb, this.#options.resource, rollout).catch(asCommandError);
   }
@@ -148,7 +163,8 @@ export class Submitter {
 function asCommandError(error: unknown): never {
   if (error instanceof BusyError)
     throw new CommandError(`${error.message} (without -no-wait, this command waits)`);
-  throw error instanceof OperatorError ? new CommandError(error.message) : error;
+  const isFinal = error instanceof OperatorError && !(error instanceof NoReleaseError);
+  throw isFinal ? new CommandError(error.message) : error;
 }
 
 function tell({ io }: SignerContext, text: string): void {

@@ -48,6 +48,8 @@ export interface Census {
   readonly ahead: readonly { readonly node: string; readonly holder: LeaseHolder }[];
   /** The most recent rollout of the resource that each target remembers. */
   readonly lastRollouts: readonly HistoryEntry[];
+  /** Whether any live target has a version. */
+  readonly hasRelease: boolean;
 }
 
 /** Finds out who a rollout concerns. It changes nothing on other members. */
@@ -71,7 +73,11 @@ export class CensusTaker {
    *
    * @throws {Error} If no live member is a target.
    */
-  async take({ resource, to }: Pick<Spec, 'resource' | 'to'>): Promise<Census> {
+  async take({
+    resource,
+    to,
+    isRestart,
+  }: Pick<Spec, 'resource' | 'to' | 'isRestart'>): Promise<Census> {
     const host = this.#host;
     this.#forgetDeparted();
     const selected = host.members().filter(await memberSelector(to));
@@ -118,7 +124,8 @@ export class CensusTaker {
         selectedNames.has(name) &&
         (failure === 'incompatible' ||
           (isMissing && (failure === 'silent' || !inspected.has(name))));
-      if (target !== undefined)
+      // A restart has nothing to do with a node that neither has a version nor should have one.
+      if (target !== undefined && !(isRestart && target.release === 'none'))
         nodes.push({ name, role: 'target', service: target.service, ...surveyFields });
       else if (mayBeTarget && (isExplicit || peers.has(name) || failure === 'incompatible'))
         nodes.push({
@@ -147,6 +154,7 @@ export class CensusTaker {
       lostPeers: nodes.flatMap(({ name, offer }) => (!offer && peers.has(name) ? name : [])),
       ahead: [...aheadOf('holder'), ...aheadOf('waiter')],
       lastRollouts: [...targets.values()].flatMap(({ last }) => last ?? []),
+      hasRelease: [...targets.values()].some(({ release }) => release === 'installed'),
     };
   }
 

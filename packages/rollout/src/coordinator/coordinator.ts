@@ -68,9 +68,10 @@ export class Coordinator {
     return [...this.#finished, ...[...this.#running.values()].map(({ progress }) => progress)];
   }
 
-  /** The specs of `rollouts`. */
+  /** The specs of `rollouts`, apart from restarts. */
   get specs(): readonly Spec[] {
-    return [...this.#finished, ...this.#running.values()].map(({ spec }) => spec);
+    const all = [...this.#finished, ...this.#running.values()];
+    return all.flatMap(({ spec }) => (spec.isRestart ? [] : spec));
   }
 
   running(id: string): Rollout | undefined {
@@ -91,6 +92,10 @@ export class Coordinator {
       const intent = this.#drafts.intentOf(change);
       const blocker = await this.#blocker(census, intent, by, ticket);
       if (blocker !== undefined) return await this.#waiting(blocker, change, ticket);
+      if (change.type === 'restart' && !census.hasRelease) {
+        this.#queue.leave(ticket);
+        return { status: 'no-release' };
+      }
       const own = this.#parts.history.lastRollout(change.resource);
       const lastRollouts = [...(own ? [own] : []), ...census.lastRollouts];
       return { status: 'ready', draft: await this.#drafts.draft(change, census, lastRollouts) };
@@ -186,6 +191,8 @@ export class Coordinator {
   }
 
   async #waiting(behind: LeaseHolder, change: Change, ticket: string | undefined): Promise<Turn> {
+    // Nodes that a running restart has passed would miss whatever has changed since.
+    if (change.type === 'restart') return { status: 'waiting', behind };
     const { id: rollout, coordinator, fingerprint } = behind;
     const isRepeated = fingerprint === fingerprintOf(this.#host, this.#drafts.intentOf(change));
     const isRelative = change.type === 'rollback' && change.version === undefined;
@@ -194,7 +201,8 @@ export class Coordinator {
     const { reply } = await this.#host.ask(coordinator, 'progress', { rollout, offset: 0 });
     if (!reply || !(await this.#isRunning(reply, behind))) return { status: 'waiting', behind };
     if (!isRepeated) {
-      if (reply.resource !== change.resource) return { status: 'waiting', behind };
+      if (reply.resource !== change.resource || reply.action === 'restart')
+        return { status: 'waiting', behind };
       // After waiting, "the previous version" would mean another one, and the rollback would undo somebody else's rollout.
       const cancel = `tserf ${this.#host.kind.command} cancel ${change.resource}`;
       throw new Error(

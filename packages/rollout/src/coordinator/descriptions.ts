@@ -1,13 +1,16 @@
 import type { LeaseHolder } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 import { sha256Of } from '../manifest/manifest.js';
-import type { Spec } from '../protocol/spec.js';
+import { actionOf, type Spec } from '../protocol/spec.js';
 import type { Availability, FailureCode } from './plan.js';
 import { RolloutError } from './rollout-error.js';
 import type { Roster } from './roster.js';
 
 /** What a command asks for, apart from how fast. */
-export type Intent = Pick<Spec, 'resource' | 'version' | 'content' | 'to' | 'isRollback'>;
+export type Intent = Pick<
+  Spec,
+  'resource' | 'version' | 'content' | 'to' | 'isRollback' | 'isRestart'
+>;
 
 /** How a rollout, or a command that waits for its turn, presents itself to others. */
 export function holderOf(
@@ -15,8 +18,9 @@ export function holderOf(
   intent: Intent,
   { id, by, sinceMs }: { readonly id: string; readonly by: string; readonly sinceMs: number },
 ): LeaseHolder {
-  const { resource, version, isRollback } = intent;
-  const words = isRollback ? `rollback ${resource}` : `${resource} ${version}`;
+  const { resource, version } = intent;
+  const action = actionOf(intent);
+  const words = action === 'update' ? `${resource} ${version}` : `${action} ${resource}`;
   return {
     id,
     coordinator: host.self.name,
@@ -29,16 +33,39 @@ export function holderOf(
 
 /** Equal for a command and its repetition. */
 export function fingerprintOf({ kind }: RolloutHost, intent: Intent): string {
-  const { resource, version, content, to, isRollback = false } = intent;
-  const fields = [kind.plugin, resource, version, content, to, isRollback];
+  const { resource, version, content, to } = intent;
+  const fields = [kind.plugin, resource, version, content, to, actionOf(intent)];
   return sha256Of(JSON.stringify(fields, (_, value) => withSortedKeys(value)));
+}
+
+/** Why a rollout cannot go on with the targets that have admitted it, if it cannot. */
+export function admissionFailure(roster: Roster, spec: Spec): RolloutError | undefined {
+  const leased = roster.targets.filter(({ wasGone }) => !wasGone);
+  const rejecting = roster.inState('rejected');
+  // A spec from the future would outrank all specs that are signed until its time.
+  const skewed = rejecting.filter(({ rejection }) => rejection?.code === 'clock-skew');
+  const isHopeless = roster.inState('queued', 'unchanged').length === 0;
+  const [first] = 2 * skewed.length >= leased.length ? skewed : isHopeless ? rejecting : [];
+  if (first !== undefined)
+    return new RolloutError(
+      'failed',
+      'rejected',
+      `${first.name} says: ${first.rejection?.message}`,
+    );
+  if (spec.isRestart && isHopeless && roster.inState('unreachable').length === 0)
+    return new RolloutError(
+      'failed',
+      'no-release',
+      `no live target has a release of ${spec.resource}`,
+    );
+  return undefined;
 }
 
 /** Explains to the operator why the plan has given up. */
 export function failureOf(
   { code, node: name }: { readonly code: FailureCode; readonly node?: string | undefined },
   roster: Roster,
-  { version }: Spec,
+  { version, isRestart }: Spec,
 ): RolloutError {
   // If no node has failed, none has had its turn.
   const [node] =
@@ -48,7 +75,8 @@ export function failureOf(
   const cause = node && `${node.name}: ${node.progress?.reason}`;
   if (code === 'node-failed') return new RolloutError('failed', code, cause ?? 'a node has failed');
   if (code === 'no-healthy-node') {
-    const reason = `no node is healthy on ${version}${cause === undefined ? '' : ` (${cause})`}`;
+    const when = isRestart ? 'after the restart' : `on ${version}`;
+    const reason = `no node is healthy ${when}${cause === undefined ? '' : ` (${cause})`}`;
     return new RolloutError('failed', code, reason);
   }
   const others = roster.all.flatMap((other) => {
@@ -62,7 +90,7 @@ export function failureOf(
   const [tried] = roster.inState('still-down');
   const doubt =
     tried && roster.inState('done').length === 0
-      ? `, and ${version} is untested: it did not fix ${tried.name}`
+      ? `, and ${isRestart ? 'the restart' : version} is untested: it did not fix ${tried.name}`
       : '';
   const remedy = 'Bring another node back first, or repeat the command with -allow-downtime';
   return new RolloutError('failed', code, `${problem}${doubt}. ${remedy}`);

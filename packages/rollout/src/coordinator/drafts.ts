@@ -3,7 +3,14 @@ import type { Verifier } from '../desired-state/verifier.js';
 import { askAll, type RolloutHost } from '../host/host.js';
 import type { HistoryEntry } from '../protocol/history.js';
 import type { Change, Draft } from '../protocol/requests.js';
-import { isSame, type Signed, type Spec, type Version, versionBefore } from '../protocol/spec.js';
+import {
+  currentVersion,
+  isSame,
+  type Signed,
+  type Spec,
+  type Version,
+  versionBefore,
+} from '../protocol/spec.js';
 import type { Census } from './census.js';
 import type { Intent } from './descriptions.js';
 
@@ -23,6 +30,8 @@ export class Drafts {
   intentOf(change: Change): Intent {
     if (change.type === 'update') return change;
     const { resource } = change;
+    if (change.type === 'restart')
+      return { ...currentVersion, resource, to: change.to, isRestart: true };
     const newest = this.#store.newest(resource);
     if (newest?.content === undefined) throw this.#store.noVersionError(resource);
     // Without a previous version, `draft` explains what is wrong, once the targets have said what they know.
@@ -40,6 +49,7 @@ export class Drafts {
     const { resource, version, content, to } = intent;
     const newest = this.#store.newest(resource);
     const earliestMs = (newest?.atMs ?? 0) + 1;
+    if (change.type === 'restart') return { version, content, to, earliestMs, evidence: {} };
     if (change.type === 'rollback' && newest !== undefined) {
       this.#checkRollback(change, newest, lastRollouts);
       const evidence = {
@@ -69,6 +79,7 @@ export class Drafts {
   isOutdated(spec: Spec, census: Census): boolean {
     const newest = this.#store.newest(spec.resource);
     if (newest !== undefined && newest.atMs >= spec.atMs) return true;
+    if (spec.isRestart) return false;
     if (spec.isRollback) return newest?.envelope.spec.command !== spec.envelope.undoes?.command;
     return !isSame(spec.before, this.before(spec, census));
   }

@@ -210,11 +210,12 @@ export class Participant implements PlanNode {
       return 'silent';
     }
     if (reply.status === 'rejected') this.#reject(reply);
+    else if (reply.holds === 'nothing') this.#leaveOut('skipped', 'it has no release yet');
     else if (this.state === 'queued') {
       // A rollout also repairs drift, and restarts a service that is down.
       if (reply.holds === 'intact' && this.availability(this.service) !== 'down')
         this.state = 'unchanged';
-    } else if (reply.holds === 'other' && (this.state === 'done' || this.state === 'unchanged'))
+    } else if (reply.holds === 'other' && this.#isSettled && !spec.isRestart)
       this.#leaveOut('skipped', 'it has lost the version');
     return 'answered';
   }
@@ -248,6 +249,10 @@ export class Participant implements PlanNode {
   get #assumedAvailability(): Availability {
     if (this.#unreportedMs === undefined) return 'serving';
     return this.#context.host.nowMs() - this.#unreportedMs > pluginSilenceMs ? 'empty' : 'pending';
+  }
+
+  get #isSettled(): boolean {
+    return this.state === 'done' || this.state === 'unchanged';
   }
 
   async #drive(step: StepName, sources: readonly string[], isRepeated: boolean): Promise<void> {
@@ -361,9 +366,8 @@ export class Participant implements PlanNode {
       }
       // A new lease means that the node has restarted or was cut off, so it may have changed.
       needsAdmission ||= result.status === 'granted';
-      const isSettled = this.state === 'done' || this.state === 'unchanged';
       if (needsAdmission && this.lease.isFresh)
-        needsAdmission = isSettled && (await this.admit()) !== 'answered';
+        needsAdmission = this.#isSettled && (await this.admit()) !== 'answered';
       if (this.isGone && (this.state === 'queued' || this.state === 'waiting')) this.skip();
       changed();
     }

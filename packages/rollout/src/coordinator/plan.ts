@@ -48,6 +48,8 @@ export type UpdateDecision =
   | { readonly type: 'commit' }
   | { readonly type: 'fail'; readonly code: FailureCode; readonly node?: string | undefined };
 
+type UndoDecision = Action | { readonly type: 'finish' };
+
 /** How many nodes fetch the content at the same time. */
 const preparingLimit = 50;
 
@@ -99,11 +101,13 @@ function updatedNodes(nodes: readonly PlanNode[]): PlanNode[] {
   return inState(nodes, 'done', 'checking').filter((node) => !isIn(node, 'empty'));
 }
 
+/** Decides what a failed restart does next. There is nothing to undo, so it only waits for the steps that are running. */
+export function decideStop(nodes: readonly PlanNode[]): UndoDecision {
+  return nodes.some(isChanging) ? wait : { type: 'finish' };
+}
+
 /** Decides what undoing a failed rollout does next. A changed node that is the last one serving stays as it is. */
-export function decideUndo(
-  limits: Limits,
-  nodes: readonly PlanNode[],
-): Action | { readonly type: 'finish' } {
+export function decideUndo(limits: Limits, nodes: readonly PlanNode[]): UndoDecision {
   const changed = inState(nodes, 'done').filter((node) => !isIn(node, 'gone'));
   const canaryRoom = Number.POSITIVE_INFINITY;
   const action = nextBatch('undo', changed, { ...limits, canaryRoom }, nodes);

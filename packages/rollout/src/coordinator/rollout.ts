@@ -6,15 +6,15 @@ import { scopeOf } from '../leases/keys.js';
 import { renewMs } from '../leases/node-lease.js';
 import { rejected } from '../protocol/authorize.js';
 import type { HistoryEntry } from '../protocol/history.js';
-import { sampleOf } from '../protocol/limits.js';
 import { type Acknowledgment, sourcesLimit } from '../protocol/messages.js';
-import { type Outcome, outputsLimit, type Progress } from '../protocol/progress.js';
+import type { Outcome, Progress } from '../protocol/progress.js';
 import { RolloutKey } from '../protocol/rollout-key.js';
 import { batchSize, type Envelope, type Spec } from '../protocol/spec.js';
-import { failureOf, holderOf } from './descriptions.js';
+import { admissionFailure, failureOf, holderOf } from './descriptions.js';
 import type { Participant } from './participant.js';
 import {
   type Action,
+  decideStop,
   decideUndo,
   decideUpdate,
   isSpare,
@@ -22,6 +22,7 @@ import {
   provenNodes,
   witnessFor,
 } from './plan.js';
+import { entryOf, progressOf } from './report.js';
 import { RolloutError } from './rollout-error.js';
 import { Roster } from './roster.js';
 import { type SavedRollout, saveRollout } from './saved-rollout.js';
@@ -122,33 +123,18 @@ export class Rollout {
       state.outcome = this.#outcomeOf(error);
       await this.#enter('undoing');
     }
-    if (state.outcome === undefined) return this.#commit();
+    if (state.outcome === undefined)
+      return this.spec.isRestart ? this.#endUncommitted({ result: 'succeeded' }) : this.#commit();
     if (state.outcome.result !== 'interrupted') await this.#undo();
-    return this.#abort(state.outcome);
+    return this.#endUncommitted(state.outcome);
   }
 
-  /** All targets are listed, however many there are. */
   get progress(): Progress {
-    const { id, resource, version } = this.spec;
-    const { by, beganMs, unknown, pausedUntilMs, isPromoted, stage } = this.#state;
-    const all = this.#roster.targets.flatMap(({ progress }) => progress ?? []);
-    const withOutput = all.filter(({ output }) => output !== undefined).slice(0, outputsLimit);
-    return {
-      id,
-      resource,
-      version,
-      by,
-      beganMs,
-      action: this.spec.isRollback ? 'rollback' : 'update',
-      coordinator: this.#host.self.name,
-      spec:
-        this.#end?.result === 'succeeded' ? { ...this.spec, envelope: this.#committed } : this.spec,
-      nodeCount: all.length,
-      nodes: all.map((node) => (withOutput.includes(node) ? node : { ...node, output: undefined })),
-      unknown,
-      pausedUntilMs: isPromoted || stage !== 'updating' ? undefined : pausedUntilMs,
-      end: this.#end,
-    };
+    const end = this.#end;
+    const spec =
+      end?.result === 'succeeded' ? { ...this.spec, envelope: this.#committed } : this.spec;
+    const nodes = this.#roster.targets.flatMap(({ progress }) => progress ?? []);
+    return progressOf(spec, this.#state, { coordinator: this.#host.self.name, nodes, end });
   }
 
   async promote(): Promise<Acknowledgment> {
@@ -183,18 +169,8 @@ export class Rollout {
     const roster = this.#roster;
     await roster.admit();
     this.#throwIfStopped();
-    const leased = roster.targets.filter(({ wasGone }) => !wasGone);
-    const rejecting = roster.inState('rejected');
-    // A spec from the future would outrank all specs that are signed until its time.
-    const skewed = rejecting.filter(({ rejection }) => rejection?.code === 'clock-skew');
-    const isHopeless = roster.inState('queued', 'unchanged').length === 0;
-    const [first] = 2 * skewed.length >= leased.length ? skewed : isHopeless ? rejecting : [];
-    if (first !== undefined)
-      throw new RolloutError(
-        'failed',
-        'rejected',
-        `${first.name} says: ${first.rejection?.message}`,
-      );
+    const failure = admissionFailure(roster, this.spec);
+    if (failure !== undefined) throw failure;
     this.#state.isFirstRelease = roster.all.every((node) =>
       this.#state.services.every((service) =>
         [undefined, 'empty', 'gone'].includes(node.availability(service)),
@@ -204,7 +180,8 @@ export class Rollout {
 
   async #locateContent(): Promise<void> {
     const fetching = this.#roster.inState('queued').map(({ name }) => name);
-    const holders = fetching.length === 0 ? undefined : await this.#host.locate(this.spec);
+    const needsContent = fetching.length > 0 && !this.spec.isRestart;
+    const holders = needsContent ? await this.#host.locate(this.spec) : undefined;
     if (holders?.length === 0) {
       const reason = `no live member has the content of ${this.spec.version}: send it again`;
       throw new RolloutError('failed', 'content-unavailable', reason);
@@ -231,7 +208,9 @@ export class Rollout {
   async #undo(): Promise<void> {
     const allowDowntime = this.#limits.allowDowntime || this.#state.isFirstRelease;
     while (this.#stop?.outcome.result !== 'interrupted') {
-      const decision = decideUndo({ ...this.#limits, allowDowntime }, this.#roster.all);
+      const decision = this.spec.isRestart
+        ? decideStop(this.#roster.all)
+        : decideUndo({ ...this.#limits, allowDowntime }, this.#roster.all);
       if (decision.type === 'finish') return;
       await this.#perform(decision);
       await this.#sleep();
@@ -250,7 +229,7 @@ export class Rollout {
     // For example, the operator's key was revoked during the rollout.
     if (own?.status === 'rejected' && !isConfirmed) {
       const reason = `the commit was rejected: ${own.message}`;
-      return this.#abort(new RolloutError('interrupted', 'rejected', reason).outcome);
+      return this.#endUncommitted(new RolloutError('interrupted', 'rejected', reason).outcome);
     }
     const reason =
       'most targets have not confirmed the commit; they get it when they can be reached';
@@ -261,7 +240,7 @@ export class Rollout {
     return entry;
   }
 
-  async #abort(outcome: Outcome): Promise<HistoryEntry> {
+  async #endUncommitted(outcome: Outcome): Promise<HistoryEntry> {
     const { resource, id: rollout } = this.spec;
     const proof = this.#key.prove(rollout, { type: 'abort' });
     const entry = this.#entryOf(outcome);
@@ -359,26 +338,9 @@ export class Rollout {
     return new RolloutError('interrupted', 'internal-error', reasonOf(error)).outcome;
   }
 
-  #entryOf({ result, reason }: Outcome): HistoryEntry {
-    const { id, resource, version, action, by, coordinator, beganMs } = this.progress;
-    const nodes =
-      result === 'succeeded'
-        ? this.#roster.inState('done', 'unchanged')
-        : this.#roster.inState('failed', 'still-down', 'undo-failed');
-    return {
-      id,
-      resource,
-      version,
-      action,
-      by,
-      coordinator,
-      beganMs,
-      endedMs: this.#host.clockMs(),
-      result,
-      reason,
-      nodes: sampleOf(nodes.map(({ name }) => name)),
-      follows: this.#state.follows,
-    };
+  #entryOf(outcome: Outcome): HistoryEntry {
+    const { follows } = this.#state;
+    return entryOf(this.progress, outcome, { endedMs: this.#host.clockMs(), follows });
   }
 
   #enter(stage: SavedRollout['stage']): Promise<void> {

@@ -27,10 +27,10 @@ export class Originals {
   }
 
   /** Remembers the original in a verified spec. */
-  async add({ resource, isKept, envelope }: Spec): Promise<void> {
+  async add({ resource, isKept, isRestart, envelope }: Spec): Promise<void> {
     const original = isKept ? envelope.original : envelope.spec;
     const known = this.#all(resource);
-    if (original?.signature === undefined) return;
+    if (isRestart || original?.signature === undefined) return;
     if (known.some(({ command }) => command === original.command)) return;
     const kept = [...known, original].slice(-keptLimit);
     this.#kept.set(resource, kept);

@@ -153,6 +153,7 @@ export class SpecStore {
 
   async #learn(spec: Spec | undefined, resources: readonly string[]): Promise<Acknowledgment> {
     if (spec === undefined) return rejected('malformed', 'the spec cannot be read');
+    if (spec.isRestart) return rejected('malformed', 'a restart is no desired state');
     const known = this.of(spec.resource);
     if (remember(known, spec) === known) return { status: 'ok' };
     const verdict = await this.#verifier.rejection(spec);

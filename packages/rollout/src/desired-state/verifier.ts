@@ -133,7 +133,8 @@ export class Verifier {
   ): Promise<Signed | undefined> {
     for (const signed of candidates) {
       const spec = signed && readSpec({ spec: signed });
-      if (signed === undefined || spec?.resource !== resource || !isWanted(spec)) continue;
+      if (signed === undefined || spec?.resource !== resource) continue;
+      if (spec.isRestart || !isWanted(spec)) continue;
       const verdict = await this.#host.operators?.verify(signedText(signed), this.#subject(spec));
       if (verdict?.refusal === undefined) return signed;
     }

@@ -16,6 +16,7 @@ const savedSchema = z.object({
   envelope: envelopeSchema,
   outcomes: z.partialRecord(z.enum(stepNames), stepOutcomeSchema),
   isFinished: z.boolean(),
+  lastChange: envelopeSchema.optional(),
 });
 
 const savedPrefix = 'admission ';
@@ -29,6 +30,8 @@ export function admittedResources({ saved }: RolloutHost): readonly string[] {
 /** The last rollout that this node has admitted for a resource, with the outcomes of its steps. It survives restarts. */
 export class Admission {
   readonly spec: Spec;
+  /** The last update or rollback that the node has admitted: `spec`, unless that is a restart. */
+  readonly lastChange: Spec | undefined;
   readonly #host: RolloutHost;
   #outcomes: Partial<Record<StepName, StepOutcome>> = {};
   #isFinished = false;
@@ -38,14 +41,15 @@ export class Admission {
     const saved = readJson(savedSchema, host.saved.get(savedPrefix + resource) ?? '');
     const spec = readSpec(saved?.envelope);
     if (saved === undefined || spec === undefined) return undefined;
-    const admission = new Admission(host, spec);
+    const admission = new Admission(host, spec, readSpec(saved.lastChange));
     admission.#outcomes = saved.outcomes;
     admission.#isFinished = saved.isFinished;
     return admission;
   }
 
-  constructor(host: RolloutHost, spec: Spec) {
+  constructor(host: RolloutHost, spec: Spec, earlierChange: Spec | undefined) {
     this.spec = spec;
+    this.lastChange = spec.isRestart ? earlierChange : spec;
     this.#host = host;
     this.#leasedMs = host.nowMs();
   }
@@ -81,8 +85,9 @@ export class Admission {
   }
 
   save(): Promise<void> {
-    const { envelope, resource } = this.spec;
-    const saved = { envelope, outcomes: this.#outcomes, isFinished: this.#isFinished };
+    const { envelope, resource, isRestart } = this.spec;
+    const lastChange = isRestart ? this.lastChange?.envelope : undefined;
+    const saved = { envelope, outcomes: this.#outcomes, isFinished: this.#isFinished, lastChange };
     return tryToWrite(this.#host, savedPrefix + resource, JSON.stringify(saved));
   }
 }

@@ -30,8 +30,12 @@ export function afterFailure(
 ): Failure {
   if (error instanceof ContentUnavailableError)
     return { ...before, misses: before.misses + 1, retryAtMs: nowMs + missingContentMs, error };
-  const pauseMs = Math.min(backoffMs.longest, backoffMs.first * 2 ** before.failures);
+  const pauseMs = backoffMsAfter(before.failures);
   return { ...before, failures: before.failures + 1, misses: 0, retryAtMs: nowMs + pauseMs, error };
+}
+
+export function backoffMsAfter(earlierFailures: number): number {
+  return Math.min(backoffMs.longest, backoffMs.first * 2 ** earlierFailures);
 }
 
 export function deservesAlert({ isFromReconciliation, misses }: Failure): boolean {

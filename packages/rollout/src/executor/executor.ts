@@ -87,7 +87,9 @@ export class Executor {
     const unfinished = this.#changer.unfinished;
     if (unfinished === undefined) return;
     const { attempt } = unfinished;
-    const spec = [...this.specs, this.desired].find((each) => each?.id === attempt?.specId);
+    const spec = [...this.specs, this.#admission?.spec, this.desired].find(
+      (each) => each?.id === attempt?.specId,
+    );
     void this.#run({ spec, attempt }, async (change) => {
       await this.#changer.resume(change);
       if (spec !== undefined && attempt?.step !== 'undo')
@@ -100,6 +102,11 @@ export class Executor {
     return this.#changer.actual;
   }
 
+  /** What a restart activates. Undefined if there is no version, or its files are gone. */
+  get installed(): Spec | undefined {
+    return this.condition.isEmpty ? undefined : this.actual;
+  }
+
   get desired(): Spec | undefined {
     return this.#parts.desired(this.name);
   }
@@ -110,7 +117,8 @@ export class Executor {
 
   /** The specs whose content this node needs, apart from the desired state. */
   get specs(): readonly Spec[] {
-    return [...this.#changer.specs, ...(this.#admission ? [this.#admission.spec] : [])];
+    const admitted = this.#admission?.lastChange;
+    return [...this.#changer.specs, ...(admitted ? [admitted] : [])];
   }
 
   get isRunning(): boolean {
@@ -142,7 +150,7 @@ export class Executor {
   /** Remembers a rollout whose spec this node has accepted. It replaces the previous one. */
   async admit(spec: Spec): Promise<void> {
     this.#abortPreparation();
-    this.#admission = new Admission(this.#host, spec);
+    this.#admission = new Admission(this.#host, spec, this.#admission?.lastChange);
     await this.#admission.save();
   }
 
@@ -180,9 +188,16 @@ export class Executor {
     return this.#run(options, (change) => this.#perform(step, spec, change));
   }
 
-  /** Applies the current spec again, because it would have another result now. Only call it while nothing runs. */
-  refresh(actual: Spec): Promise<boolean> {
-    return this.#run({}, (change) => this.#changer.apply(actual, change));
+  /** Applies the current spec again, because it would have another result now. Resolves to its error. Only call it while nothing runs. */
+  async refresh(actual: Spec): Promise<StepError | undefined> {
+    let error: StepError | undefined;
+    await this.#run({}, (change) =>
+      this.#changer.apply(actual, change).catch((cause) => {
+        error = stepError(cause);
+        throw error;
+      }),
+    );
+    return error;
   }
 
   /** The resource is no longer managed. What is here stays as it is. Only call it while nothing runs. */
@@ -202,21 +217,24 @@ export class Executor {
 
   async #perform(step: StepName, spec: Spec, change: ChangeContext): Promise<void> {
     const { verifier } = this.#parts;
-    // A rollout that only repaired the version that was already here has nothing to take back.
+    const version = spec.isRestart ? this.installed : spec;
+    if (version === undefined) throw new StepError('it has no release');
+    // A restart, or a rollout that only repaired the version that was already here, has no other version to return to.
     const isFromSpec = this.actual?.id === spec.id;
     switch (step) {
       case 'prepare':
-        await refuseUnacceptable(change.resource, spec);
-        return change.resource.prepare(spec, change);
+        await refuseUnacceptable(change.resource, version);
+        return change.resource.prepare(version, change);
       case 'apply':
-        await refuseUnacceptable(change.resource, spec);
-        if (!this.has(spec) || !(await this.condition.isIntact())) {
-          await this.#changer.apply(spec, change);
+        await refuseUnacceptable(change.resource, version);
+        if (spec.isRestart || !this.has(spec) || !(await this.condition.isIntact())) {
+          await this.#changer.apply(version, change);
           await this.integrity.markIntact();
         }
         return verifier.record(spec, 'succeeded');
       case 'check':
-        return isFromSpec ? this.#changer.check(change) : undefined;
+        if (!isSame(this.actual, version)) return;
+        return this.#changer.check(change, { keepsVersion: !isFromSpec });
       case 'undo':
         if (!isFromSpec) return;
         await this.#changer.undo(change);

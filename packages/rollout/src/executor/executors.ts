@@ -4,7 +4,7 @@ import type { Verifier } from '../desired-state/verifier.js';
 import type { RolloutHost } from '../host/host.js';
 import { resourceKey } from '../leases/keys.js';
 import { clipOutput, clipReason } from '../protocol/limits.js';
-import type { Spec } from '../protocol/spec.js';
+import { actionOf, type Spec } from '../protocol/spec.js';
 import type { ResourceState } from '../protocol/status.js';
 import { admittedResources } from './admission.js';
 import { mergeServices } from './condition.js';
@@ -93,6 +93,7 @@ export class Executors {
     ]);
     const warning = warnings.filter((each) => each !== undefined).join('; ') || undefined;
     const isRollout = holder !== undefined && !holder.isPreemptible;
+    const admitted = executor.admission?.spec;
     return {
       resource: name,
       version: executor.actual?.version,
@@ -100,6 +101,7 @@ export class Executors {
       isCurrent,
       phase: executor.phase,
       leasedTo: isRollout ? { rollout: holder.id, coordinator: holder.coordinator } : undefined,
+      action: isRollout && admitted?.id === holder.id ? actionOf(admitted) : undefined,
       problem: problem && clipReason(problem),
       warning: warning && clipReason(warning),
       output: clipOutput(executor.failure?.error.output ?? ''),

@@ -26,6 +26,8 @@ const pendingChangeSchema = z.object({
   /** How often this phase has begun. */
   times: z.int(),
   isRollingBack: z.boolean(),
+  /** The change that has failed had the same version, as a restart does. */
+  keepsVersion: z.boolean().optional(),
   attempt: attemptSchema.optional(),
   /** Why the node rolls back by itself. */
   failure: z.object({ message: z.string(), output: z.string().optional() }).optional(),
@@ -128,12 +130,16 @@ export class ResourceChanger {
     await this.#change(firstTry(this.#before, true), change);
   }
 
-  /** Checks the service once more. */
-  async check(change: ChangeContext): Promise<void> {
+  /** Checks the service once more. With `keepsVersion`, a failure restores the present version instead of the previous one. */
+  async check(
+    change: ChangeContext,
+    { keepsVersion }: { readonly keepsVersion: boolean },
+  ): Promise<void> {
     try {
       await this.#awaitHealth(change, {});
     } catch (error) {
-      throw await this.#rollBack(firstTry(this.#before), error, change);
+      const back = firstTry(keepsVersion ? this.#actual : this.#before);
+      throw await this.#rollBack({ ...back, keepsVersion }, error, change);
     }
   }
 
@@ -154,7 +160,7 @@ export class ResourceChanger {
       throw await this.#rollBack(next, new StepError(failure.message, failure.output), change);
     if (isExhausted && pending.phase === 'activate')
       throw await this.#rollBack(
-        firstTry(this.#actual),
+        this.#backFrom(pending),
         'the agent exited twice during the change',
         change,
       );
@@ -165,9 +171,13 @@ export class ResourceChanger {
     try {
       await this.#switchTo(begun, change);
     } catch (error) {
-      throw await this.#rollBack(firstTry(this.#actual), error, change);
+      throw await this.#rollBack(this.#backFrom(begun), error, change);
     }
     await this.#confirm(begun.spec);
+  }
+
+  #backFrom({ spec }: PendingChange): PendingChange {
+    return { ...firstTry(this.#actual), keepsVersion: isSame(spec, this.#actual) };
   }
 
   async #switchTo(begun: PendingChange, change: ChangeContext): Promise<void> {
@@ -237,7 +247,7 @@ export class ResourceChanger {
 
   /** Returns the error to report, which says what runs now. */
   async #rollBack(back: PendingChange, cause: unknown, change: ChangeContext): Promise<StepError> {
-    const { spec } = back;
+    const { spec, keepsVersion } = back;
     const failure = stepError(cause);
     const { message, output } = failure;
     const { signal } = this.#host;
@@ -253,12 +263,16 @@ export class ResourceChanger {
       if (signal.aborted) return failure;
       this.isUnhealthy = true;
       await this.#confirm(spec);
-      const what = spec === undefined ? 'undoing it' : 'the previous version';
+      const what = spec === undefined || keepsVersion ? 'undoing it' : 'the previous version';
       return new StepError(`${message} (${what} fails, too: ${stepError(error).message})`, output);
     }
     await this.#confirm(spec);
-    if (spec !== undefined)
-      return new RestoredError(`${message} (rolled back to ${spec.version})`, output);
+    if (spec !== undefined) {
+      const now = keepsVersion
+        ? `${spec.version} runs as before`
+        : `rolled back to ${spec.version}`;
+      return new RestoredError(`${message} (${now})`, output);
+    }
     const outcome = 'this was the first version; any previous contents were restored';
     return new StepError(`${message} (${outcome})`, output);
   }

@@ -43,12 +43,20 @@ export class Target {
   }
 
   inspect({ resource: name }: MessageInput<'inspect'>): MessageReply<'inspect'> {
-    const { host, store } = this.#parts;
+    const { host, store, executors } = this.#parts;
     const resource = host.resource(name);
     if (typeof resource === 'string')
       return { status: 'not-a-target', reason: clipReason(resource) };
     const { service } = resource;
-    return { status: 'target', service, digest: store.digest, last: this.#lastRollout(name) };
+    const isExpected = store.desiredFor(host.self, name)?.content !== undefined;
+    const isInstalled = executors.find(name)?.installed !== undefined;
+    return {
+      status: 'target',
+      service,
+      digest: store.digest,
+      release: isInstalled ? 'installed' : isExpected ? 'expected' : 'none',
+      last: this.#lastRollout(name),
+    };
   }
 
   async admit(message: MessageInput<'admit'>): Promise<MessageReply<'admit'>> {
@@ -58,10 +66,13 @@ export class Target {
     if (typeof resource === 'string') return rejected('not-a-target', resource);
     const rejection = await this.#inTurn(() => this.#accept(spec, message));
     if (rejection !== undefined) return rejection;
-    const refusal = await resource.refuses(spec).catch(reasonOf);
-    if (refusal !== undefined) return rejected('refused', refusal);
-
     const executor = this.#parts.executors.open(spec.resource);
+    const version = spec.isRestart ? executor.installed : spec;
+    if (version === undefined) return { status: 'admitted', holds: 'nothing' };
+    const refusal = await resource.refuses(version).catch(reasonOf);
+    if (refusal !== undefined) return rejected('refused', refusal);
+    if (spec.isRestart) return { status: 'admitted', holds: 'other' };
+
     if (message.verifies && executor.has(spec) && executor.integrity.isVerifiable) {
       const verified = executor.integrity.verify(spec.id).then(() => true);
       if (!(await orTimeout(this.#parts.host, verifyWaitMs, verified)))
@@ -134,7 +145,7 @@ export class Target {
   #lastRollout(resource: string): HistoryEntry | undefined {
     const { store, history, executors } = this.#parts;
     const last = history.lastRollout(resource);
-    const admitted = executors.find(resource)?.admission?.spec;
+    const admitted = executors.find(resource)?.admission?.lastChange;
     const newest = store.newest(resource);
     if (admitted === undefined || newest === undefined || compare(admitted, newest) <= 0)
       return last;

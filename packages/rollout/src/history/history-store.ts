@@ -25,9 +25,10 @@ export class HistoryStore {
     this.#entries = readJson(z.array(historyEntrySchema), host.saved.get(fileName) ?? '[]') ?? [];
   }
 
+  /** The latest update or rollback. */
   lastRollout(resource: string): HistoryEntry | undefined {
     return this.#entries.findLast(
-      (entry) => entry.resource === resource && logOf(entry) === 'rollouts',
+      (entry) => entry.resource === resource && ['update', 'rollback'].includes(entry.action),
     );
   }
 

@@ -76,6 +76,7 @@ function announceResult(context: HandlerContext, { command }: RolloutKind, entry
   const what = {
     update: `${resource} ${version}`,
     rollback: `rollback of ${resource} to ${version}`,
+    restart: `restart of ${resource}`,
     reconcile: `reconciliation of ${resource} ${version}`,
   }[action];
   const count = nodes.count === 1 ? nodes.names[0] : `${nodes.count} nodes`;

@@ -8,11 +8,16 @@ import {
   versionNameSchema,
 } from './limits.js';
 
+export const rolloutActionSchema = z.enum(['update', 'rollback', 'restart']);
+
+export type RolloutAction = z.output<typeof rolloutActionSchema>;
+
 /** A finished rollout or reconciliation, for `tserf history`. Times are milliseconds since the epoch. */
 export const historyEntrySchema = z.object({
   id: idSchema,
   resource: resourceSchema,
-  action: z.enum(['update', 'rollback', 'reconcile']),
+  action: z.enum([...rolloutActionSchema.options, 'reconcile']),
+  /** `current` for a restart. */
   version: versionNameSchema,
   by: nameSchema,
   /** For a reconciliation, the node itself. */

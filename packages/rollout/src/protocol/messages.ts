@@ -130,7 +130,9 @@ export const engineMessages = {
         status: z.literal('target'),
         service: z.string().regex(serviceNamePattern).optional(),
         digest: digestSchema,
-        /** The resource's most recent rollout in the member's history. */
+        /** `expected`: the member has no version yet, but a committed spec selects it. */
+        release: z.enum(['installed', 'expected', 'none']).optional(),
+        /** The resource's most recent update or rollback in the member's history. */
         last: historyEntrySchema.optional(),
       }),
       z.object({ status: z.literal('not-a-target'), reason: reasonSchema }),
@@ -147,8 +149,8 @@ export const engineMessages = {
     z.discriminatedUnion('status', [
       z.object({
         status: z.literal('admitted'),
-        /** `intact`: it has the version. `damaged`: it has the version, but with drift or a failing check. */
-        holds: z.enum(['intact', 'damaged', 'other']),
+        /** `intact`: it has the version. `damaged`: it has the version, but with drift or a failing check. `nothing`: there is nothing to restart. */
+        holds: z.enum(['intact', 'damaged', 'other', 'nothing']),
       }),
       /** It has admitted the spec, and does not know yet what it holds. Ask again. */
       only('verifying'),
@@ -178,7 +180,7 @@ export const engineMessages = {
     { envelope: envelopeSchema, entry: historyEntrySchema.optional() },
     acknowledgmentSchema,
   ),
-  /** Ends a rollout that has not succeeded. */
+  /** Ends a rollout whose spec does not become the desired state: one that has not succeeded, or a restart. */
   abort: message(
     { ...rolloutShape, proof: proofSchema, entry: historyEntrySchema },
     acknowledgmentSchema,

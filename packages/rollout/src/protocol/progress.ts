@@ -1,5 +1,5 @@
 import { z } from '@tserf/agent/plugin';
-import { historyEntrySchema } from './history.js';
+import { historyEntrySchema, rolloutActionSchema } from './history.js';
 import { nameSchema, nodeSampleSchema, outputSchema, reasonSchema } from './limits.js';
 import { envelopeSchema, specSchema } from './spec.js';
 
@@ -23,7 +23,7 @@ export const nodeStates = [
   'undoing',
   'undone',
   'undo-failed',
-  /** It died or left before its turn. It reconciles when it returns. */
+  /** It died or left before its turn. It reconciles when it returns. A restart also skips a node without a version. */
   'skipped',
   /** It is a live member, but does not answer. It reconciles when it can. */
   'unreachable',
@@ -59,6 +59,8 @@ export const outcomeSchema = z.object({
       'last-serving-node',
       'content-unavailable',
       'rejected',
+      /** No target of a restart has a version. */
+      'no-release',
       'canceled',
       'pause-expired',
       'unlocked',
@@ -81,7 +83,7 @@ export type Outcome = Readonly<z.output<typeof outcomeSchema>>;
 export const progressSchema = historyEntrySchema
   .pick({ id: true, resource: true, version: true, by: true, coordinator: true, beganMs: true })
   .extend({
-    action: z.enum(['update', 'rollback']),
+    action: rolloutActionSchema,
     spec: specSchema.extend({ id: z.string(), envelope: envelopeSchema }),
     nodeCount: z.int().nonnegative(),
     /** One page of the targets, by name and with the coordinator last. `readProgress` returns all of them. */

@@ -52,6 +52,7 @@ const changeSchema = z.discriminatedUnion('type', [
     /** The version that the operator expects. With it, the rollback also runs right after a failed rollout. */
     version: version.optional(),
   }),
+  z.object({ type: z.literal('restart'), resource, to }),
 ]);
 
 /** What an operator wants to roll out. */
@@ -77,6 +78,8 @@ const turnSchema = z.discriminatedUnion('status', [
   waitingSchema,
   /** The same change is already being rolled out. */
   rolloutRefSchema.extend({ status: z.literal('running') }),
+  /** No live target of a restart has a version. */
+  z.object({ status: z.literal('no-release') }),
 ]);
 
 export type Turn = Readonly<z.output<typeof turnSchema>>;

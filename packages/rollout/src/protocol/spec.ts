@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { readJson, z } from '@tserf/agent/plugin';
 import { signedTextLimit } from '@tserf/signing';
 import { isSha256, sha256Of } from '../manifest/manifest.js';
+import type { RolloutAction } from './history.js';
 import {
   envelopeLimitBytes,
   jsonBytes,
@@ -29,6 +30,9 @@ export function manifestOf(version: Pick<Version, 'content'> | undefined): strin
   const manifest = version?.content?.['manifest'];
   return isSha256(manifest) ? manifest : undefined;
 }
+
+/** What the spec of a restart has in place of a version. */
+export const currentVersion = { version: 'current', content: {} } as const satisfies Version;
 
 export const planSchema = z.object({
   /** How many nodes must be healthy on the new version before the others start. */
@@ -61,6 +65,8 @@ export const specSchema = versionSchema.extend({
   /** Where a rollback leads. A rollback has none, so that a second one changes nothing. */
   before: versionSchema.optional(),
   isRollback: z.boolean().optional(),
+  /** Each target activates the version that it has once more. Such a spec is never stored as desired state, and vouches for nothing. */
+  isRestart: z.boolean().optional(),
   /** The signer did not have the content, and took its hash from the cluster. */
   isKept: z.boolean().optional(),
   /** The signer only wants to see what would change. `readSpec` does not accept such a spec, so it can never be rolled out. */
@@ -136,6 +142,11 @@ export function specIdOf({ command }: Signed): string {
 /** The form in which `@tserf/signing` verifies and records a command. */
 export function signedText({ command, signature = '' }: Signed): string {
   return `${command}\n${signature}`;
+}
+
+export function actionOf(spec: Pick<Spec, 'isRestart' | 'isRollback'>): RolloutAction {
+  if (spec.isRestart) return 'restart';
+  return spec.isRollback ? 'rollback' : 'update';
 }
 
 /** Positive if `one` is newer. */

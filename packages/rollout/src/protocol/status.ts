@@ -1,4 +1,5 @@
 import { z } from '@tserf/agent/plugin';
+import { rolloutActionSchema } from './history.js';
 import {
   idSchema,
   nameSchema,
@@ -24,6 +25,8 @@ const stateSchema = z.object({
   phase: reasonSchema.optional(),
   /** The rollout that holds the node's lease. */
   leasedTo: rolloutRefSchema.optional(),
+  /** What that rollout does, once the node has admitted it. */
+  action: rolloutActionSchema.optional(),
   /** Why it lacks the desired version, how it has drifted, or why its service is down. */
   problem: reasonSchema.optional(),
   /** Something that needs attention, but does not affect the version, such as an old one that cannot be deleted. */

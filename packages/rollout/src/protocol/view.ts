@@ -1,5 +1,5 @@
 import { z } from '@tserf/agent/plugin';
-import { historyDigestsSchema, historyEntrySchema } from './history.js';
+import { historyDigestsSchema, historyEntrySchema, rolloutActionSchema } from './history.js';
 import { nodeStates } from './progress.js';
 
 // The descriptions become part of the dashboard's OpenAPI document.
@@ -46,7 +46,7 @@ export const specViewSchema = z.object({
 /** A rollout in progress, or the most recent one. */
 export const rolloutViewSchema = z.object({
   id: name,
-  action: z.enum(['update', 'rollback']),
+  action: rolloutActionSchema,
   version: name,
   by: name,
   at: time,

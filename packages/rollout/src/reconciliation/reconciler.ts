@@ -4,7 +4,7 @@ import { reasonOf } from '@tserf/agent/plugin';
 import type { AntiEntropy } from '../desired-state/anti-entropy.js';
 import type { SpecStore } from '../desired-state/spec-store.js';
 import type { Verifier } from '../desired-state/verifier.js';
-import { deservesAlert } from '../executor/backoff.js';
+import { backoffMsAfter, deservesAlert } from '../executor/backoff.js';
 import type { Executor } from '../executor/executor.js';
 import type { Executors } from '../executor/executors.js';
 import type { HistoryStore } from '../history/history-store.js';
@@ -53,6 +53,9 @@ interface Effort {
   /** No attempt starts before this time, by the monotonic clock. */
   notBeforeMs: number;
   prefetchAtMs: number;
+  /** How often in a row a refresh that interrupts the service has failed, and when the next one may start. */
+  refreshFailures: number;
+  refreshAtMs: number;
 }
 
 /** Continuously compares the actual state of this node with the desired state, and changes this node to match. It never changes another. */
@@ -129,7 +132,11 @@ export class Reconciler {
     const isBehind = desired !== undefined && !executor.has(desired);
     if (isBehind && nowMs >= (failure?.retryAtMs ?? 0))
       this.#start(executor, this.#converge(executor, desired, effort));
-    else if (actual !== undefined && this.#maybeStale.delete(executor))
+    else if (
+      actual !== undefined &&
+      nowMs >= effort.refreshAtMs &&
+      this.#maybeStale.delete(executor)
+    )
       this.#start(executor, this.#refresh(executor, actual, effort));
   }
 
@@ -145,10 +152,13 @@ export class Reconciler {
     const { executors, verifier, antiEntropy, store } = this.#parts;
     const beganMs = this.#host.nowMs();
     const isStillDue = () => executor.desired === spec && isFree(executor) && !executor.has(spec);
-    if ((await executors.refusal(executor)) !== undefined) return;
+    const isRefused = async () => (await executors.refusal(executor)) !== undefined;
+    if (await isRefused()) return;
     if (!effort.isPrepared) {
       // A node that missed a commit, or has been away, must not restart its service for an outdated spec.
       await antiEntropy.sync();
+      // What the sync has brought may be something to wait for, which is no failure.
+      if (await isRefused()) return;
       if (!effort.isAudited && isStillDue()) {
         effort.isAudited = true;
         await verifier.recordReconciliation(spec);
@@ -160,7 +170,7 @@ export class Reconciler {
     }
     const clearance = new Clearance(this.#host, store, spec);
     const change = async () => {
-      if (!isStillDue() || !clearance.isValid) return;
+      if ((await isRefused()) || !isStillDue() || !clearance.isValid) return;
       effort.isPrepared = false;
       if (!(await executor.reconcile(spec, 'apply'))) return;
       inBackground(this.#host, this.#introduce(spec));
@@ -183,13 +193,20 @@ export class Reconciler {
     const resource = this.#host.resource(executor.name);
     if (typeof resource === 'string' || !(await resource.isStale?.(actual))) return;
     this.#maybeStale.add(executor);
-    // Without a drain, a refresh is a reload that interrupts nothing. Holding it up could leave a load balancer with dead servers.
-    const isLocal = resource.drainMs === undefined;
+    if ((await resource.refuses(actual).catch(reasonOf)) !== undefined) return;
+    // A file without a drain is only reloaded, which interrupts nothing. Holding that up could leave a load balancer with dead servers.
+    const isLocal = resource.drainMs === undefined && resource.isEmpty === undefined;
     const clearance = new Clearance(this.#host, this.#parts.store, actual, { isLocal });
     await this.#whenCleared(executor, clearance, effort, async () => {
-      if (executor.actual !== actual || !isFree(executor)) return;
+      if (executor.actual !== actual || !isFree(executor) || !clearance.isValid) return;
       this.#maybeStale.delete(executor);
-      await executor.refresh(actual);
+      const beganMs = this.#host.nowMs();
+      const error = await executor.refresh(actual);
+      if (error === undefined) effort.refreshFailures = 0;
+      if (error === undefined || isLocal || this.#host.signal.aborted) return;
+      effort.refreshAtMs = this.#host.nowMs() + backoffMsAfter(effort.refreshFailures);
+      effort.refreshFailures += 1;
+      await this.#record(actual, 'failed', beganMs, error.message);
     });
   }
 
@@ -239,6 +256,8 @@ export class Reconciler {
       waits: 0,
       notBeforeMs: 0,
       prefetchAtMs: 0,
+      refreshFailures: 0,
+      refreshAtMs: 0,
     };
     this.#efforts.set(executor, effort);
     executor.waitingFor = undefined;

@@ -46,8 +46,13 @@ function pluginStory({ type, name, title, nodes }: Entry): Story {
 
 function releaseStory(entry: Entry): Story {
   const { type, name = '', version, action = 'update', nodes, nodeCount = nodes.length } = entry;
-  const actions = { update: 'Rollout of', rollback: 'Rollback to', reconcile: 'Reconciliation to' };
-  const what = `${actions[action]} ${releaseName(name, version)}`;
+  const actions = {
+    update: 'Rollout of',
+    rollback: 'Rollback to',
+    restart: 'Restart of',
+    reconcile: 'Reconciliation to',
+  };
+  const what = `${actions[action]} ${releaseName(name, action === 'restart' ? '' : version)}`;
   if (type === 'started') return ['updating', `${what} started`];
   if (type === 'interrupted') return ['problem', `${what} was interrupted`];
   if (type === 'canceled') return ['hollow', `${what} was canceled`];

@@ -2,7 +2,7 @@ import { computed } from '@preact/signals';
 import type { Node, Problem, Resource, ResourceNode } from '../../api/schemas.js';
 import { nodes, resources } from '../agent/state.js';
 import type { MarkName } from './marks.js';
-import { failuresOf, releaseName, runningRollout } from './rollouts.js';
+import { failuresOf, runningRollout, subjectOf } from './rollouts.js';
 
 /** A node, together with what the resources say about it. */
 export interface Member extends Node {
@@ -26,7 +26,7 @@ const failuresByNode = computed(() => {
   const all = resources.value.flatMap((resource) => {
     const rollout = runningRollout(resource);
     if (!rollout) return [];
-    const text = `${releaseName(resource.name, rollout.version)} failed`;
+    const text = `${subjectOf(resource.name, rollout)} failed`;
     return failuresOf(rollout).map(({ name }) => ({ name, text }));
   });
   return Map.groupBy(all, ({ name }) => name);

@@ -9,6 +9,12 @@ export type NodeState = RolloutNode['state'];
 export const releaseName = (name: string, version = '') =>
   `${name.slice(name.lastIndexOf('/') + 1)} ${version}`.trim();
 
+/** What a rollout is about: `shop 2.8.0`, or just `shop` for a restart. */
+export const subjectOf = (name: string, rollout: Rollout | undefined) =>
+  releaseName(name, rollout?.action === 'restart' ? '' : rollout?.version);
+
+export const nounOf = ({ action }: Rollout) => (action === 'restart' ? 'restart' : 'rollout');
+
 /** Two kinds can have a resource with the same name. */
 export const keyOf = ({ kind, name }: Resource) => `${kind.plugin}/${name}`;
 
@@ -35,6 +41,7 @@ export function participantCount(rollout: Rollout): number {
 
 /** What happens with the version of a rollout that runs. */
 export function activityText(rollout: Rollout): string {
+  if (rollout.action === 'restart') return 'is being restarted';
   if (countOf(rollout, 'undoing', 'undone', 'undo-failed') > 0) return 'is being rolled back';
   return rollout.pausedUntil === undefined ? 'is being installed' : 'is waiting to be promoted';
 }
@@ -44,7 +51,7 @@ export function progressText(rollout: Rollout): string {
   const all = participantCount(rollout);
   const have = countOf(rollout, 'done', 'checking', 'unchanged');
   if (all === 0) return 'no node has started';
-  return `${figure(have)} of ${count(all)} ${have === 1 ? 'has' : 'have'} it`;
+  return `${figure(have)} of ${count(all)} ${have === 1 ? 'has' : 'have'} ${rollout.action === 'restart' ? 'restarted' : 'it'}`;
 }
 
 export const resultWords = {

@@ -12,9 +12,9 @@ import {
   brokenRollout,
   failuresOf,
   progressText,
-  releaseName,
   resultWords,
   runningRollout,
+  subjectOf,
 } from '../model/rollouts.js';
 import { commonTag } from '../model/tags.js';
 import { Button } from '../parts/controls.js';
@@ -75,7 +75,7 @@ function* ofRollout(resource: Resource): Generator<Alert> {
   // After a day, only the view of the releases shows a failure.
   if (!rollout || (rollout.end && now.value - rollout.end.at > dayMs)) return;
   const { id, end, at } = rollout;
-  const release = releaseName(resource.name, rollout.version);
+  const release = subjectOf(resource.name, rollout);
   const link = linkTo('releases', { resource: resource.name });
   const names = namesOf(failuresOf(rollout));
   if (end || names.length > 0) {
@@ -89,6 +89,7 @@ function* ofRollout(resource: Resource): Generator<Alert> {
       );
     const text = (
       <>
+        {rollout.action === 'restart' && 'The restart of '}
         {release} {result}. <a href={link}>See why</a>
       </>
     );

@@ -11,9 +11,11 @@ import { count } from '../format/words.js';
 import {
   brokenRollout,
   countOf,
+  nounOf,
   participantCount,
   releaseName,
   runningRollout,
+  subjectOf,
 } from '../model/rollouts.js';
 import { Button } from '../parts/controls.js';
 import { openDialog } from '../parts/dialog.js';
@@ -29,7 +31,9 @@ export function Actions({ resource }: { resource: Resource }) {
         <Button onClick={() => askToPromote(resource, running)}>Promote…</Button>
       )}
       {running && (
-        <Button onClick={() => askToCancel(resource, running)}>Cancel the rollout…</Button>
+        <Button onClick={() => askToCancel(resource, running)}>
+          Cancel the {nounOf(running)}…
+        </Button>
       )}
       {broken?.action === 'update' && broken.plan && (
         <Button onClick={() => askToRestart(resource, broken)}>Try {broken.version} again…</Button>
@@ -70,11 +74,15 @@ function askToPromote(resource: Resource, rollout: Rollout): void {
 
 function askToCancel(resource: Resource, rollout: Rollout): void {
   const { name, kind } = resource;
+  const isRestart = rollout.action === 'restart';
+  const effect = isRestart
+    ? 'No further node restarts.'
+    : 'Those that it has changed then return to the version that they had, which may restart services.';
   openDialog({
-    title: `Cancel the rollout of ${releaseName(name, rollout.version)}?`,
-    text: 'Nodes finish their current step. Those that it has changed then return to the version that they had, which may restart services.',
+    title: `Cancel the ${nounOf(rollout)} of ${subjectOf(name, rollout)}?`,
+    text: `Nodes finish their current step. ${effect}`,
     command: controlCommand('cancel', resource, rollout),
-    action: action('Cancel and roll back', 'cancel', {
+    action: action(isRestart ? 'Cancel the restart' : 'Cancel and roll back', 'cancel', {
       kind: kind.plugin,
       resource: name,
       rollout: rollout.id,

@@ -34,7 +34,7 @@ const failureTitles: Partial<Record<NodeState, string>> = {
   rejected: 'was rejected by',
 };
 
-function RolloutFailures({ rollout: { version, nodes, end } }: { rollout: Rollout }) {
+function RolloutFailures({ rollout: { action, version, nodes, end } }: { rollout: Rollout }) {
   const failures = nodes.filter(({ state }) => state in failureTitles);
   const isExplained = failures.some(({ reason = '' }) => end?.reason?.includes(reason) ?? true);
   const groups = Map.groupBy(failures, ({ state, reason }) => `${state} ${reason}`);
@@ -42,14 +42,15 @@ function RolloutFailures({ rollout: { version, nodes, end } }: { rollout: Rollou
     <>
       {end && end.result !== 'succeeded' && !isExplained && (
         <Report reason={end.reason}>
-          The rollout of {version} {resultWords[end.result]}
+          The {action === 'restart' ? 'restart' : `rollout of ${version}`} {resultWords[end.result]}
         </Report>
       )}
       {[...groups].map(([key, same]) => {
         const { state, reason } = same[0] as RolloutNode;
         return (
           <Report key={key} reason={reason} output={outputOf(same)}>
-            {version} {failureTitles[state]} <NodeLinks names={namesOf(same)} />
+            {action === 'restart' ? 'The restart' : version} {failureTitles[state]}{' '}
+            <NodeLinks names={namesOf(same)} />
           </Report>
         );
       })}

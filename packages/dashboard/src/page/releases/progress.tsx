@@ -36,6 +36,7 @@ const namesLimit = 40;
 /** Where each node stands in a rollout. */
 export function Progress({ rollout }: { rollout: Rollout }) {
   const { version, at, by, plan, pausedUntil, end } = rollout;
+  const isRestart = rollout.action === 'restart';
   const isCrowded = rollout.nodes.length > namesLimit;
   const away = countOf(rollout, 'skipped', 'unreachable');
   return (
@@ -66,14 +67,17 @@ export function Progress({ rollout }: { rollout: Rollout }) {
         ))}
       </div>
       <p class="quiet">
-        The rollout of {version} was started
+        The {isRestart ? 'restart' : `rollout of ${version}`} was started
         <Ago at={at} /> by {by}
         {plan && `, ${count(plan.batch)} at a time`}.
         {!end &&
           plan &&
           plan.maxFailures < participantCount(rollout) &&
-          ` After ${count(plan.maxFailures + 1, 'failure')}, it is rolled back.`}
-        {!end && away > 0 && ` If it succeeds, ${count(away)} will get it after coming back.`}
+          ` After ${count(plan.maxFailures + 1, 'failure')}, it ${isRestart ? 'stops' : 'is rolled back'}.`}
+        {!end &&
+          !isRestart &&
+          away > 0 &&
+          ` If it succeeds, ${count(away)} will get it after coming back.`}
       </p>
     </div>
   );
@@ -110,7 +114,9 @@ function stagesOf(rollout: Rollout) {
   }));
 }
 
-function textOf({ mark, text }: Look, { end }: Rollout): string {
+function textOf(look: Look, { action, end }: Rollout): string {
+  const { mark } = look;
+  const text = action === 'restart' && look === looks.applying ? 'restarting' : look.text;
   if (end === undefined) return text;
   if (text === 'waiting' || text === 'fetching') return 'not changed';
   return mark === 'updating' ? `was ${text}` : text;

@@ -10,10 +10,11 @@ import {
   brokenRollout,
   failureCount,
   keyOf,
+  nounOf,
   progressText,
-  releaseName,
   resultWords,
   runningRollout,
+  subjectOf,
 } from '../model/rollouts.js';
 import { Ago, Command, Headline } from '../parts/text.js';
 import { Actions } from './actions.js';
@@ -45,7 +46,7 @@ function rank(resource: Resource): number {
 
 /** `resource` is the one that needs a look most. */
 function Summary({ resource }: { resource: Resource }) {
-  const release = releaseName(resource.name, resource.rollout?.version);
+  const release = subjectOf(resource.name, resource.rollout);
   const running = runningRollout(resource);
   if (running) {
     const failures = failureCount(running);
@@ -56,14 +57,14 @@ function Summary({ resource }: { resource: Resource }) {
       </>
     );
   }
-  const end = brokenRollout(resource)?.end;
-  if (end)
+  const broken = brokenRollout(resource);
+  if (broken)
     return (
       <>
-        The rollout of {release}{' '}
+        The {nounOf(broken)} of {release}{' '}
         <span class="problem">
-          {resultWords[end.result]}
-          <Ago at={end.at} />.
+          {resultWords[broken.end.result]}
+          <Ago at={broken.end.at} />.
         </span>
       </>
     );

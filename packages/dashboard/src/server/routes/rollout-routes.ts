@@ -1,6 +1,7 @@
 import { HttpError } from '@tserf/agent/http';
 import { errorCode, errorText } from '@tserf/core/internal';
 import {
+  type Change,
   type EngineRequests,
   Operator,
   requestsOf,
@@ -105,11 +106,13 @@ function repeat(resource: string, { id, coordinator, version }: Rollout): Comman
     const progress = await requests.progress({ rollout: id, coordinator, offset: 0 });
     if (progress?.spec.content === undefined)
       throw new Error(`${coordinator} no longer knows this rollout: use the command line`);
-    const { content, to, plan, isRollback } = progress.spec;
-    const again = isRollback
-      ? ({ type: 'rollback', resource, version } as const)
-      : ({ type: 'update', resource, version, content, to } as const);
-    return !(await operator.submit(again, plan, noWait)).isAttached;
+    const { content, to, plan } = progress.spec;
+    const changes = {
+      update: { type: 'update', resource, version, content, to },
+      rollback: { type: 'rollback', resource, version },
+      restart: { type: 'restart', resource, to },
+    } satisfies Record<Rollout['action'], Change>;
+    return !(await operator.submit(changes[progress.action], plan, noWait)).isAttached;
   };
 }
 

@@ -152,7 +152,7 @@ function fromHistory(finished: HistoryEntry): Rollout {
   const state = result === 'succeeded' ? 'done' : 'failed';
   return {
     id,
-    action: finished.action === 'rollback' ? 'rollback' : 'update',
+    action: finished.action === 'reconcile' ? 'update' : finished.action,
     version,
     by,
     coordinator,

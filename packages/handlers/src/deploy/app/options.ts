@@ -12,7 +12,15 @@ export const nameSchema = z
   );
 
 /** `tserf deploy` would take an app with one of these names for its subcommand. */
-export const subcommands = ['cancel', 'forget', 'promote', 'rollback', 'status', 'unlock'];
+export const subcommands = [
+  'cancel',
+  'forget',
+  'promote',
+  'restart',
+  'rollback',
+  'status',
+  'unlock',
+];
 
 /** An app is a service, so its name appears in the tags `down` and `drain`. */
 export const appNameSchema = z

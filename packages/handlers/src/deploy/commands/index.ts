@@ -43,6 +43,7 @@ export const command = defineRolloutCommand(kind, {
       : undefined;
   },
   exampleResource: 'shop',
+  canRestart: true,
   async update({ args, flags, io }, { limits, progress }) {
     const { version, source } = argumentsOf(args);
     const sha256 = hashIn(flags.checksum ?? '');

@@ -76,6 +76,14 @@ export class Client {
     });
   }
 
+  restart(resource: string, { to = {}, plan, waits = true, onWait }: UpdateOptions = {}) {
+    return this.operator.submit(
+      { type: 'restart', resource, to },
+      { ...defaultPlan, ...plan },
+      { waits, ...(onWait && { onWait }) },
+    );
+  }
+
   /** Resolves to the final progress of a rollout. It waits for a coordinator that is down. */
   async follow(started: RolloutRef | Promise<RolloutRef>): Promise<Progress> {
     const { rollout, coordinator } = await started;

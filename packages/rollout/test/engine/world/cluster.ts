@@ -50,6 +50,8 @@ export async function emptyCluster(
     deploy: (version: string, update?: UpdateOptions) =>
       world.finish(begin('shop', version, update)),
     rollback: (version?: string) => world.finish(client.follow(client.rollback('shop', version))),
+    restart: (update?: UpdateOptions) =>
+      world.finish(client.follow(client.restart('shop', update))),
     /** The installed version of a resource on each server. */
     versions: (resource = 'shop') =>
       web.map(

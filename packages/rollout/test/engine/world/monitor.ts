@@ -161,7 +161,11 @@ export class Monitor {
     change.isJudged = true;
     this.noteNetwork();
     const abortedMs = this.#abortedMs.get(spec?.id ?? '') ?? Number.POSITIVE_INFINITY;
-    if (!step.isRollingBack && (step.isReconciling ? 0 : minute) < change.beganMs - abortedMs)
+    const isRestart = !step.isReconciling && change.admitted?.isRestart === true;
+    if (isRestart && spec?.version !== service.installed[plugin])
+      world.violate('a restart changes the version', `${spec?.version} on ${nameOf(service)}`);
+    const isForward = !step.isRollingBack && !isRestart;
+    if (isForward && (step.isReconciling ? 0 : minute) < change.beganMs - abortedMs)
       world.violate('a failed version returns', `${spec?.version} on ${nameOf(service)}`);
     if (step.isReconciling) {
       world.count('reconciliation');
@@ -185,7 +189,7 @@ export class Monitor {
       this.#checkAvailability(change, decidedMs - blindMs);
     if (this.splitMs < trace.beganMs - minute) this.#checkBatch(change, rollout, trace);
     this.#checkExclusion(service.name, trace);
-    if (isBad(spec?.version) && rollout.plan.canary === 1)
+    if (isBad(rollout.version) && !step.isRollingBack && rollout.plan.canary === 1)
       this.#checkCanary(change, trace, decidedMs);
   }
 

@@ -24,6 +24,11 @@ export class Service {
   /** The versions that were started, in order. */
   readonly started: (string | undefined)[] = [];
   isChangedByHand = false;
+  /** What the app is configured with. The next activation applies it, and the app is unhealthy if it is like a bad version. */
+  settings = 'initial';
+  appliedSettings = 'initial';
+  /** Whether the node is to apply new settings by itself. */
+  refreshesSettings = false;
   /** What only a verification of the app finds. */
   damage: string | undefined;
   verifications = 0;
@@ -31,6 +36,7 @@ export class Service {
   disturbedMs = Number.NEGATIVE_INFINITY;
   /** The file that was installed before the app. No check could have shown it to be bad, so it is not. */
   #uncheckedFile: string | undefined;
+  #settingsBefore = 'initial';
   #sickness: 'lasting' | 'until restarted' | undefined;
   #healthyFromMs = 0;
   #healthyUntilMs = Number.POSITIVE_INFINITY;
@@ -79,6 +85,7 @@ export class Service {
       await agent.pause(verifyMs ?? 0);
       return damage;
     };
+    const hasNewSettings = () => plugin === 'deploy' && this.settings !== this.appliedSettings;
     return {
       service: this.name,
       drainMs: machine.world.drainMsOf(this.name),
@@ -95,7 +102,10 @@ export class Service {
         this.installed[plugin] = spec?.version;
         if (this.installed.deploy === undefined) this.#uncheckedFile = this.installed.files;
         this.isChangedByHand = false;
-        if (plugin === 'deploy') this.damage = undefined;
+        if (plugin !== 'deploy') return;
+        this.damage = undefined;
+        if (!step.isRollingBack) this.#settingsBefore = this.appliedSettings;
+        this.appliedSettings = step.isRollingBack ? this.#settingsBefore : this.settings;
       },
       start: async (spec) => {
         const startMs = clock.between(0.3, 3) * second;
@@ -115,7 +125,11 @@ export class Service {
       prune: async (specs) => content.prune(specs),
       find: async () => undefined,
       ...(plugin === 'deploy' && { isEmpty: async () => this.installed.deploy === undefined }),
-      difference: async () => (this.isChangedByHand ? 'changed by hand' : undefined),
+      difference: async () => {
+        if (hasNewSettings()) return 'its settings have changed';
+        return this.isChangedByHand ? 'changed by hand' : undefined;
+      },
+      isStale: async () => this.refreshesSettings && hasNewSettings(),
       ...(plugin === 'deploy' && verifyMs !== undefined && { verify }),
       preview: async ({ version }) => ({
         changes:
@@ -132,8 +146,9 @@ export class Service {
     const { clock } = this.machine.world;
     if (this.#sickness === 'until restarted') this.#sickness = undefined;
     this.#healthyFromMs = clock.nowMs + startMs;
-    this.#healthyUntilMs = this.hasBadVersion
-      ? this.#healthyFromMs + clock.pick([0, 2 * second])
-      : Number.POSITIVE_INFINITY;
+    this.#healthyUntilMs =
+      this.hasBadVersion || isBad(this.appliedSettings)
+        ? this.#healthyFromMs + clock.pick([0, 2 * second])
+        : Number.POSITIVE_INFINITY;
   }
 }

@@ -1,0 +1,67 @@
+import type { HistoryEntry } from '../protocol/history.js';
+import { clipReason, sampleOf } from '../protocol/limits.js';
+import {
+  type NodeProgress,
+  type NodeState,
+  type Outcome,
+  outputsLimit,
+  type Progress,
+} from '../protocol/progress.js';
+import { actionOf, type Spec } from '../protocol/spec.js';
+import type { SavedRollout } from './saved-rollout.js';
+
+/** A rollout as its coordinator reports it. All targets are listed, however many there are. */
+export function progressOf(
+  spec: Spec,
+  state: Omit<SavedRollout, 'nodes' | 'savedMs'>,
+  { coordinator, nodes, end }: Pick<Progress, 'coordinator' | 'nodes' | 'end'>,
+): Progress {
+  const { id, resource, version } = spec;
+  const { by, beganMs, unknown, pausedUntilMs, isPromoted, stage } = state;
+  return {
+    id,
+    resource,
+    version,
+    by,
+    beganMs,
+    action: actionOf(spec),
+    coordinator,
+    spec,
+    nodeCount: nodes.length,
+    nodes: withFewOutputs(nodes),
+    unknown,
+    pausedUntilMs: isPromoted || stage !== 'updating' ? undefined : pausedUntilMs,
+    end,
+  };
+}
+
+/** The history entry of a rollout that ends with this outcome. */
+export function entryOf(
+  progress: Progress,
+  { result, reason }: Outcome,
+  { endedMs, follows }: Pick<HistoryEntry, 'endedMs' | 'follows'>,
+): HistoryEntry {
+  const { id, resource, version, action, by, coordinator, beganMs } = progress;
+  const listed: readonly NodeState[] =
+    result === 'succeeded' ? ['done', 'unchanged'] : ['failed', 'still-down', 'undo-failed'];
+  const nodes = progress.nodes.filter(({ state }) => listed.includes(state));
+  return {
+    id,
+    resource,
+    version,
+    action,
+    by,
+    coordinator,
+    beganMs,
+    endedMs,
+    result,
+    reason: reason && clipReason(reason),
+    nodes: sampleOf(nodes.map(({ name }) => name)),
+    follows,
+  };
+}
+
+function withFewOutputs(nodes: readonly NodeProgress[]): NodeProgress[] {
+  const withOutput = nodes.filter(({ output }) => output !== undefined).slice(0, outputsLimit);
+  return nodes.map((node) => (withOutput.includes(node) ? node : { ...node, output: undefined }));
+}

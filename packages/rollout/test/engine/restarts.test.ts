@@ -1,0 +1,245 @@
+import { describe, expect, test } from 'vitest';
+import { BusyError, NoReleaseError } from '../../src/client/operator.js';
+import { Client } from './world/client.js';
+import { minute, second } from './world/clock.js';
+import { emptyCluster, runningCluster, statesOf } from './world/cluster.js';
+import type { Machine } from './world/machine.js';
+import { committed, Rogue, seal } from './world/rogue.js';
+
+const startsOf = (web: readonly Machine[]) => web.map((each) => each.service().started.join());
+const settingsOf = (web: readonly Machine[]) => web.map((each) => each.service().appliedSettings);
+
+describe('a restart', () => {
+  test('starts the version that each node has, and leaves the desired state alone', async () => {
+    const { world, web, ops, deploy, restart } = await runningCluster(3);
+    await deploy('2', { to: { zone: 'a' } });
+    const digestsOf = () => world.machines.map((each) => each.engine().parts.store.digest);
+    await world.until(() => new Set(digestsOf()).size === 1);
+    const before = digestsOf();
+
+    const progress = await restart();
+
+    expect(progress).toMatchObject({ action: 'restart', end: { result: 'succeeded' } });
+    expect(startsOf(web)).toEqual(['1,2,2', '1,1', '1,1']);
+    expect(digestsOf()).toEqual(before);
+    for (const { history, store } of [ops, ...web].map((each) => each.engine().parts)) {
+      expect(history.withIds([progress.id])).toMatchObject([{ action: 'restart' }]);
+      expect(store.originals.has(progress.spec)).toBe(false);
+    }
+  });
+
+  test('that fails restores the same version, and keeps the nodes that have restarted', async () => {
+    const { web, deploy, restart } = await runningCluster(3);
+    await deploy('2');
+    for (const machine of web) machine.service().settings = machine === web[1] ? 'bad' : 'new';
+
+    const progress = await restart();
+
+    expect(statesOf(progress)).toEqual({ 'web-1': 'done', 'web-2': 'failed', 'web-3': 'waiting' });
+    expect(progress.end?.reason).toMatch(/^web-2: .* \(2 runs as before\)$/);
+    expect(startsOf(web)).toEqual(['1,2,2', '1,2,2,2', '1,2']);
+    expect(settingsOf(web)).toEqual(['new', 'initial', 'initial']);
+  });
+
+  test('skips a node that has no release yet', async () => {
+    const { world, web, restart } = await runningCluster(3);
+    web[2].recreate(second);
+    web[2].refusal = 'it lacks a secret';
+    await world.clock.run(minute);
+
+    const progress = await restart();
+
+    expect(progress.end?.result).toBe('succeeded');
+    expect(progress.nodes[2]).toMatchObject({ state: 'skipped', reason: 'it has no release yet' });
+  });
+
+  test('without any release is not even signed', async () => {
+    const { world, restart } = await emptyCluster(2);
+
+    await expect(restart()).rejects.toThrow(NoReleaseError);
+    expect(world.monitor.announcements).toEqual([]);
+  });
+
+  test('does not count a node that is not meant to have a release as a server', async () => {
+    const { deploy, restart } = await emptyCluster(2);
+    await deploy('1', { to: { zone: 'a' } });
+
+    expect(statesOf(await restart())).toEqual({ 'web-1': 'done' });
+  });
+
+  test('spares the last serving node', async () => {
+    const { web, restart } = await runningCluster(2);
+    web[1].isDrained = true;
+
+    expect((await restart()).end?.code).toBe('last-serving-node');
+  });
+
+  test('leaves out a node that refuses the version that it has', async () => {
+    const { web, restart } = await runningCluster(3);
+    web[1].refusal = 'it lacks a secret';
+
+    expect(statesOf(await restart())['web-2']).toBe('rejected');
+    expect(startsOf(web)).toEqual(['1,1', '1', '1,1']);
+  });
+
+  test('shows in the status, and waits for a running one instead of following it', async () => {
+    const { world, web, client, restart } = await runningCluster(2);
+    await world.finish(client.restart('shop'));
+    await world.until(() => !web[0].service().isServing);
+
+    const { resources } = await world.finish(client.requests.status({ resource: 'shop' }));
+    expect(resources[0]?.nodes[0]).toMatchObject({ action: 'restart', isCurrent: true });
+    await expect(restart({ waits: false })).rejects.toThrow(BusyError);
+    await restart();
+
+    expect(startsOf(web)).toEqual(['1,1,1', '1,1,1']);
+  });
+
+  test('can be canceled, and finishes the node that it is changing', async () => {
+    const { world, web, client } = await runningCluster(3);
+    const rollout = await world.finish(client.restart('shop'));
+    await world.until(() => !web[0].service().isServing);
+
+    await world.finish(client.operator.control('cancel', 'shop', rollout));
+    const progress = await world.finish(client.follow(rollout));
+
+    expect(progress.end?.result).toBe('canceled');
+    expect(statesOf(progress)).toEqual({ 'web-1': 'done', 'web-2': 'waiting', 'web-3': 'waiting' });
+  });
+
+  test('is completed by a node whose agent has crashed during it', async () => {
+    const { world, web, client } = await runningCluster(2);
+    const progress = client.follow(client.restart('shop'));
+    await world.until(() => web[0].service().started.length === 2);
+
+    web[0].crash(second);
+
+    expect(statesOf(await world.finish(progress))).toEqual({ 'web-1': 'done', 'web-2': 'done' });
+  });
+
+  test('cannot be committed, and confirms neither content nor targets', async () => {
+    const { web } = await runningCluster(2);
+    const atMs = web[0].clockMs();
+    const restart = seal({ version: '9', atMs, isRestart: true });
+    const update = seal({ version: '9', atMs, to: { zone: 'a' } });
+    const kept = committed(seal({ version: '9', atMs, isKept: true }));
+    const back = committed(seal({ version: '9', atMs, isKept: true, isRollback: true }));
+
+    for (const envelope of [
+      committed(restart),
+      { ...kept, original: restart.envelope.spec },
+      { ...back, original: update.envelope.spec, undoes: restart.envelope.spec },
+    ])
+      expect(await new Rogue(web[0]).send('commit', { envelope })).toMatchObject({
+        status: 'rejected',
+      });
+  });
+});
+
+describe('a rollback', () => {
+  test('does not take a failed restart for a failed deploy', async () => {
+    const { web, deploy, restart, rollback, versions } = await runningCluster(2);
+    await deploy('2');
+    web[0].service().settings = 'bad';
+    await restart();
+    web[0].service().settings = 'initial';
+
+    await rollback();
+
+    expect(versions()).toEqual(['1', '1']);
+  });
+
+  test('still knows of a failed deploy after a restart', async () => {
+    const { deploy, restart, rollback } = await runningCluster(2);
+    await deploy('2');
+    await deploy('bad');
+    await restart();
+
+    await expect(rollback()).rejects.toThrow('nothing to roll back: shop bad did not succeed');
+  });
+
+  test('still knows of a deploy whose coordinator has died after a restart', async () => {
+    const { world, web, ops, client, deploy, versions } = await runningCluster(2);
+    await deploy('2');
+    await world.finish(client.update('shop', '3'));
+    await world.until(() => versions()[0] === '3');
+    ops.crash();
+    await world.clock.run(2 * minute);
+    const other = new Client(web[1]);
+    await world.finish(other.follow(other.restart('shop')));
+
+    await expect(world.finish(other.rollback('shop'))).rejects.toThrow('shop 3 did not succeed');
+  });
+
+  test('waits for a running restart', async () => {
+    const { world, client, deploy, rollback, versions } = await runningCluster(2);
+    await deploy('2');
+    await world.finish(client.restart('shop'));
+
+    await rollback();
+
+    expect(versions()).toEqual(['1', '1']);
+  });
+});
+
+describe.for(['restart', 'repeated deploy'])('a %s that applies new settings', (command) => {
+  test('keeps the version of a canary that fails its second check', async () => {
+    const { world, web, client, deploy, latest } = await runningCluster(3);
+    await deploy('2');
+    for (const machine of web) machine.service().settings = 'new';
+    const started = command === 'restart' ? client.restart('shop') : client.update('shop', '2');
+    await world.finish(started);
+    await world.until(() => latest()?.nodes[0]?.state === 'checking');
+
+    web[0].service().sicken('until restarted');
+
+    expect((await world.finish(client.follow(started))).end?.code).toBe('node-failed');
+    expect(startsOf(web)).toEqual(['1,2,2,2', '1,2', '1,2']);
+    expect(settingsOf(web)).toEqual(['initial', 'initial', 'initial']);
+  });
+});
+
+describe('a node that refreshes an app by itself', () => {
+  function changeSettings(machine: Machine, settings: string): void {
+    Object.assign(machine.service(), { settings, refreshesSettings: true });
+    machine.engine().refresh();
+  }
+
+  test('restores the same version after a failure, says so, and backs off', async () => {
+    const { world, web, deploy } = await runningCluster(2);
+    await deploy('2');
+
+    for (let count = 0; count < 10; count += 1) {
+      changeSettings(web[0], 'bad');
+      await world.clock.run(5 * second);
+    }
+
+    expect(startsOf(web)[0]).toBe('1,2,2,2');
+    expect(world.monitor.announcements.at(-1)).toMatchObject({
+      action: 'reconcile',
+      result: 'failed',
+    });
+  });
+
+  test('waits while it refuses its version', async () => {
+    const { world, web } = await runningCluster(2);
+    web[0].refusal = 'it lacks a secret';
+    changeSettings(web[0], 'new');
+    await world.clock.run(minute);
+    expect(settingsOf(web)[0]).toBe('initial');
+
+    web[0].refusal = undefined;
+
+    await world.until(() => settingsOf(web)[0] === 'new', 15 * second);
+  });
+
+  test('spares the last serving node, even if the app does not drain', async () => {
+    const { world, web } = await runningCluster(2, { undrained: ['shop'] });
+    web[1].isDrained = true;
+
+    changeSettings(web[0], 'new');
+    await world.clock.run(minute);
+
+    expect(settingsOf(web)[0]).toBe('initial');
+  });
+});
