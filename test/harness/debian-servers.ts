@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { docker, inside } from './docker.ts';
-import { type DebianRelease, makeDebianImage } from './docker-images.ts';
+import { makeDebianImage } from './docker-images.ts';
 import { eventually } from './eventually.ts';
 import { blocksOf, root } from './pages.ts';
 import { run } from './processes.ts';
@@ -26,13 +26,12 @@ export async function buildRelease(packages: string): Promise<void> {
 export function startServer(
   name: string,
   options: readonly string[],
-  release: DebianRelease = 'bookworm',
+  image = makeDebianImage('bookworm'),
 ): void {
-  const image = makeDebianImage(release);
   servers.push(name);
   // systemd needs a control group of its own, which Docker makes only on some machines.
   const init = `cd /sys/fs; umount -R cgroup; mount -t cgroup2 none cgroup
-    mkdir cgroup/$HOSTNAME; echo $$ >cgroup/$HOSTNAME/cgroup.procs; exec /sbin/init`;
+    group=$(mktemp -d cgroup/${name}-XXXX); chmod 755 $group; echo $$ >$group/cgroup.procs; exec /sbin/init`;
   docker(
     'run',
     '--detach',

@@ -41,18 +41,36 @@ export function makeSerfImage(): void {
 }
 
 /** Debian 12 has systemd 252, and Debian 13 has systemd 257. */
-export type DebianRelease = 'bookworm' | 'trixie';
+type DebianRelease = 'bookworm' | 'trixie';
 
 /** Makes a new Debian with systemd and curl, and returns the name of its image. */
 export function makeDebianImage(release: DebianRelease): string {
   // Machines keep the image, so raise its number when its packages change.
-  const image = `tserf-test/debian-${release}:3`;
+  return bootstrapDebian(`tserf-test/debian-${release}:3`, release, [
+    '--include=systemd-sysv,curl,openssl,haproxy,nginx-light,openssh-client',
+  ]);
+}
+
+/** Makes a Debian 12 on which `apt-get install` works offline for the packages that the guides name, and returns the name of its image. */
+export function makeGuideImage(): string {
+  const downloaded =
+    'caddy haproxy nginx nodejs npm openssh-server php-fpm postgresql python3-venv';
+  return bootstrapDebian('tserf-test/debian-guides:1', 'bookworm', [
+    '--include=systemd-sysv,ca-certificates,curl,openssl,openssh-client,procps,python3',
+    '--aptopt=APT::Install-Recommends "false"',
+    `--customize-hook=APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get install --yes --download-only ${downloaded}`,
+    '--skip=cleanup/apt',
+  ]);
+}
+
+function bootstrapDebian(
+  image: string,
+  release: DebianRelease,
+  options: readonly string[],
+): string {
   if (execFileSync('docker', ['image', 'ls', '--quiet', image]).length > 0) return image;
-  const options =
-    '--variant=minbase --include=systemd-sysv,curl,openssl,haproxy,nginx-light,openssh-client --dpkgopt=force-unsafe-io';
-  execFileSync('sh', ['-c', `mmdebstrap ${options} ${release} - | docker import - ${image}`], {
-    stdio: 'pipe',
-  });
+  const script = `mmdebstrap --variant=minbase --dpkgopt=force-unsafe-io "$@" ${release} - | docker import - ${image}`;
+  execFileSync('bash', ['-o', 'pipefail', '-c', script, 'bash', ...options], { stdio: 'pipe' });
   return image;
 }
 

@@ -173,6 +173,7 @@ const readElsewhere = {
   'examples/feature-flags/README.md': 'test/examples/examples.test.ts',
   'examples/load-balancer/README.md': 'test/examples/examples.test.ts',
   'examples/observability/README.md': 'test/examples/examples.test.ts',
+  'examples/notes/README.md': 'has no blocks',
   'examples/sharded-cache/README.md': 'test/examples/examples.test.ts',
   'examples/service-discovery/README.md': 'test/examples/examples.test.ts',
 };

@@ -1,0 +1,153 @@
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
+import { expect } from 'vitest';
+import { removeServers, startServer, untilBooted } from '../harness/debian-servers.ts';
+import { docker } from '../harness/docker.ts';
+import { makeGuideImage } from '../harness/docker-images.ts';
+import { blocksOf, root } from '../harness/pages.ts';
+import { Running, run } from '../harness/processes.ts';
+
+/** The machines of the guides, and the last part of their addresses. */
+const hosts = { balancer: 5, db: 6, ci: 7, 'web-1': 11, 'web-2': 12, 'web-3': 13, 'web-4': 14 };
+
+export type Machine = keyof typeof hosts;
+
+/** A shell block of a page. */
+export interface Step {
+  readonly commands: string;
+  /** Lines that the page shows as its output. */
+  readonly shown: readonly string[];
+}
+
+/** A question that a command asks in its terminal, and what the reader types. */
+export type Answer = readonly [question: RegExp, text: string];
+
+export const siteName = 'notes.example.com';
+
+const wheels = join(root, '.cache/wheels');
+
+/**
+ * Servers with Debian on a network of their own, on which the commands of the guides work without the internet. Call `buildRelease`
+ * first.
+ */
+export class Site {
+  /** What is typed in place of the text of a page. */
+  readonly replacements = new Map([
+    ['https://github.com/tserf/tserf/releases/latest/download', 'file:///dist'],
+    ['https://github.com/tserf/tserf/archive', 'file:///root'],
+    ['apt-get update && ', ''],
+  ]);
+  readonly #network = `guides-${process.pid}`;
+  readonly #prefix = createNetwork(this.#network);
+
+  constructor() {
+    this.replacements.set('10.0.0.', this.#prefix);
+    const requirements = `--requirement=${join(root, 'examples/notes/requirements.txt')}`;
+    const options = ['--quiet', '--only-binary=:all:', '--python-version=3.11', `--dest=${wheels}`];
+    execFileSync('python3', ['-m', 'pip', 'download', ...options, requirements]);
+  }
+
+  container(machine: Machine): string {
+    return `${machine}-${process.pid}`;
+  }
+
+  address(machine: Machine): string {
+    return `${this.#prefix}${hosts[machine]}`;
+  }
+
+  /** Starts new machines, and resolves when they have booted. */
+  async add(...machines: readonly Machine[]): Promise<void> {
+    for (const machine of machines) {
+      const options = [
+        `--hostname=${machine}`,
+        `--network=${this.#network}`,
+        `--ip=${this.address(machine)}`,
+        `--add-host=${siteName}:${this.address('balancer')}`,
+        `--volume=${wheels}:/opt/wheels:ro`,
+        `--volume=${join(root, 'examples')}:/opt/tserf-main/examples:ro`,
+        '--workdir=/root',
+        '--env=DEBIAN_FRONTEND=noninteractive',
+      ];
+      startServer(this.container(machine), options, makeGuideImage());
+    }
+    for (const machine of machines) {
+      await untilBooted(this.container(machine));
+      await this.run(
+        machine,
+        `printf '[global]\\nno-index = yes\\nfind-links = /opt/wheels\\n' > /etc/pip.conf
+        tar -czf main.tar.gz -C /opt tserf-main/examples/notes`,
+      );
+    }
+  }
+
+  /** Starts a machine again once it has shut down, which is how a container reboots. */
+  async powerOn(machine: Machine): Promise<void> {
+    await run('docker', ['wait', this.container(machine)]);
+    await run('docker', ['start', this.container(machine)]);
+    await untilBooted(this.container(machine));
+  }
+
+  /**
+   * Runs commands as root, and resolves to their stdout and stderr. With `answers`, they run in a terminal.
+   *
+   * @throws If one of the commands fails.
+   */
+  async run(machine: Machine, commands: string, answers: readonly Answer[] = []): Promise<string> {
+    const script = `exec 2>&1; set -e\n${this.#replace(commands)}`;
+    const shell =
+      answers.length === 0
+        ? [this.container(machine), 'bash', '-c', script]
+        : ['--interactive', this.container(machine), 'script', '-qec', script, '/dev/null'];
+    const running = new Running('docker', ['exec', ...shell], {}, 'pipe');
+    for (const [question, text] of answers) {
+      await running.printed(question);
+      running.child.stdin?.write(`${this.#replace(text)}\n`);
+    }
+    const code = await running.exited;
+    const output = (running.stdout + running.stderr).trim();
+    if (code !== 0) throw new Error(`exit code ${code} on ${machine}:\n${commands}\n${output}`);
+    return output;
+  }
+
+  /** Runs a step, and checks that it prints what the page shows. */
+  async follow(machine: Machine, step: Step, answers?: readonly Answer[]): Promise<string> {
+    const output = await this.run(machine, step.commands, answers);
+    for (const line of step.shown) expect(words(output)).toContain(words(this.#replace(line)));
+    return output;
+  }
+
+  remove(): void {
+    removeServers();
+    docker('network', 'rm', this.#network);
+  }
+
+  #replace(text: string): string {
+    return [...this.replacements].reduce((all, [from, to]) => all.replaceAll(from, to), text);
+  }
+}
+
+/** The shell blocks of a section of a page. */
+export function stepsOf(page: string, heading: string): Step[] {
+  const blocks = blocksOf(page).filter((block) => block.heading === heading);
+  const steps = blocks.flatMap(({ language, text }, index) => {
+    const next = blocks[index + 1];
+    const shown = next?.language === '' ? next.text.trim().split('\n') : [];
+    return language === 'sh' ? [{ commands: text, shown }] : [];
+  });
+  expect(steps, `${page}: ${heading}`).not.toEqual([]);
+  return steps;
+}
+
+/** Takes the first free subnet, so that several sites can run at once. Returns the first three parts of its addresses. */
+function createNetwork(name: string): string {
+  for (let third = 1; ; third++) {
+    try {
+      docker('network', 'create', `--subnet=10.0.${third}.0/24`, name);
+      return `10.0.${third}.`;
+    } catch (error) {
+      if (third === 255 || !String(error).includes('overlaps')) throw error;
+    }
+  }
+}
+
+const words = (text: string) => text.replace(/\s+/g, ' ');
