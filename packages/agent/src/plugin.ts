@@ -79,6 +79,14 @@ export type {
   ServiceDeclaration,
   ServiceReport,
 } from './health/service-report.js';
+export {
+  type LeaseAsker,
+  type LeaseResult,
+  type LeaseScope,
+  NodeLease,
+  renewMs,
+  serviceKey,
+} from './leases/holder.js';
 export { type LocalLeases, leaseTtlMs } from './leases/lease-table.js';
 export {
   type LeaseHolder,
@@ -86,6 +94,11 @@ export {
   leaseProtocol,
   serviceReportSchema,
 } from './leases/protocol.js';
+
+// Maintenance and retirement.
+
+export { maintenanceProtocol } from './maintenance/protocol.js';
+export type { NodeRecord } from './node/node-record.js';
 
 // What agents report about themselves: queries for `ask`, and their types.
 

@@ -8,6 +8,7 @@ const plainKinds = [
   'join',
   'leave',
   'force-leave',
+  'maintenance',
   'reload',
   'keys',
 ] as const;

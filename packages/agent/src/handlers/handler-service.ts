@@ -7,12 +7,15 @@ import {
 } from '@tserf/client/protocol';
 import type { Payload } from '@tserf/core';
 import type { Operators } from '@tserf/signing';
+import { pluginAction } from '../auth/actions.js';
 import type { OperatorConfig } from '../auth/operators/settings.js';
 import { scriptTokens } from '../auth/script-tokens.js';
 import { NodeServices } from '../health/node-services.js';
 import { nodeLeases, openPeerFile } from '../leases/node-leases.js';
+import { MaintenanceService } from '../maintenance/maintenance-service.js';
+import type { RecordStore } from '../maintenance/record-store.js';
 import type { Agent } from '../node/agent.js';
-import { agentPlugin } from '../node/declared-queries.js';
+import { agentPlugin, maintenancePlugin } from '../node/declared-queries.js';
 import type { PluginRequest, Service } from '../node/service.js';
 import { answerQuery, type QueryTarget } from '../plugins/answer-query.js';
 import { NodeStatus } from '../status/node-status.js';
@@ -25,6 +28,7 @@ import type { HandlersConfig } from './settings.js';
 /** Runs the handlers of an agent. */
 export async function startHandlers(
   agent: Agent<HandlersConfig & OperatorConfig & StatusConfig>,
+  records: RecordStore,
 ): Promise<Service> {
   const dir = dataDirOf(agent.config);
   let operators: Operators | undefined;
@@ -35,8 +39,22 @@ export async function startHandlers(
     log: agent.log,
   });
   agent.onTags((announced, operatorTags) => services.tagsAnnounced(announced, operatorTags));
-  const leases = nodeLeases(services, openPeerFile(join(dir, '.service-peers'), agent.log));
-  const status = new NodeStatus(agent, { records: () => [] });
+  const leases = nodeLeases(services, {
+    ...openPeerFile(join(dir, '.service-peers'), agent.log),
+    recordOf: (node) => records.effectOn(node),
+  });
+  const status = new NodeStatus(agent, { records: () => records.table.inEffect(Date.now()) });
+  const maintenance = new MaintenanceService(agent, {
+    store: records,
+    services,
+    knownNodes: async () => (await status.read()).nodes.map(({ name }) => name),
+    operators() {
+      if (!agent.config.operators) return undefined;
+      // Undefined would mean that commands need no signature.
+      if (operators === undefined) throw new Error('the agent cannot verify signed commands yet');
+      return operators;
+    },
+  });
   const handlers = new Handlers({
     status: () => status.read(),
     services,
@@ -74,9 +92,10 @@ export async function startHandlers(
   };
   // Not awaited: each plugin has its own bounds, and a busy one must not use up those of this responder.
   agent.onQuery(declaredQueryPrefix, (query) => {
-    void answerQuery(query, (plugin) =>
-      plugin === agentPlugin ? ownTarget() : handlers.plugins.queryTarget(plugin, query),
-    );
+    void answerQuery(query, (plugin) => {
+      if (plugin === maintenancePlugin) return maintenance.target();
+      return plugin === agentPlugin ? ownTarget() : handlers.plugins.queryTarget(plugin, query);
+    });
     return undefined;
   });
   agent.subscribe((event) => handlers.take(event));
@@ -99,13 +118,17 @@ export async function startHandlers(
     },
     reload: () => configure(agent.config),
     async answerRequest(request) {
+      const responder = request.plugin === maintenancePlugin ? maintenance : handlers.plugins;
       const outcome = isStatusRequest(request)
         ? await (await import('./status-request.js')).answerStatusRequest(request, status)
-        : await handlers.plugins.answerRequest(request);
+        : await responder.answerRequest(request);
       return outcome.status === 'ok' ? outcome.reply : encodeFailure(outcome);
     },
-    permissionFor: (request) =>
-      isStatusRequest(request) ? 'read' : handlers.plugins.permissionFor(request),
+    actionFor(request) {
+      if (isStatusRequest(request)) return 'read';
+      if (request.plugin === maintenancePlugin) return maintenance.actionFor(request);
+      return pluginAction(handlers.plugins.permissionFor(request) ?? 'plugin', request.handler);
+    },
     handlers: () => handlers.states(),
     gauges: () => handlers.plugins.gauges(),
     stats: () => ({ event_handlers: handlers.eventHandlers() }),

@@ -82,7 +82,7 @@ export class Availability {
     }
   }
 
-  /** Adds the result of a check, which stands for the time until the next one. */
+  /** Adds the result of a check, which stands for the time until the next one. With an `everyMs` of 0, only the state changes. */
   add(
     name: string,
     { isDown, reason, warning }: Pick<ServiceRecord, 'isDown' | 'reason' | 'warning'>,
@@ -162,6 +162,7 @@ export class Availability {
 }
 
 function addShare(shares: Shares, at: number, count: number, isHealthy: boolean, ms: number): void {
+  if (ms === 0) return;
   const [fineMs, allMs] = shares[at] ?? [0, 0];
   shares[at] = [fineMs + (isHealthy ? ms : 0), allMs + ms];
   if (allMs > 0) return;

@@ -17,6 +17,8 @@ import type { ServiceState } from './service-state.js';
 
 /** The checks of one plugin. */
 export interface ServiceChecks {
+  /** The services that the plugin watches or reports. */
+  names(): readonly string[];
   /** Undefined if the plugin neither watches nor reports the service. */
   stateOf(name: string): ServiceState | undefined;
   /** Runs the check now, without recording its result. Undefined if there is none, or it cannot tell. Never rejects. */
@@ -46,6 +48,7 @@ export class NodeServices {
   readonly #declarations = new Map<ServiceChecks, ReadonlyMap<string, ServiceDeclaration>>();
   readonly #fresh = new FreshChecks((name) => this.#checkForLease(name));
   #reloads = 0;
+  #isInMaintenance = false;
   /** The names for the `drain` tag. Undefined after a failure, so that the next declaration tries again. */
   #drained: string | undefined = '';
   #drainSent: Promise<void> = Promise.resolve();
@@ -121,6 +124,25 @@ export class NodeServices {
         this.#fresh.forget(name);
     this.#announced = tags;
     this.#operatorDown = downServices(operatorTags);
+  }
+
+  /** All services that a plugin watches, reports or declares, sorted. */
+  names(): string[] {
+    const declared = [...this.#declarations.values()].flatMap((each) => [...each.keys()]);
+    const watched = [...this.#plugins].flatMap((plugin) => plugin.names());
+    return [...new Set([...declared, ...watched])].sort(byCodePoint);
+  }
+
+  /** Checks still run during a maintenance, but don't count toward availability. */
+  get isInMaintenance(): boolean {
+    return this.#isInMaintenance;
+  }
+
+  /** Restarts during a maintenance are intended, so they don't leave a service flapping after it. */
+  setMaintenance(isInMaintenance: boolean): void {
+    if (this.#isInMaintenance && !isInMaintenance)
+      for (const plugin of this.#plugins) for (const name of plugin.names()) plugin.changed(name);
+    this.#isInMaintenance = isInMaintenance;
   }
 
   isChanging(name: string): boolean {

@@ -117,7 +117,7 @@ export class ServiceTracker implements Services {
     this.#watcher = new Watcher(host, (name, { problem }, forMs) => {
       const isHealthy = problem === undefined;
       const state = this.#watcher.states.get(name) ?? newService;
-      this.#availability.add(name, state, isHealthy, forMs);
+      this.#availability.add(name, state, isHealthy, node.isInMaintenance ? 0 : forMs);
       this.#warnings.set('check', name, state.warning);
       const lastMs = this.#measuredMs.get(name) ?? Number.NEGATIVE_INFINITY;
       if (!isHealthy || performance.now() - lastMs > measureMs) this.#measure(name);

@@ -79,6 +79,10 @@ export class Watcher {
     this.watch(new Map());
   }
 
+  names(): string[] {
+    return [...this.#watched.keys()];
+  }
+
   /** The state of a service; undefined if it is not watched. */
   stateOf(name: string): ServiceState | undefined {
     return this.#watched.has(name) ? (this.states.get(name) ?? newService) : undefined;

@@ -1,6 +1,7 @@
 import { CallError, type InputOf, type OutputOf } from '@tserf/client';
 import { byCodePoint } from '@tserf/core/internal';
 import type { ServiceReport } from '../health/service-report.js';
+import type { NodeRecord } from '../node/node-record.js';
 import { leaseLimits } from './limits.js';
 import type { LeaseHolder, leaseProtocol } from './protocol.js';
 import { ServicePeers } from './service-peers.js';
@@ -29,6 +30,8 @@ export interface LocalLeases {
   availability(service: string): ServiceReport | undefined;
   /** The other members that were said to run a service, live or not. Undefined if there may be more than this node can remember. */
   peersOf(service: string): readonly string[] | undefined;
+  /** The maintenance or retirement that is in effect for a node, which may be this one. */
+  recordOf(node: string): NodeRecord | undefined;
 }
 
 /** What a `LeaseTable` needs from an agent or a simulation. */
@@ -41,6 +44,8 @@ export interface LeaseHost {
   known(service: string): ServiceReport | undefined;
   /** The availability from a fresh check. Never rejects. */
   probe(service: string): Promise<ServiceReport | undefined>;
+  /** Missing where there is no maintenance. */
+  recordOf?(node: string): NodeRecord | undefined;
   /** The text that was last passed to `savePeers`, before a restart. */
   readonly savedPeers?: string | undefined;
   savePeers(text: string): void;
@@ -83,7 +88,11 @@ export class LeaseTable implements LocalLeases {
 
   constructor(host: LeaseHost) {
     this.#host = host;
-    this.#peers = new ServicePeers(host.savedPeers, (text) => host.savePeers(text));
+    this.#peers = new ServicePeers(
+      host.savedPeers,
+      (text) => host.savePeers(text),
+      (name) => this.recordOf(name)?.type === 'retired',
+    );
   }
 
   readonly holderOfToken: LocalLeases['holderOfToken'] = (token, key) => {
@@ -111,6 +120,8 @@ export class LeaseTable implements LocalLeases {
     const peers = this.#peers.of([service]);
     return peers.length < leaseLimits.peersPerService ? peers : undefined;
   };
+
+  readonly recordOf: LocalLeases['recordOf'] = (node) => this.#host.recordOf?.(node);
 
   #survey({ keys, services }: Input<'survey'>): Output<'survey'> {
     const holder = this.holderOf(keys);

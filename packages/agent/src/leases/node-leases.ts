@@ -11,9 +11,12 @@ import { type LeaseHost, LeaseTable } from './lease-table.js';
 type PeerStore = Pick<LeaseHost, 'savedPeers' | 'savePeers'>;
 
 /** The lease table of a node that runs in real time. */
-export function nodeLeases(services: NodeServices, peers: PeerStore): LeaseTable {
+export function nodeLeases(
+  services: NodeServices,
+  stored: PeerStore & Pick<LeaseHost, 'recordOf'>,
+): LeaseTable {
   return new LeaseTable({
-    ...peers,
+    ...stored,
     nowMs: () => performance.now(),
     newToken: () => randomBytes(18).toString('base64url'),
     known: (service) => services.known(service),

@@ -9,11 +9,17 @@ type Entry = [service: string, peers: string[]];
 export class ServicePeers {
   readonly #peers: Map<string, string[]>;
   readonly #save: (text: string) => void;
+  readonly #isRetired: (name: string) => boolean;
 
   /** @param saved The text that was last passed to `save`. A damaged one is ignored. */
-  constructor(saved: string | undefined, save: (text: string) => void) {
+  constructor(
+    saved: string | undefined,
+    save: (text: string) => void,
+    isRetired: (name: string) => boolean,
+  ) {
     this.#peers = new Map(parseEntries(saved).slice(-serviceLimit));
     this.#save = save;
+    this.#isRetired = isRetired;
   }
 
   remember(services: readonly string[], peers: readonly string[]): void {
@@ -22,7 +28,7 @@ export class ServicePeers {
     for (const service of services) {
       const all = new Set([...peers, ...(this.#peers.get(service) ?? [])]);
       this.#peers.delete(service);
-      this.#peers.set(service, [...all].slice(0, leaseLimits.peersPerService));
+      this.#peers.set(service, this.#withoutRetired(all).slice(0, leaseLimits.peersPerService));
     }
     for (const service of [...this.#peers.keys()].slice(0, -serviceLimit))
       this.#peers.delete(service);
@@ -35,7 +41,11 @@ export class ServicePeers {
     const ranks = Array.from({ length: leaseLimits.peersPerService }, (_, rank) =>
       services.flatMap((service) => this.#peers.get(service)?.[rank] ?? []),
     );
-    return [...new Set(ranks.flat())].slice(0, leaseLimits.peersPerSurvey);
+    return this.#withoutRetired(new Set(ranks.flat())).slice(0, leaseLimits.peersPerSurvey);
+  }
+
+  #withoutRetired(names: ReadonlySet<string>): string[] {
+    return [...names].filter((name) => !this.#isRetired(name));
   }
 
   #text(): string {

@@ -33,6 +33,9 @@ const leaveLimitMs = 3_000;
 /** How long an engine that does not respond may delay the end of the process. */
 const shutdownLimitMs = 3_000;
 
+/** `EX_CONFIG` of sysexits.h. The systemd unit does not restart the agent after it. */
+const retiredExitCode = 78;
+
 const runtimeWarning = `Warning: the agent is made for Node.js. On ${otherRuntime}, some plugins may not work.`;
 
 /** The remedy when no address of `start_join` answered, for whatever reason. */
@@ -69,6 +72,7 @@ export class AgentProcess {
   #starting: Promise<Agent> | undefined;
   #reloader: Reloader | undefined;
   #reloadsAfterStart = false;
+  #isRetired = false;
   readonly #ownsProcess: boolean;
   #endGuard: (() => void) | undefined;
 
@@ -97,7 +101,7 @@ export class AgentProcess {
     const start = await this.#orSignal(this.#start());
     if ('signal' in start) return this.#abandon(start.signal);
     const agent = start.value;
-    if (agent === undefined) return 1;
+    if (agent === undefined) return this.#isRetired ? retiredExitCode : 1;
     if (this.#reloadsAfterStart) void this.#reloader?.reload();
 
     const end = await this.#orSignal(Promise.race([this.#closed(agent), this.#retryJoin(agent)]));
@@ -162,6 +166,7 @@ export class AgentProcess {
     } catch (error) {
       if (signal.aborted) return undefined;
       if (!isExpected(error)) throw error;
+      this.#isRetired = error instanceof AgentStartError && error.code === 'RETIRED';
       this.#console.fail(error.message);
       if (error instanceof JoinError) {
         const [first = '', ...rest] = remedyOf(error) ?? noneAnswered;

@@ -1,5 +1,6 @@
 import type { StartHttpApp } from '../http/app.js';
 import type { ProbeTarget } from '../http/probes.js';
+import type { RecordStore } from '../maintenance/record-store.js';
 import type { Agent as NodeAgent } from '../node/agent.js';
 import { isProviderAddress } from '../node/provider-address.js';
 import type { Service } from '../node/service.js';
@@ -15,6 +16,7 @@ interface ServiceParts {
   readonly rpcListener: RpcListener;
   readonly httpApp: StartHttpApp | undefined;
   readonly reload: RpcServerOptions['reload'];
+  readonly records: RecordStore;
 }
 
 interface ServiceEntry {
@@ -31,7 +33,10 @@ export const services: readonly ServiceEntry[] = [
   {
     // First, so that it misses no event. A reload may add handlers to an agent that had none.
     isEnabled: () => true,
-    load: async () => (await import('../handlers/handler-service.js')).startHandlers,
+    async load({ records }) {
+      const { startHandlers } = await import('../handlers/handler-service.js');
+      return (agent) => startHandlers(agent, records);
+    },
   },
   {
     isEnabled: ({ discover }) => discover !== '',

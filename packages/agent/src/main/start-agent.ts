@@ -4,6 +4,7 @@ import type { Logger } from '@tserf/core';
 import { KeyringFileError, readKeyringFile } from '@tserf/core/internal';
 import { isPlugin } from '../handlers/handler-config.js';
 import type { StartHttpApp } from '../http/app.js';
+import { openRecords } from '../maintenance/own-record.js';
 import { Agent as NodeAgent } from '../node/agent.js';
 import { EventLoop } from '../node/events/event-loop.js';
 import { LocalTags } from '../node/tags/local-tags.js';
@@ -67,11 +68,15 @@ export async function startAgent(
     const tags = await openTags(config, log);
     const downFile = join(dataDirOf(config), '.down');
     await tags.restoreDown(downFile, (changes) => cluster.updateTags(changes));
+    const records = await openRecords(config.node, dataDirOf(config), tags, log);
     await logKeyring(config, log);
     log('INFO', 'agent: Serf agent starting');
     // Plugins may set tags in `setup`, such as `drain`, without which no peer must see this node.
     const startOffline = config.handlers.some(({ runs }) => isPlugin(runs));
-    const [cluster, ...starts] = await Promise.all([
+    // The file says since when this machine has its name. An agent that keeps nothing else on disk does without it.
+    const keepsState = startOffline || Boolean(config.operators || config.dataDir);
+    const [, cluster, ...starts] = await Promise.all([
+      keepsState && records.save(),
       startCluster(
         { ...config, tags: tags.current },
         { onEvent: (event) => events.take(event), logger: engineLogger(log), startOffline },
@@ -79,7 +84,7 @@ export async function startAgent(
       // The code of the services is loaded while the engine's thread starts.
       ...services
         .filter(({ isEnabled }) => isEnabled(config))
-        .map(({ load }) => load({ httpApp, rpcListener, reload })),
+        .map(({ load }) => load({ httpApp, rpcListener, reload, records })),
     ]);
     agent = new NodeAgent<AgentConfig>({
       config,

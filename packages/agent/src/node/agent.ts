@@ -12,7 +12,6 @@ import { callBody, requestOutput } from '@tserf/client/protocol';
 import { type Cluster, ClusterError, type ClusterEvent, type TagChanges } from '@tserf/core';
 import { errorText, statsOf } from '@tserf/core/internal';
 import { Access } from '../auth/access.js';
-import { pluginAction } from '../auth/actions.js';
 import type { Action } from '../auth/permissions.js';
 import type { AccessConfig } from '../auth/settings.js';
 import type { Log } from '../system/log/log-record.js';
@@ -23,6 +22,7 @@ import { Telemetry } from '../telemetry/telemetry.js';
 import { ClusterOperations } from './cluster-operations.js';
 import type { EventLoop } from './events/event-loop.js';
 import { eventText } from './events/event-pattern.js';
+import type { NodeRecord } from './node-record.js';
 import type { PluginRequest, Service } from './service.js';
 import type { NodeConfig } from './settings.js';
 import type { LocalTags, TagsListener } from './tags/local-tags.js';
@@ -237,8 +237,12 @@ export class Agent<Config = unknown> extends ClusterOperations {
 
   /** The permission that a client needs for a declared request. */
   actionFor(request: Pick<PluginRequest, 'handler' | 'plugin' | 'name'>): Action {
-    const service = this.#services.find(({ permissionFor }) => permissionFor);
-    return pluginAction(service?.permissionFor?.(request) ?? 'plugin', request.handler);
+    return this.#services.find(({ actionFor }) => actionFor)?.actionFor?.(request) ?? 'all';
+  }
+
+  /** The maintenance and retirements that are in effect, sorted by node. */
+  nodeRecords(): readonly NodeRecord[] {
+    return this.#services.flatMap((service) => service.nodeRecords?.() ?? []);
   }
 
   /** All event handlers with their state. */

@@ -6,6 +6,9 @@ import { onlyTserf } from '@tserf/core/internal';
 /** Addresses the queries that every agent answers itself. No plugin may have this name. */
 export const agentPlugin = 'tserf';
 
+/** Likewise, for the requests and queries about maintenance. */
+export const maintenancePlugin = 'tserf.maintenance';
+
 /** `ask` and `tell`, on top of a function that sends Serf queries. */
 export function askerOf(
   send: (name: string, payload: Uint8Array, options: QueryOptions) => Promise<Query>,

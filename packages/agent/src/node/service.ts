@@ -1,5 +1,7 @@
-import type { GaugeRecord, HandlerRecord, Permission, Stats } from '@tserf/client';
+import type { GaugeRecord, HandlerRecord, Stats } from '@tserf/client';
 import type { CallBody } from '@tserf/client/protocol';
+import type { Action } from '../auth/permissions.js';
+import type { NodeRecord } from './node-record.js';
 
 /** A declared request as a client sent it. Nothing in it has been validated. */
 export interface PluginRequest extends CallBody {
@@ -19,10 +21,10 @@ export interface Service {
   reload?(): Promise<void>;
   /** Hands a declared request to its plugin, and resolves to the encoded reply. */
   answerRequest?(request: PluginRequest): Promise<Uint8Array>;
-  /** The permission that the plugin declares for a request. */
-  permissionFor?(
-    request: Pick<PluginRequest, 'handler' | 'plugin' | 'name'>,
-  ): Permission | undefined;
+  /** The permission that a client needs for a declared request. */
+  actionFor?(request: Pick<PluginRequest, 'handler' | 'plugin' | 'name'>): Action;
+  /** The maintenance and retirements that are in effect. */
+  nodeRecords?(): readonly NodeRecord[];
   /** Sections that the service adds to the output of `info`. */
   stats?(): Stats;
   /** What the service knows about the event handlers. */

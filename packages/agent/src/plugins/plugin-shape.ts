@@ -1,7 +1,7 @@
 import { memberEventTypes } from '@tserf/client/protocol';
 import type { ClusterEvent } from '@tserf/core';
 import { nearestWord } from '@tserf/core/internal';
-import { agentPlugin } from '../node/declared-queries.js';
+import { agentPlugin, maintenancePlugin } from '../node/declared-queries.js';
 import { eventForms, matchesEvent, parseEventPattern } from '../node/events/event-pattern.js';
 import { type ProtocolShape, protocolShape, signedRoles } from './calls.js';
 import type { HandlerDefinition, HandlerFunctions } from './define-handler.js';
@@ -100,7 +100,8 @@ function protocolProblem(definition: HandlerDefinition): string | undefined {
   if (!Array.isArray(protocol?.traits)) return "'protocol' must be the result of defineProtocol";
   if (protocol.plugin !== name)
     return `its protocol is for the plugin '${protocol.plugin}', but its name is '${name}'`;
-  if (name === agentPlugin) return `the name '${name}' is reserved for the agent`;
+  if (name === agentPlugin || name === maintenancePlugin)
+    return `the name '${name}' is reserved for the agent`;
   return setup ? undefined : 'it has a protocol, but no setup that returns its functions';
 }
 

@@ -15,7 +15,8 @@ export class AgentStartError extends Error {
     | 'MDNS_FAILED'
     | 'RPC_FAILED'
     | 'HTTP_FAILED'
-    | 'PID_FILE_FAILED';
+    | 'PID_FILE_FAILED'
+    | 'RETIRED';
 
   constructor(code: AgentStartError['code'], message: string, options: StartErrorOptions = {}) {
     const remedy = options.remedy ?? remedyOf(options.cause);

@@ -3,12 +3,13 @@
 import {
   byCodePoint,
   type LeaseHolder,
+  type LeaseScope,
   memberSelector,
   type ServiceReport,
 } from '@tserf/agent/plugin';
 import type { AntiEntropy } from '../desired-state/anti-entropy.js';
 import { type Answer, liveNames, type Member, type RolloutHost } from '../host/host.js';
-import { type LeaseScope, scopeOf } from '../leases/keys.js';
+import { scopeOf } from '../leases/keys.js';
 import type { HistoryEntry } from '../protocol/history.js';
 import type { Spec } from '../protocol/spec.js';
 

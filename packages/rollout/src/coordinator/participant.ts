@@ -1,8 +1,14 @@
-import { type LeaseHolder, leaseTtlMs, z } from '@tserf/agent/plugin';
+import {
+  type LeaseHolder,
+  type LeaseResult,
+  type LeaseScope,
+  leaseTtlMs,
+  NodeLease,
+  renewMs,
+  z,
+} from '@tserf/agent/plugin';
 import { inBackground, type RolloutHost } from '../host/host.js';
 import { Wakeup } from '../host/wakeup.js';
-import type { LeaseScope } from '../leases/keys.js';
-import { type LeaseResult, NodeLease, renewMs } from '../leases/node-lease.js';
 import { clipReason } from '../protocol/limits.js';
 import type { Rejection, StepName, StepOutcome } from '../protocol/messages.js';
 import { type NodeProgress, type NodeState, nodeStates } from '../protocol/progress.js';

@@ -1,9 +1,8 @@
-import { leaseTtlMs, reasonOf } from '@tserf/agent/plugin';
+import { leaseTtlMs, reasonOf, renewMs } from '@tserf/agent/plugin';
 import type { SpecStore } from '../desired-state/spec-store.js';
 import type { RolloutHost } from '../host/host.js';
 import { Wakeup } from '../host/wakeup.js';
 import { scopeOf } from '../leases/keys.js';
-import { renewMs } from '../leases/node-lease.js';
 import { rejected } from '../protocol/authorize.js';
 import type { HistoryEntry } from '../protocol/history.js';
 import { type Acknowledgment, sourcesLimit } from '../protocol/messages.js';

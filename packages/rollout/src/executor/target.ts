@@ -1,9 +1,9 @@
-import { oneAtATime, reasonOf } from '@tserf/agent/plugin';
+import { oneAtATime, reasonOf, serviceKey } from '@tserf/agent/plugin';
 import type { SpecStore } from '../desired-state/spec-store.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import type { HistoryStore } from '../history/history-store.js';
 import { orTimeout, type RolloutHost } from '../host/host.js';
-import { resourceKey, serviceKey } from '../leases/keys.js';
+import { resourceKey } from '../leases/keys.js';
 import { authorize, rejected } from '../protocol/authorize.js';
 import type { Control } from '../protocol/control.js';
 import type { HistoryEntry } from '../protocol/history.js';

@@ -1,19 +1,10 @@
+import { type LeaseScope, serviceKey } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 import { sha256Of } from '../manifest/manifest.js';
-
-/** What a lease covers on each node. See docs/protocol/rollouts.md, "Leases". */
-export interface LeaseScope {
-  readonly keys: readonly string[];
-  readonly services: readonly string[];
-}
 
 /** The name of a resource is hashed, because it may be longer than a key. */
 export function resourceKey({ kind }: RolloutHost, resource: string): string {
   return `resource:${kind.plugin}:${sha256Of(resource).slice(0, 32)}`;
-}
-
-export function serviceKey(service: string): string {
-  return `service:${service}`;
 }
 
 export function scopeOf(

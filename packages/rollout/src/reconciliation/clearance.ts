@@ -1,10 +1,15 @@
 // See docs/protocol/rollouts.md, "Reconciliation".
 
-import type { LeaseHolder, ServiceAvailability } from '@tserf/agent/plugin';
+import {
+  type LeaseHolder,
+  type LeaseScope,
+  NodeLease,
+  renewMs,
+  type ServiceAvailability,
+} from '@tserf/agent/plugin';
 import type { SpecStore } from '../desired-state/spec-store.js';
 import { inBackground, type Member, type RolloutHost, shuffled } from '../host/host.js';
-import { type LeaseScope, scopeOf } from '../leases/keys.js';
-import { NodeLease, renewMs } from '../leases/node-lease.js';
+import { scopeOf } from '../leases/keys.js';
 import { clipReason } from '../protocol/limits.js';
 import { batchSize, type Spec } from '../protocol/spec.js';
 import { searchWidth } from './introduce.js';

@@ -2,7 +2,7 @@ import { nearestWord } from '@tserf/core/internal';
 import { type AllowedSigner, matchesPatterns } from '../ssh/allowed-signers.js';
 
 /** The roles that every agent has, in the form of `pluginRoles`. */
-const agentRoles = ['event.*', 'query.*', 'admin'];
+const agentRoles = ['event.*', 'query.*', 'maintenance.*', 'retire.*', 'admin'];
 
 /** What looks like a role. Other programs have other namespaces in the same file, such as `git` or `release@example.com`. */
 const likeRole = /^([\w-]+|\*)(?:\.([^@]+))?(@\w*)?$/;

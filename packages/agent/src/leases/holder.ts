@@ -1,12 +1,36 @@
-import {
-  type LeaseHolder,
-  leaseTtlMs,
-  type ServiceAvailability,
-  type ServiceReport,
-} from '@tserf/agent/plugin';
-import type { RolloutHost } from '../host/host.js';
-import { peersLimit } from '../protocol/limits.js';
-import type { LeaseScope } from './keys.js';
+import type { InputOf, OutputOf } from '@tserf/client';
+import type { ServiceAvailability, ServiceReport } from '../health/service-report.js';
+import { leaseTtlMs } from './lease-table.js';
+import { leaseLimits } from './limits.js';
+import type { LeaseHolder, leaseProtocol } from './protocol.js';
+
+type LeaseQueries = (typeof leaseProtocol)['queries'];
+
+/** What the holder of a lease needs from an agent or a simulation. */
+export interface LeaseAsker {
+  /** A monotonic clock, in milliseconds. */
+  nowMs(): number;
+  /** Asks the lease table of a member's agent. Without a `reply`, the `failure` `silent` means that asking again may help. */
+  askAgent<Name extends keyof LeaseQueries>(
+    member: string,
+    name: Name,
+    input: Omit<InputOf<LeaseQueries[Name]>, 'protocol'>,
+  ): Promise<{
+    readonly reply?: OutputOf<LeaseQueries[Name]> | undefined;
+    readonly failure?: string | undefined;
+  }>;
+}
+
+/** What a lease covers on each node. See docs/protocol/rollouts.md, "Leases". */
+export interface LeaseScope {
+  readonly keys: readonly string[];
+  readonly services: readonly string[];
+}
+
+/** The key that rollouts and maintenance lease for a service. */
+export function serviceKey(service: string): string {
+  return `service:${service}`;
+}
 
 /** Leases are renewed three times per lifetime, so one lost renewal does no harm. */
 export const renewMs = leaseTtlMs / 3;
@@ -22,7 +46,7 @@ export class NodeLease {
   token: string | undefined;
   /** When the last successful request was sent, by the monotonic clock. */
   confirmedMs = Number.NEGATIVE_INFINITY;
-  readonly #host: RolloutHost;
+  readonly #host: LeaseAsker;
   readonly #scope: LeaseScope;
   readonly #holder: LeaseHolder;
   #isGranted = false;
@@ -31,7 +55,7 @@ export class NodeLease {
   #seq = 0;
   #request: Promise<LeaseResult> | undefined;
 
-  constructor(host: RolloutHost, node: string, scope: LeaseScope, holder: LeaseHolder) {
+  constructor(host: LeaseAsker, node: string, scope: LeaseScope, holder: LeaseHolder) {
     this.node = node;
     this.#host = host;
     this.#scope = scope;
@@ -72,7 +96,8 @@ export class NodeLease {
     this.#isGranted = false;
     this.#isAnswering = false;
     if (token === undefined) return;
-    const input = { token, peers: peers.filter((name) => name !== this.node).slice(0, peersLimit) };
+    const others = peers.filter((name) => name !== this.node);
+    const input = { token, peers: others.slice(0, leaseLimits.peersPerService) };
     const { failure } = await this.#host.askAgent(this.node, 'release', input);
     // Otherwise the next rollout waits until the lease has expired.
     if (failure === 'silent') void this.#host.askAgent(this.node, 'release', input).catch(() => {});

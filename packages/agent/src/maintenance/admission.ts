@@ -1,0 +1,52 @@
+import { printable } from '@tserf/core/internal';
+import { actionOf, type NodeCommand, parseNodeCommand, shortTime } from './command.js';
+import type { MaintenanceHost } from './host.js';
+import { auditEntry, judge, recordOf } from './verifier.js';
+
+export const unreadableCommand =
+  'the command cannot be read (is another version of tserf running?)';
+
+/**
+ * Verifies a command from any member, audits it, and puts it into the store, without saving. Idempotent.
+ *
+ * @param isReplaced For a retirement: the sender says that a new machine has the name. That needs no proof, because it only makes the node count again.
+ * @returns The reason to refuse it, if there is one.
+ */
+export async function admit(
+  host: MaintenanceHost,
+  text: string,
+  isReplaced = false,
+): Promise<string | undefined> {
+  const command = parseNodeCommand(text);
+  if (command === undefined) return unreadableCommand;
+  const refusal = await putIfNew(host, command);
+  if (refusal !== undefined) return refusal;
+  const stored = host.store.table.get(actionOf(command), command.node);
+  if (stored?.command.id !== command.id) return `a newer command for ${command.node} is in effect`;
+  if (isReplaced && command.verb === 'retire') host.store.put({ ...stored, isReplaced });
+  return undefined;
+}
+
+/** Such as `Maintenance of web-2 until 2030-01-01T12:00:00Z: kernel upgrade`. */
+export function titleOf(command: NodeCommand): string {
+  if (command.verb === 'retire') return `Retired ${command.node}`;
+  if (command.verb === 'end') return `Ended the maintenance of ${command.node}`;
+  const reason = command.reason === undefined ? '' : `: ${command.reason}`;
+  return `Maintenance of ${command.node} until ${shortTime(command.untilMs)}${reason}`;
+}
+
+async function putIfNew(host: MaintenanceHost, command: NodeCommand): Promise<string | undefined> {
+  const isNew = () => host.store.table.standingOf(command, Date.now()) === 'new';
+  if (!isNew()) return undefined;
+  const operators = host.operators();
+  const judgment = await judge(operators, command);
+  // The same command, or a newer one, may have arrived meanwhile.
+  if (!isNew()) return undefined;
+  if (judgment.result !== 'refused') {
+    const record = recordOf(command, judgment);
+    host.store.put(record);
+    host.log('INFO', `agent: ${printable(`${titleOf(command)} (${record.by})`)}`);
+  }
+  await operators?.record(auditEntry(command, judgment));
+  return judgment.result === 'refused' ? judgment.reason : undefined;
+}

@@ -1,0 +1,154 @@
+// See docs/protocol/rollouts.md, "Maintenance".
+
+import { byCodePoint } from '@tserf/core/internal';
+import type { ServiceAvailability } from '../health/service-report.js';
+import { type LeaseAsker, type LeaseScope, NodeLease, serviceKey } from '../leases/holder.js';
+import { leaseLimits } from '../leases/limits.js';
+import { type LeaseHolder, leaseProtocol } from '../leases/protocol.js';
+import { askEach, askOne, liveNames, type MaintenanceHost } from './host.js';
+import { lastServingObstacle, type ServiceNodes } from './last-serving.js';
+import type { Obstacle } from './protocol.js';
+
+/** How many other nodes of each service are leased. One is enough, but a fresh check may show that it no longer serves. */
+const witnessLimit = 3;
+
+/** Up to 16 services of the node, which one lease covers, and the nodes that run them. */
+interface Group {
+  readonly scope: LeaseScope;
+  readonly services: readonly ServiceNodes[];
+}
+
+/**
+ * Decides whether a live node may be taken out of its services. It leases the node and a few others of each service, as a rollout does, so
+ * neither a rollout nor another such command can take those out meanwhile.
+ */
+export class Clearance {
+  readonly #host: MaintenanceHost;
+  readonly #node: string;
+  readonly #services: readonly string[];
+  readonly #allowDowntime: boolean;
+  readonly #groups: Group[] = [];
+  readonly #leases: NodeLease[] = [];
+
+  constructor(
+    host: MaintenanceHost,
+    node: string,
+    services: readonly string[],
+    allowDowntime: boolean,
+  ) {
+    this.#host = host;
+    this.#node = node;
+    this.#services = services.toSorted(byCodePoint);
+    this.#allowDowntime = allowDowntime;
+  }
+
+  /** Asks all members what they know, without leases or checks. */
+  async survey(): Promise<Obstacle | undefined> {
+    const remaining = [...this.#services];
+    while (remaining.length > 0) {
+      const obstacle = await this.#surveyGroup(remaining.splice(0, leaseLimits.services));
+      if (obstacle !== undefined) return obstacle;
+    }
+    const obstacle = this.#obstacleAmong(this.#groups.flatMap(({ services }) => services));
+    // The fresh checks of `acquire` may settle it.
+    return obstacle?.status === 'unsettled' ? undefined : obstacle;
+  }
+
+  /** After `survey`: takes the leases, which last 30 seconds, and decides by fresh checks. Call `release` in any case. */
+  async acquire(holder: LeaseHolder): Promise<Obstacle | undefined> {
+    const checked: ServiceNodes[] = [];
+    for (const { scope, services } of this.#groups) {
+      const names = new Set([this.#node, ...services.flatMap(witnessesOf)]);
+      const leases = new Map<string, NodeLease>();
+      // In a fixed order, so that one of two commands that race gets all its leases.
+      for (const name of [...names].sort(byCodePoint)) {
+        const lease = new NodeLease(leaseAsker(this.#host), name, scope, holder);
+        this.#leases.push(lease);
+        const result = await lease.keep();
+        if (result.status === 'held') return waitingFor(result.by);
+        if (result.status === 'silent') return silent(name);
+        leases.set(name, lease);
+      }
+      const reportOf = (name: string, service: string) => leases.get(name)?.availability(service);
+      checked.push(...this.#nodesOf(scope.services, [...names], reportOf));
+    }
+    const stale = this.#leases.find(({ isFresh }) => !isFresh);
+    if (stale !== undefined) return { status: 'unsettled', reason: 'the checks take too long' };
+    return this.#obstacleAmong(checked);
+  }
+
+  async release(): Promise<void> {
+    await Promise.all(this.#leases.map((lease) => lease.release()));
+  }
+
+  async #surveyGroup(services: readonly string[]): Promise<Obstacle | undefined> {
+    const scope = { keys: services.map(serviceKey), services };
+    const input = { ...scope, protocol: 1 } as const;
+    const replies = await askEach(
+      this.#host,
+      liveNames(this.#host),
+      leaseProtocol.queries.survey,
+      input,
+    );
+    const surveys = new Map(
+      [...replies].flatMap(([name, reply]) =>
+        reply.status === 'ok' ? [[name, reply.output]] : [],
+      ),
+    );
+    if (!surveys.has(this.#node)) return silent(this.#node);
+    for (const { holder } of surveys.values()) if (holder !== undefined) return waitingFor(holder);
+    const reportOf = (name: string, service: string) =>
+      surveys.get(name)?.services.find((report) => report.name === service)?.availability;
+    this.#groups.push({ scope, services: this.#nodesOf(services, [...surveys.keys()], reportOf) });
+    return undefined;
+  }
+
+  #nodesOf(
+    services: readonly string[],
+    members: readonly string[],
+    reportOf: (member: string, service: string) => ServiceAvailability | undefined,
+  ): ServiceNodes[] {
+    const names = members.filter((name) => name !== this.#node).sort(byCodePoint);
+    return services.map((service) => ({
+      service,
+      own: reportOf(this.#node, service),
+      others: names.flatMap((name) => {
+        const reported = reportOf(name, service);
+        if (reported === undefined) return [];
+        // A node that has just returned may not know its own record yet.
+        const hasRecord = this.#host.store.effectOn(name) !== undefined;
+        return { name, availability: hasRecord ? 'drained' : reported } as const;
+      }),
+    }));
+  }
+
+  #obstacleAmong(services: readonly ServiceNodes[]): Obstacle | undefined {
+    return this.#allowDowntime ? undefined : lastServingObstacle(this.#node, services);
+  }
+}
+
+export function silent(node: string): Obstacle {
+  const reason = `${node} is listed as alive, but does not answer (does it run Serf, or an embedded member?)`;
+  return { status: 'unsettled', reason };
+}
+
+function waitingFor({ description }: LeaseHolder): Obstacle {
+  return { status: 'waiting', reason: `${description} is in progress` };
+}
+
+function witnessesOf({ others }: ServiceNodes): string[] {
+  const withState = (state: ServiceAvailability) =>
+    others.flatMap(({ name, availability }) => (availability === state ? name : []));
+  return [...withState('serving'), ...withState('pending')].slice(0, witnessLimit);
+}
+
+function leaseAsker(host: MaintenanceHost): LeaseAsker {
+  return {
+    nowMs: () => performance.now(),
+    async askAgent(member, name, input) {
+      const message = { ...input, protocol: 1 };
+      const reply = await askOne(host, member, leaseProtocol.queries[name], message as never);
+      return reply === undefined ? { failure: 'silent' } : { reply: reply as never };
+    },
+  };
+}

@@ -1,0 +1,170 @@
+import { byCodePoint, nearestWord } from '@tserf/core/internal';
+import { commandLifetimeMs } from '@tserf/signing';
+import { leaseTtlMs } from '../leases/lease-table.js';
+import { titleOf, unreadableCommand } from './admission.js';
+import { Clearance, silent } from './clearance.js';
+import { type NodeCommand, parseNodeCommand } from './command.js';
+import { askEach, askOne, liveNames, type MaintenanceHost } from './host.js';
+import {
+  type CheckReply,
+  maintenanceProtocol,
+  type Obstacle,
+  type StoreReply,
+  type SubmitReply,
+} from './protocol.js';
+import { auditEntry, type Judgment, judge, recordOf } from './verifier.js';
+
+const { describe, store } = maintenanceProtocol.queries;
+
+/** How long the node itself has to store a command and send its new tags. */
+const applyLimitMs = 10_000;
+
+type Intent = Pick<NodeCommand, 'node' | 'verb' | 'allowDowntime'>;
+
+/** Nothing stands in the way of a command so far. */
+interface Plan {
+  readonly status: 'ready';
+  readonly afterMs: number;
+  readonly isLive: boolean;
+  /** Missing if the command takes nothing out of service. */
+  readonly clearance?: Clearance;
+}
+
+/** The request `check`. */
+export async function checkCommand(host: MaintenanceHost, intent: Intent): Promise<CheckReply> {
+  const plan = await planFor(host, intent);
+  return plan.status === 'ready' ? { status: 'ready', afterMs: plan.afterMs } : plan;
+}
+
+/** The request `submit`. No other member sees the command until the node may be taken out. */
+export async function submitCommand(host: MaintenanceHost, text: string): Promise<SubmitReply> {
+  const command = parseNodeCommand(text);
+  if (command === undefined) return refused(unreadableCommand);
+  const judgment = await judge(host.operators(), command);
+  const { by } = recordOf(command, judgment);
+  const refusal = judgment.result === 'refused' ? judgment.reason : stalenessOf(command, judgment);
+  const reply = refusal === undefined ? await carryOut(host, command, by) : refused(refusal);
+  const entry = auditEntry(command, judgment);
+  if (reply.status === 'refused')
+    await host.operators()?.record({ ...entry, result: 'refused', reason: reply.reason });
+  if (reply.status === 'done') {
+    host.timeline({ title: titleOf(command), nodes: [command.node], by });
+    await host.operators()?.record({ ...entry, result: 'succeeded', reason: undefined });
+  }
+  return reply;
+}
+
+/** Anti-entropy brings commands of any age, but one that is submitted must be new, and get all that it asks for. */
+function stalenessOf(command: NodeCommand, { result, verdict }: Judgment): string | undefined {
+  if (Date.now() - command.atMs > commandLifetimeMs)
+    return 'the command is over five minutes old (is the clock of this node or of the signer wrong?)';
+  const expiry = result === 'accepted' ? verdict.signerExpiry : undefined;
+  if (expiry !== undefined && Date.now() >= expiry.atMs) return expiry.message;
+  if (command.verb !== 'start') return undefined;
+  if (command.untilMs <= Date.now())
+    return 'by the clock of this node, the maintenance is already over';
+  if (expiry === undefined || command.untilMs <= expiry.atMs) return undefined;
+  return `a maintenance cannot outlast the key of ${verdict.signer}, which expires at ${new Date(expiry.atMs).toISOString()}: use a shorter -for, or another key`;
+}
+
+async function planFor(host: MaintenanceHost, intent: Intent): Promise<Plan | Obstacle> {
+  const { node, verb } = intent;
+  const refusal = intentRefusal(host, intent);
+  if (refusal !== undefined) return refused(refusal);
+  const { table } = host.store;
+  const earlier = [table.get('maintenance', node), table.get('retire', node)];
+  const earlierMs = Math.max(...earlier.map((record) => record?.command.atMs ?? 0));
+  if (!liveNames(host).includes(node))
+    return { status: 'ready', afterMs: earlierMs, isLive: false };
+
+  const described = await askOne(host, node, describe, {});
+  if (described === undefined) return silent(node);
+  // The node would take an earlier retirement for that of a predecessor.
+  const afterMs = Math.max(earlierMs, verb === 'retire' ? described.firstStartMs : 0);
+  // An extension takes nothing out, and must not run out while it waits for a rollout.
+  const isExtension = verb === 'start' && described.remainingMs > leaseTtlMs;
+  if (verb === 'end' || isExtension) return { status: 'ready', afterMs, isLive: true };
+  const clearance = new Clearance(host, node, described.services, intent.allowDowntime);
+  return (await clearance.survey()) ?? { status: 'ready', afterMs, isLive: true, clearance };
+}
+
+function intentRefusal(host: MaintenanceHost, { node, verb }: Intent): string | undefined {
+  const type = host.store.effectOn(node)?.type;
+  if (type === 'retired') return verb === 'retire' ? undefined : `${node} is retired`;
+  if (type === 'maintenance') return undefined;
+  const names = host.members().map(({ name }) => name);
+  if (names.includes(node) || host.remembers(node))
+    return verb === 'end' ? `${node} is not in maintenance` : undefined;
+  const similar = nearestWord(node, names);
+  return `the cluster has no node "${node}"${similar === undefined ? '' : ` (did you mean "${similar}"?)`}`;
+}
+
+async function carryOut(
+  host: MaintenanceHost,
+  command: NodeCommand,
+  by: string,
+): Promise<SubmitReply> {
+  const plan = await planFor(host, command);
+  if (plan.status !== 'ready') return plan;
+  if (command.atMs <= plan.afterMs)
+    return refused(`a newer command for ${command.node} is in effect`);
+
+  // The first member decides: if it refuses, no other gets the command.
+  const first = plan.isLive ? command.node : host.self;
+  let reply: StoreReply | undefined;
+  try {
+    const obstacle = await plan.clearance?.acquire({
+      id: command.id,
+      coordinator: host.self,
+      description: `"${command.verb === 'retire' ? 'retire' : 'maintenance'} ${command.node.slice(0, 200)}" by ${by.slice(0, 70)}`,
+      sinceMs: Date.now(),
+      isPreemptible: false,
+    });
+    if (obstacle !== undefined) return obstacle;
+    reply = await askOne(host, first, store, { text: command.text }, applyLimitMs);
+  } finally {
+    await plan.clearance?.release();
+  }
+  if (reply === undefined)
+    return refused(
+      `${first} has not confirmed the command, but may have received it: see "tserf maintenance list"`,
+    );
+  if (reply.status === 'refused') return refused(`${first} says: ${reply.reason}`);
+  const isDrained = plan.isLive ? reply.isDrained : undefined;
+  return { status: 'done', isDrained, ...(await spread(host, command, first, reply)) };
+}
+
+/** Sends a command to the other live members, and sums up all replies. */
+async function spread(
+  host: MaintenanceHost,
+  command: NodeCommand,
+  first: string,
+  firstReply: StoreReply,
+) {
+  const members = host.members();
+  const others = liveNames(host).filter((name) => name !== first);
+  const replies = new Map([[first, firstReply]]);
+  for (const [name, reply] of await askEach(host, others, store, { text: command.text }))
+    replies.set(
+      name,
+      reply.status === 'ok'
+        ? reply.output
+        : { status: 'refused', reason: reply.message.slice(0, 500) },
+    );
+  const problems = [...replies].flatMap(([node, reply]) => {
+    const reason = reply.status === 'refused' ? reply.reason : reply.problem;
+    return reason === undefined ? [] : { node, reason };
+  });
+  const unreached = members.flatMap(({ name, status }) =>
+    replies.has(name) || name === command.node || status === 'left' ? [] : name,
+  );
+  return {
+    storedOn: [...replies.values()].filter(({ status }) => status === 'stored').length,
+    problems: problems.sort((one, other) => byCodePoint(one.node, other.node)),
+    unreached: unreached.sort(byCodePoint),
+  };
+}
+
+function refused(reason: string): Obstacle {
+  return { status: 'refused', reason };
+}

@@ -1,0 +1,73 @@
+import type { Asker, InputOf, OutputOf, Reply, TwoWayQuery } from '@tserf/client';
+import type { SerfMember } from '@tserf/core';
+import type { Operators } from '@tserf/signing';
+import type { TimelineNote } from '../node/timeline.js';
+import type { Log } from '../system/log/log-record.js';
+import type { RecordStore } from './record-store.js';
+
+/** What maintenance needs from an agent, so that clusters of it can run in virtual time. */
+export interface MaintenanceHost {
+  readonly self: string;
+  readonly store: RecordStore;
+  readonly log: Log;
+  /** Aborted when the agent leaves or stops. */
+  readonly signal: AbortSignal;
+  readonly ask: Asker['ask'];
+  members(): readonly Pick<SerfMember, 'name' | 'status'>[];
+  /** Whether this node remembers one that is no longer in the member list. */
+  remembers(node: string): boolean;
+  /** Undefined only without the setting `operators`. Throws while the agent is not ready to verify. */
+  operators(): Operators | undefined;
+  /** The names of this node's services. */
+  services(): readonly string[];
+  /** Brings this node's tags in line with its own record. Never rejects. */
+  applyOwnRecord(): Promise<{ readonly isDrained: boolean; readonly problem?: string | undefined }>;
+  /** Removes a member from the list of all members. */
+  prune(node: string): Promise<void>;
+  /** Leaves the cluster and stops the agent. */
+  exit(): Promise<void>;
+  timeline(note: TimelineNote): void;
+}
+
+/** How long a member has to reply. Members that run Serf never do. */
+const replyLimitMs = 3_000;
+
+/** The names of its targets count toward the size of a query, and a thousand replies at once would get lost. */
+const batch = { members: 64, parallel: 4 };
+
+export function liveNames(host: MaintenanceHost): string[] {
+  return host.members().flatMap(({ name, status }) => (status === 'alive' ? name : []));
+}
+
+/** Resolves to the replies that came in time, by member. */
+export async function askEach<Query extends TwoWayQuery>(
+  { ask, signal }: MaintenanceHost,
+  members: readonly string[],
+  query: Query,
+  input: InputOf<Query>,
+  timeoutMs = replyLimitMs,
+): Promise<Map<string, Reply<OutputOf<Query>>>> {
+  const replies = new Map<string, Reply<OutputOf<Query>>>();
+  const remaining = [...members];
+  async function askRemaining(): Promise<void> {
+    while (remaining.length > 0) {
+      const nodes = remaining.splice(0, batch.members);
+      for await (const reply of ask(query, input, { nodes, timeoutMs, signal }))
+        replies.set(reply.from, reply);
+    }
+  }
+  await Promise.all(Array.from({ length: batch.parallel }, askRemaining));
+  return replies;
+}
+
+/** Resolves to the member's output, or to undefined if it is silent or replies with an error. */
+export async function askOne<Query extends TwoWayQuery>(
+  host: MaintenanceHost,
+  member: string,
+  query: Query,
+  input: InputOf<Query>,
+  timeoutMs?: number,
+): Promise<OutputOf<Query> | undefined> {
+  const reply = (await askEach(host, [member], query, input, timeoutMs)).get(member);
+  return reply?.status === 'ok' ? reply.output : undefined;
+}

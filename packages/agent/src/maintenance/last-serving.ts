@@ -1,0 +1,60 @@
+import type { ServiceAvailability } from '../health/service-report.js';
+import type { Obstacle } from './protocol.js';
+
+/** What the nodes of a service have reported. */
+export interface ServiceNodes {
+  readonly service: string;
+  /** On the node that is to be taken out. */
+  readonly own: ServiceAvailability | undefined;
+  readonly others: readonly { readonly name: string; readonly availability: ServiceAvailability }[];
+}
+
+/** How many services, and how many nodes of each, a refusal names. */
+const shownLimit = 3;
+
+const availabilityTexts: Partial<Record<ServiceAvailability, string>> = {
+  down: 'is down',
+  drained: 'is drained',
+  empty: 'has nothing to serve',
+};
+
+/** Why a node cannot be taken out without downtime. Unlike a rollout, this also protects a service that runs on one node. */
+export function lastServingObstacle(
+  node: string,
+  services: readonly ServiceNodes[],
+): Obstacle | undefined {
+  const withOther = (availability: ServiceAvailability) => (each: ServiceNodes) =>
+    each.others.some((other) => other.availability === availability);
+  const exposed = services.filter(
+    (each) =>
+      (each.own === 'serving' || each.own === 'pending' || each.own === 'changing') &&
+      !withOther('serving')(each),
+  );
+  if (exposed.length === 0) return undefined;
+  const lost = exposed.filter(
+    (each) => !withOther('changing')(each) && !withOther('pending')(each),
+  );
+  if (lost.length > 0) return { status: 'refused', reason: refusalText(node, lost) };
+  const changing = exposed.find(withOther('changing'));
+  if (changing !== undefined)
+    return { status: 'waiting', reason: `another node of ${changing.service} is being updated` };
+  return {
+    status: 'unsettled',
+    reason: `no other node of ${exposed[0]?.service} has passed its check yet`,
+  };
+}
+
+function refusalText(node: string, services: readonly ServiceNodes[]): string {
+  const described = services.map(({ service, others }) => {
+    const states = others.map(
+      ({ name, availability }) => `${name} ${availabilityTexts[availability]}`,
+    );
+    return `${service} (${shortList(states) || 'no other live node runs it'})`;
+  });
+  return `${node} is the last node that serves ${shortList(described)}. Bring another node up first, or repeat the command with -allow-downtime`;
+}
+
+function shortList(texts: readonly string[]): string {
+  const more = texts.length > shownLimit ? ` and ${texts.length - shownLimit} more` : '';
+  return texts.slice(0, shownLimit).join(', ') + more;
+}

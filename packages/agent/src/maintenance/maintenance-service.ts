@@ -1,0 +1,116 @@
+import { after, type Timer } from '@tserf/core/internal';
+import type { Operators } from '@tserf/signing';
+import type { Action } from '../auth/permissions.js';
+import type { NodeServices } from '../health/node-services.js';
+import type { Agent } from '../node/agent.js';
+import type { PluginRequest } from '../node/service.js';
+import { drainedServices } from '../node/tags/drain-tag.js';
+import { timelineEntry } from '../node/timeline.js';
+import { builtInTarget, type QueryTarget } from '../plugins/answer-query.js';
+import { failure, findCall, type Outcome } from '../plugins/calls.js';
+import { reasonOf } from '../system/reason-of.js';
+import type { MaintenanceHost } from './host.js';
+import type { Maintenance } from './maintenance.js';
+import { setOwnTags } from './own-record.js';
+import type { RecordStore } from './record-store.js';
+
+/** A maintenance ends by the wall clock, which may jump, so no timer runs for longer than this. */
+const recheckMs = 10_000;
+
+interface MaintenanceParts {
+  readonly store: RecordStore;
+  readonly services: NodeServices;
+  operators(): Operators | undefined;
+}
+
+/** Connects maintenance to an agent. The rest of its code, which needs Zod, is loaded when there is a record or a question. */
+export class MaintenanceService {
+  readonly #agent: Agent;
+  readonly #parts: MaintenanceParts;
+  #loading: Promise<{ maintenance: Maintenance; target: QueryTarget }> | undefined;
+  #expiry: Timer | undefined;
+
+  constructor(agent: Agent, parts: MaintenanceParts) {
+    this.#agent = agent;
+    this.#parts = parts;
+    agent.leaving.addEventListener('abort', () => this.#expiry?.cancel());
+    if (parts.store.own !== undefined) void this.#applyOwnRecord();
+    if (parts.store.table.all.length > 0) this.#whenLoaded(() => {});
+    agent.subscribe((event) => {
+      if (this.#loading === undefined || !('members' in event)) return;
+      const names = event.members.map(({ name }) => name);
+      if (event.type === 'member-join') this.#whenLoaded((loaded) => loaded.membersJoined(names));
+      if (event.type === 'member-leave') this.#whenLoaded((loaded) => loaded.membersLeft());
+    });
+  }
+
+  /** Answers the queries of `maintenanceProtocol`. */
+  async target(): Promise<QueryTarget> {
+    return (await this.#load()).target;
+  }
+
+  /** The permission that a client needs for a request. */
+  actionFor({ name }: Pick<PluginRequest, 'name'>): Action {
+    return name === 'list' ? 'read' : 'maintenance';
+  }
+
+  async answerRequest(request: PluginRequest): Promise<Outcome> {
+    const target = await this.target();
+    const declared = findCall(target.protocol, 'request', request.name);
+    if (declared === undefined) return failure('NO_PLUGIN', 'this agent has no such request');
+    return target.answer({ ...request, kind: 'request', from: this.#agent.config.node }, declared);
+  }
+
+  #whenLoaded(use: (maintenance: Maintenance) => void): void {
+    this.#load().then(
+      ({ maintenance }) => use(maintenance),
+      (error) => this.#agent.log('ERR', `agent: Cannot load maintenance: ${reasonOf(error)}`),
+    );
+  }
+
+  #load() {
+    this.#loading ??= Promise.all([import('./maintenance.js'), import('./protocol.js')]).then(
+      ([{ Maintenance }, { maintenanceProtocol }]) => {
+        const maintenance = new Maintenance(this.#host());
+        return { maintenance, target: builtInTarget(maintenanceProtocol, maintenance) };
+      },
+    );
+    return this.#loading;
+  }
+
+  #host(): MaintenanceHost {
+    const agent = this.#agent;
+    const { store, services, operators } = this.#parts;
+    const self = agent.config.node;
+    return {
+      self,
+      store,
+      operators,
+      log: agent.log,
+      signal: agent.leaving,
+      ask: agent.ask,
+      members: () => agent.members(),
+      remembers: () => false,
+      services: () => services.names(),
+      applyOwnRecord: () => this.#applyOwnRecord(),
+      prune: (node) => agent.forceLeave(node, { prune: true }),
+      exit: () => agent.leave().finally(() => agent.shutdown()),
+      timeline: (note) => agent.timeline.add(timelineEntry(note, 'maintenance', self)),
+    };
+  }
+
+  async #applyOwnRecord(): ReturnType<MaintenanceHost['applyOwnRecord']> {
+    const agent = this.#agent;
+    const { store, services } = this.#parts;
+    const { own } = store;
+    this.#expiry?.cancel();
+    if (own?.type === 'maintenance' && !agent.leaving.aborted) {
+      const delayMs = Math.min(recheckMs, own.untilMs - Date.now());
+      this.#expiry = after(delayMs, () => void this.#applyOwnRecord());
+    }
+    services.setMaintenance(own !== undefined);
+    const problem = await setOwnTags(own, (name, value) => agent.setPluginTag(store, name, value));
+    if (own !== undefined) return { isDrained: problem === undefined, problem };
+    return { isDrained: drainedServices(agent.local.tags) === 'all' };
+  }
+}

@@ -1,0 +1,164 @@
+import { pause, printable } from '@tserf/core/internal';
+import { serviceLimit } from '../health/protocol.js';
+import { propagationMs } from '../health/service-report.js';
+import type { CallFunctions } from '../plugins/calls.js';
+import { reasonOf } from '../system/reason-of.js';
+import { admit } from './admission.js';
+import { AntiEntropy } from './anti-entropy.js';
+import { checkCommand, submitCommand } from './coordinator.js';
+import { liveNames, type MaintenanceHost } from './host.js';
+import { type maintenanceProtocol, messageLimit, type StoreReply } from './protocol.js';
+import { trustedUntilMs } from './verifier.js';
+
+/** The average interval between two rounds of anti-entropy and housekeeping. */
+const roundMs = 10_000;
+
+/** About this many members react at once when one joins or leaves. The rounds make up for it if none does. */
+const reactingMembers = 4;
+
+type Protocol = typeof maintenanceProtocol;
+
+/** One node's part in maintenance and retirement. An agent loads it when it has a record, or is asked about one. */
+export class Maintenance {
+  readonly requests: CallFunctions<Protocol['requests']> = {
+    list: () => this.#host.store.table.inEffect(Date.now()),
+    check: (intent) => checkCommand(this.#host, intent),
+    submit: ({ text }) => {
+      const submitting = submitCommand(this.#host, text);
+      this.#submissions.add(submitting);
+      return submitting.finally(() => this.#submissions.delete(submitting));
+    },
+  };
+  readonly queries: CallFunctions<Protocol['queries']> = {
+    describe: () => {
+      const { own, firstStartMs } = this.#host.store;
+      const remainingMs = own?.type === 'maintenance' ? Math.max(0, own.untilMs - Date.now()) : 0;
+      return { services: this.#host.services().slice(0, serviceLimit), firstStartMs, remainingMs };
+    },
+    store: ({ text }) => this.#store(text),
+    compare: ({ digest, isReply }, { from }) => {
+      if (digest === this.#antiEntropy.digest) return [];
+      if (!isReply) this.#inBackground(this.#antiEntropy.compareWith(from, { isReply: true }));
+      return this.#antiEntropy.keys;
+    },
+    fetch: ({ keys }) => this.#antiEntropy.recordsFor(keys),
+  };
+  readonly #host: MaintenanceHost;
+  readonly #antiEntropy: AntiEntropy;
+  readonly #submissions = new Set<Promise<unknown>>();
+  #hasRounds = false;
+  #isRetiring = false;
+  #saveProblem: string | undefined;
+
+  constructor(host: MaintenanceHost) {
+    this.#host = host;
+    this.#antiEntropy = new AntiEntropy(host, () => this.#settle());
+    this.#startRounds();
+  }
+
+  /** A member that joins gets the records at once, because one of them may be about itself. */
+  membersJoined(names: readonly string[]): void {
+    if (!this.#hasRounds) return;
+    for (const name of names)
+      if (name !== this.#host.self && this.#shouldReact())
+        this.#inBackground(this.#antiEntropy.compareWith(name, { isReply: false }));
+  }
+
+  membersLeft(): void {
+    if (this.#shouldReact()) this.#inBackground(this.#pruneRetired());
+  }
+
+  async #store(text: string): Promise<StoreReply> {
+    const refusal = await admit(this.#host, text);
+    if (refusal !== undefined) return { status: 'refused', reason: refusal.slice(0, messageLimit) };
+    const { isDrained, problem } = await this.#settle();
+    this.membersLeft();
+    return { status: 'stored', isDrained, problem: problem?.slice(0, messageLimit) };
+  }
+
+  /** Saves the records, and acts on this node's own. A full disk must not prevent that: it is a common reason for maintenance. */
+  async #settle(): ReturnType<MaintenanceHost['applyOwnRecord']> {
+    const host = this.#host;
+    const [saveProblem, own] = await Promise.all([host.store.save(), host.applyOwnRecord()]);
+    if (saveProblem !== undefined && saveProblem !== this.#saveProblem)
+      host.log('ERR', `agent: The maintenance records will be lost at a restart: ${saveProblem}`);
+    this.#saveProblem = saveProblem;
+    this.#startRounds();
+    if (host.store.own?.type === 'retired' && !this.#isRetiring) this.#inBackground(this.#retire());
+    return { isDrained: own.isDrained, problem: own.problem ?? saveProblem };
+  }
+
+  async #retire(): Promise<void> {
+    const host = this.#host;
+    this.#isRetiring = true;
+    host.log(
+      'WARN',
+      `agent: ${printable(host.store.own?.by ?? '')} has retired this node, so it leaves the cluster`,
+    );
+    await pause(propagationMs, host.signal);
+    // The command may have come through this agent.
+    await Promise.allSettled(this.#submissions);
+    if (!host.signal.aborted) await host.exit();
+  }
+
+  #startRounds(): void {
+    if (this.#hasRounds || this.#host.store.table.all.length === 0) return;
+    this.#hasRounds = true;
+    void this.#runRounds();
+  }
+
+  async #runRounds(): Promise<void> {
+    const { store, signal } = this.#host;
+    while (store.table.all.length > 0) {
+      await pause(roundMs * (0.5 + Math.random()), signal);
+      if (signal.aborted) return;
+      await this.#round().catch((error) => this.#logFailure(error));
+    }
+    this.#hasRounds = false;
+  }
+
+  async #round(): Promise<void> {
+    const { store } = this.#host;
+    const hasDropped = store.table.dropObsolete(Date.now());
+    const hasChanged = await this.#verifyAgain();
+    if (hasDropped || hasChanged || this.#saveProblem !== undefined) await this.#settle();
+    await this.#pruneRetired();
+    await this.#antiEntropy.round();
+  }
+
+  /** Revoking a key ends the maintenance that it has signed. Resolves to whether anything has changed. */
+  async #verifyAgain(): Promise<boolean> {
+    const { store } = this.#host;
+    let hasChanged = false;
+    for (const record of store.table.all) {
+      const { command } = record;
+      if (command.verb !== 'start' || command.untilMs <= Date.now()) continue;
+      const untilMs = await trustedUntilMs(this.#host.operators(), record);
+      const isCurrent = store.table.get('maintenance', command.node) === record;
+      if (!isCurrent || untilMs === record.trustedUntilMs) continue;
+      store.put({ ...record, trustedUntilMs: untilMs });
+      hasChanged = true;
+    }
+    return hasChanged;
+  }
+
+  async #pruneRetired(): Promise<void> {
+    const host = this.#host;
+    const gone = host.members().filter(({ status }) => status === 'failed' || status === 'left');
+    const retired = gone.filter(({ name }) => host.store.effectOn(name)?.type === 'retired');
+    await Promise.all(retired.map(({ name }) => host.prune(name)));
+  }
+
+  #shouldReact(): boolean {
+    return Math.random() * liveNames(this.#host).length < reactingMembers;
+  }
+
+  #inBackground(work: Promise<unknown>): void {
+    work.catch((error) => this.#logFailure(error));
+  }
+
+  #logFailure(error: unknown): void {
+    if (!this.#host.signal.aborted)
+      this.#host.log('WARN', `agent: Maintenance: ${reasonOf(error)}`);
+  }
+}

@@ -1,0 +1,49 @@
+// What a node does about its own record. Every agent loads this file.
+
+import { join } from 'node:path';
+import { printable } from '@tserf/core/internal';
+import type { NodeRecord } from '../node/node-record.js';
+import { drainAll, drainTag } from '../node/tags/drain-tag.js';
+import { type LocalTags, TagsSizeError } from '../node/tags/local-tags.js';
+import type { Log } from '../system/log/log-record.js';
+import { AgentStartError } from '../system/start-error.js';
+import { maintenanceTag, shortTime } from './command.js';
+import { RecordStore, recordFile } from './record-store.js';
+
+/**
+ * Reads the records before the node starts, so that no member ever sees it undrained during its maintenance.
+ *
+ * @throws {AgentStartError} With `code` `RETIRED`.
+ */
+export async function openRecords(
+  node: string,
+  dir: string,
+  tags: LocalTags,
+  log: Log,
+): Promise<RecordStore> {
+  const store = await RecordStore.open(node, recordFile(join(dir, '.node-records')), log);
+  const { own } = store;
+  if (own?.type === 'retired') {
+    const message = `This node was retired by ${printable(own.by)} at ${shortTime(own.atMs)}`;
+    const remedy = `to let it join as a new node, delete ${store.path}`;
+    throw new AgentStartError('RETIRED', message, { remedy });
+  }
+  if (own !== undefined)
+    await setOwnTags(own, (name, value) => tags.setForPlugin(store, name, value, async () => {}));
+  return store;
+}
+
+/** Sets or removes the tags that a record implies. Resolves to a problem if the node could not be drained. */
+export async function setOwnTags(
+  own: NodeRecord | undefined,
+  setTag: (name: string, value: string | undefined) => Promise<void>,
+): Promise<string | undefined> {
+  const until = own?.type === 'maintenance' ? shortTime(own.untilMs) : undefined;
+  // After any other error, the tag is set, and gossip goes on.
+  const [drain] = await Promise.allSettled([
+    setTag(drainTag, own && drainAll),
+    setTag(maintenanceTag, until),
+  ]);
+  if (drain.status === 'fulfilled' || !(drain.reason instanceof TagsSizeError)) return undefined;
+  return `its tags have no room for ${drainTag}=${drainAll}, so it still gets requests (shorten its other tags)`;
+}

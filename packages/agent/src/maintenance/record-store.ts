@@ -1,0 +1,118 @@
+import { mkdir, readFile } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { errorCode, oneAtATime, replaceFile } from '@tserf/core/internal';
+import type { NodeRecord } from '../node/node-record.js';
+import type { Log } from '../system/log/log-record.js';
+import { reasonOf } from '../system/reason-of.js';
+import { parseNodeCommand } from './command.js';
+import { RecordTable, type StoredRecord } from './record-table.js';
+
+/** Where a store keeps its text. */
+export interface RecordFile {
+  readonly path: string;
+  /** Undefined if there is no file. */
+  read(): Promise<string | undefined>;
+  write(text: string): Promise<void>;
+}
+
+interface SavedRecords {
+  readonly firstStartMs: number;
+  readonly records: readonly (Omit<StoredRecord, 'command'> & { readonly text: string })[];
+}
+
+export function recordFile(path: string): RecordFile {
+  return {
+    path,
+    read: () =>
+      readFile(path, 'utf8').catch((error) => {
+        if (errorCode(error) !== 'ENOENT' && errorCode(error) !== 'ENOTDIR') throw error;
+        return undefined;
+      }),
+    async write(text) {
+      await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+      await replaceFile(path, text, 0o600);
+    },
+  };
+}
+
+/** The records of this node, on disk. */
+export class RecordStore {
+  readonly table = new RecordTable();
+  readonly #self: string;
+  readonly #file: RecordFile;
+  readonly #inTurn = oneAtATime();
+  /** When this machine first ran under its name. A retirement from before that was meant for an earlier one. */
+  #firstStartMs = Date.now();
+  #savedText: string | undefined;
+
+  /** Never rejects: the other members have the records, too. */
+  static async open(self: string, file: RecordFile, log: Log): Promise<RecordStore> {
+    const store = new RecordStore(self, file);
+    try {
+      store.#restore(await file.read());
+    } catch (error) {
+      log('WARN', `agent: Ignoring the maintenance records in ${file.path}: ${reasonOf(error)}`);
+    }
+    return store;
+  }
+
+  private constructor(self: string, file: RecordFile) {
+    this.#self = self;
+    this.#file = file;
+  }
+
+  get path(): string {
+    return this.#file.path;
+  }
+
+  get firstStartMs(): number {
+    return this.#firstStartMs;
+  }
+
+  /** What is in effect for this node. */
+  get own(): NodeRecord | undefined {
+    return this.effectOn(this.#self);
+  }
+
+  effectOn(node: string): NodeRecord | undefined {
+    return this.table.effectOn(node, Date.now());
+  }
+
+  /** Takes effect at once. Only this node knows whether it is the machine that a retirement means, so nobody else decides that. */
+  put(record: StoredRecord): void {
+    const { verb, node, atMs } = record.command;
+    const isOwnRetirement = verb === 'retire' && node === this.#self;
+    this.table.put(isOwnRetirement ? { ...record, isReplaced: atMs < this.#firstStartMs } : record);
+  }
+
+  /** Writes the file if anything has changed. Resolves to the reason if that fails. */
+  save(): Promise<string | undefined> {
+    return this.#inTurn(async () => {
+      const records = this.table.all.map(({ command, ...rest }) => ({
+        text: command.text,
+        ...rest,
+      }));
+      const saved: SavedRecords = { firstStartMs: this.#firstStartMs, records };
+      const text = JSON.stringify(saved);
+      try {
+        if (text !== this.#savedText) await this.#file.write(text);
+        this.#savedText = text;
+        return undefined;
+      } catch (error) {
+        return `cannot write ${this.path}: ${reasonOf(error)}`;
+      }
+    });
+  }
+
+  #restore(text: string | undefined): void {
+    if (text === undefined) return;
+    const { firstStartMs, records }: SavedRecords = JSON.parse(text);
+    if (!Number.isInteger(firstStartMs)) throw new Error('the file is damaged');
+    this.#firstStartMs = firstStartMs;
+    for (const { text: signed, ...rest } of records) {
+      const command = parseNodeCommand(signed);
+      if (command !== undefined) this.table.put({ ...rest, command });
+    }
+    this.#savedText = text;
+  }
+}

@@ -1,0 +1,94 @@
+// See docs/maintenance.md, "How it works".
+
+import { byCodePoint } from '@tserf/core/internal';
+import type { NodeRecord } from '../node/node-record.js';
+import { actionOf, maintenanceLimits, type NodeCommand } from './command.js';
+
+/** A command that this node has accepted. */
+export interface StoredRecord {
+  readonly command: NodeCommand;
+  /** The verified signer, if there is one. */
+  readonly by: string;
+  /** A maintenance ends when its signer loses the role: at the expiry of the key, or with 0 after a revocation. */
+  readonly trustedUntilMs?: number | undefined;
+  /** For a retirement: a new machine has taken the name since. */
+  readonly isReplaced?: boolean | undefined;
+}
+
+/** The newest maintenance command and the newest retirement of each node. It has no I/O or clock. */
+export class RecordTable {
+  readonly #slots = {
+    maintenance: new Map<string, StoredRecord>(),
+    retire: new Map<string, StoredRecord>(),
+  };
+
+  get all(): StoredRecord[] {
+    return [...this.#slots.maintenance.values(), ...this.#slots.retire.values()];
+  }
+
+  get(action: 'maintenance' | 'retire', node: string): StoredRecord | undefined {
+    return this.#slots[action].get(node);
+  }
+
+  /**
+   * `outdated`: a newer command has taken its place, or it is too old to matter. A full table also refuses what is older than all that it
+   * has, so a record that was evicted cannot be replayed.
+   */
+  standingOf(command: NodeCommand, nowMs: number): 'new' | 'known' | 'outdated' {
+    const slots = this.#slots[actionOf(command)];
+    const stored = slots.get(command.node);
+    if (stored?.command.id === command.id) return 'known';
+    const isFull = slots.size >= maintenanceLimits.records;
+    const rival = stored ?? (isFull ? oldestOf(slots) : undefined);
+    const isOutranked = rival !== undefined && byRank(command, rival.command) < 0;
+    return isOutranked || isObsolete(command, nowMs) ? 'outdated' : 'new';
+  }
+
+  /** Replaces the node's record of the same action. Ask `standingOf` first. */
+  put(record: StoredRecord): void {
+    const slots = this.#slots[actionOf(record.command)];
+    slots.set(record.command.node, record);
+    const evicted = slots.size > maintenanceLimits.records ? oldestOf(slots) : undefined;
+    if (evicted !== undefined) slots.delete(evicted.command.node);
+  }
+
+  /** Returns whether there were any. */
+  dropObsolete(nowMs: number): boolean {
+    const obsolete = this.all.filter(({ command }) => isObsolete(command, nowMs));
+    for (const { command } of obsolete) this.#slots.maintenance.delete(command.node);
+    return obsolete.length > 0;
+  }
+
+  /** What is in effect for a node. */
+  effectOn(node: string, nowMs: number): NodeRecord | undefined {
+    const retirement = this.get('retire', node);
+    const retiredMs = retirement?.command.atMs ?? 0;
+    if (retirement !== undefined && !retirement.isReplaced)
+      return { type: 'retired', node, by: retirement.by, atMs: retiredMs };
+    const { command, by = '', trustedUntilMs = Infinity } = this.get('maintenance', node) ?? {};
+    // A maintenance from before the retirement was meant for the old machine.
+    if (command?.verb !== 'start' || command.atMs <= retiredMs) return undefined;
+    const untilMs = Math.min(command.untilMs, trustedUntilMs);
+    if (nowMs >= untilMs) return undefined;
+    return { type: 'maintenance', node, by, atMs: command.atMs, untilMs, reason: command.reason };
+  }
+
+  /** At most one record for each node, sorted by name. */
+  inEffect(nowMs: number): NodeRecord[] {
+    const nodes = new Set(this.all.map(({ command }) => command.node));
+    return [...nodes].sort(byCodePoint).flatMap((node) => this.effectOn(node, nowMs) ?? []);
+  }
+}
+
+/** By then, this command and all that it has replaced have expired. Until then, it keeps them from being replayed. */
+function isObsolete({ verb, atMs }: NodeCommand, nowMs: number): boolean {
+  return verb !== 'retire' && nowMs > atMs + maintenanceLimits.durationMs;
+}
+
+function oldestOf(slots: ReadonlyMap<string, StoredRecord>): StoredRecord | undefined {
+  return [...slots.values()].sort((one, other) => byRank(one.command, other.command))[0];
+}
+
+function byRank(one: NodeCommand, other: NodeCommand): number {
+  return one.atMs - other.atMs || byCodePoint(one.id, other.id);
+}

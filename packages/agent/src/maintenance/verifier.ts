@@ -1,0 +1,64 @@
+// See docs/maintenance.md, "Who may do it".
+
+import { type AuditEntry, commandLifetimeMs, type Operators, type Verdict } from '@tserf/signing';
+import { actionOf, type NodeCommand } from './command.js';
+import type { StoredRecord } from './record-table.js';
+
+/** What a node thinks of a command. */
+export interface Judgment {
+  /** `tolerated`: refused, but for `signatures: log`. */
+  readonly result: 'accepted' | 'tolerated' | 'refused';
+  readonly reason?: string | undefined;
+  readonly verdict: Verdict;
+}
+
+/** Judges a command of any age. A node without `operators` trusts all members, as it does for `force-leave`. */
+export async function judge(
+  operators: Operators | undefined,
+  command: NodeCommand,
+): Promise<Judgment> {
+  // Such a command would outrank all that are signed until its time.
+  if (command.atMs - Date.now() > commandLifetimeMs) {
+    const reason =
+      'the command is over five minutes in the future (is the clock of this node or of the signer wrong?)';
+    return { result: 'refused', reason, verdict: {} };
+  }
+  if (operators === undefined) return { result: 'accepted', verdict: {} };
+  const verdict = await operators.verify(command.text, subjectOf(command));
+  const { refusal, signerExpiry } = verdict;
+  // The owner of an expired key can claim any earlier time, and a retirement cannot be taken back.
+  const isTooLate = command.verb === 'retire' && Date.now() >= (signerExpiry?.atMs ?? Infinity);
+  const reason = refusal ?? (isTooLate ? signerExpiry?.message : undefined);
+  if (reason === undefined) return { result: 'accepted', verdict };
+  const isTolerated = operators.policy.signatures === 'log';
+  return { result: isTolerated ? 'tolerated' : 'refused', reason, verdict };
+}
+
+/** The record for a command that was not refused. */
+export function recordOf(command: NodeCommand, { result, verdict }: Judgment): StoredRecord {
+  const { signer, signerExpiry } = result === 'accepted' ? verdict : ({} as Verdict);
+  return { command, by: signer ?? command.claimedBy, trustedUntilMs: signerExpiry?.atMs };
+}
+
+/** The `trustedUntilMs` of a stored maintenance by the present `operators` and `revoked_keys`. */
+export async function trustedUntilMs(
+  operators: Operators | undefined,
+  record: StoredRecord,
+): Promise<number | undefined> {
+  const judgment = await judge(operators, record.command);
+  if (judgment.result !== 'refused') return recordOf(record.command, judgment).trustedUntilMs;
+  // An unreadable file or a clock that has jumped says nothing about the key.
+  return judgment.verdict.key === undefined ? record.trustedUntilMs : 0;
+}
+
+export function auditEntry(
+  command: NodeCommand,
+  { result, reason, verdict }: Judgment,
+): AuditEntry {
+  const { signer, key } = verdict;
+  return { ...subjectOf(command), text: command.text, signer, key, result, reason };
+}
+
+function subjectOf(command: NodeCommand) {
+  return { action: actionOf(command), resource: command.node };
+}

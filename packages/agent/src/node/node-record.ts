@@ -1,0 +1,10 @@
+/** What an operator has decided about a node, while it is in effect. Times are milliseconds since the epoch. See docs/maintenance.md. */
+export type NodeRecord = {
+  readonly node: string;
+  /** The operator who signed it. */
+  readonly by: string;
+  readonly atMs: number;
+} & (
+  | { readonly type: 'maintenance'; readonly untilMs: number; readonly reason?: string | undefined }
+  | { readonly type: 'retired' }
+);
