@@ -21,7 +21,6 @@ export { type RunOptions, runAgent } from './main/run-agent.js';
 export type { Agent } from './main/services.js';
 export type { SignalSource } from './main/signals.js';
 export { type AgentOptions, type StartOptions, startAgent } from './main/start-agent.js';
-export { actionOf, maintenanceLimits, type NodeChange } from './maintenance/command.js';
 export type { AgentEnd } from './node/agent.js';
 export { keyringQuery } from './node/keyring-protocol.js';
 export {

@@ -62,7 +62,7 @@ export { warningNames, warnTag } from './node/tags/warn-tag.js';
 // The status of the cluster.
 
 export { clusterStatus } from './status/cluster-status.js';
-export type { KnownNode, NodeRecord, StatusFacts } from './status/facts.js';
+export type { KnownNode, StatusFacts } from './status/facts.js';
 export {
   type ClusterStatus,
   clusterStatusSchema,
@@ -97,6 +97,8 @@ export {
 
 // Maintenance and retirement.
 
+export { propagationMs } from './health/service-report.js';
+export { maintenanceLimits } from './maintenance/command.js';
 export { maintenanceProtocol } from './maintenance/protocol.js';
 export type { NodeRecord } from './node/node-record.js';
 

@@ -18,7 +18,7 @@ export const maintenanceLimits = {
 };
 
 /** What an operator asks for. */
-export type NodeChange =
+type NodeChange =
   | { readonly verb: 'start'; readonly untilMs: number; readonly reason?: string | undefined }
   | { readonly verb: 'end' }
   | { readonly verb: 'retire' };

@@ -69,7 +69,7 @@ function stalenessOf(command: NodeCommand, { result, verdict }: Judgment): strin
 
 async function planFor(host: MaintenanceHost, intent: Intent): Promise<Plan | Obstacle> {
   const { node, verb } = intent;
-  const refusal = intentRefusal(host, intent);
+  const refusal = await intentRefusal(host, intent);
   if (refusal !== undefined) return refused(refusal);
   const { table } = host.store;
   const earlier = [table.get('maintenance', node), table.get('retire', node)];
@@ -88,12 +88,12 @@ async function planFor(host: MaintenanceHost, intent: Intent): Promise<Plan | Ob
   return (await clearance.survey()) ?? { status: 'ready', afterMs, isLive: true, clearance };
 }
 
-function intentRefusal(host: MaintenanceHost, { node, verb }: Intent): string | undefined {
+async function intentRefusal(host: MaintenanceHost, { node, verb }: Intent): Promise<string | undefined> {
   const type = host.store.effectOn(node)?.type;
   if (type === 'retired') return verb === 'retire' ? undefined : `${node} is retired`;
   if (type === 'maintenance') return undefined;
   const names = host.members().map(({ name }) => name);
-  if (names.includes(node) || host.remembers(node))
+  if (names.includes(node) || (await host.knownNodes()).includes(node))
     return verb === 'end' ? `${node} is not in maintenance` : undefined;
   const similar = nearestWord(node, names);
   return `the cluster has no node "${node}"${similar === undefined ? '' : ` (did you mean "${similar}"?)`}`;

@@ -14,8 +14,8 @@ export interface MaintenanceHost {
   readonly signal: AbortSignal;
   readonly ask: Asker['ask'];
   members(): readonly Pick<SerfMember, 'name' | 'status'>[];
-  /** Whether this node remembers one that is no longer in the member list. */
-  remembers(node: string): boolean;
+  /** The nodes in the status, which may no longer be in the member list. */
+  knownNodes(): Promise<readonly string[]>;
   /** Undefined only without the setting `operators`. Throws while the agent is not ready to verify. */
   operators(): Operators | undefined;
   /** The names of this node's services. */

@@ -1,5 +1,4 @@
 import { after, type Timer } from '@tserf/core/internal';
-import type { Operators } from '@tserf/signing';
 import type { Action } from '../auth/permissions.js';
 import type { NodeServices } from '../health/node-services.js';
 import type { Agent } from '../node/agent.js';
@@ -12,15 +11,12 @@ import { reasonOf } from '../system/reason-of.js';
 import type { MaintenanceHost } from './host.js';
 import type { Maintenance } from './maintenance.js';
 import { setOwnTags } from './own-record.js';
-import type { RecordStore } from './record-store.js';
 
 /** A maintenance ends by the wall clock, which may jump, so no timer runs for longer than this. */
 const recheckMs = 10_000;
 
-interface MaintenanceParts {
-  readonly store: RecordStore;
+interface MaintenanceParts extends Pick<MaintenanceHost, 'store' | 'operators' | 'knownNodes'> {
   readonly services: NodeServices;
-  operators(): Operators | undefined;
 }
 
 /** Connects maintenance to an agent. The rest of its code, which needs Zod, is loaded when there is a record or a question. */
@@ -80,7 +76,7 @@ export class MaintenanceService {
 
   #host(): MaintenanceHost {
     const agent = this.#agent;
-    const { store, services, operators } = this.#parts;
+    const { store, services, operators, knownNodes } = this.#parts;
     const self = agent.config.node;
     return {
       self,
@@ -90,7 +86,7 @@ export class MaintenanceService {
       signal: agent.leaving,
       ask: agent.ask,
       members: () => agent.members(),
-      remembers: () => false,
+      knownNodes,
       services: () => services.names(),
       applyOwnRecord: () => this.#applyOwnRecord(),
       prune: (node) => agent.forceLeave(node, { prune: true }),

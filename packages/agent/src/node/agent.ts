@@ -22,7 +22,6 @@ import { Telemetry } from '../telemetry/telemetry.js';
 import { ClusterOperations } from './cluster-operations.js';
 import type { EventLoop } from './events/event-loop.js';
 import { eventText } from './events/event-pattern.js';
-import type { NodeRecord } from './node-record.js';
 import type { PluginRequest, Service } from './service.js';
 import type { NodeConfig } from './settings.js';
 import type { LocalTags, TagsListener } from './tags/local-tags.js';
@@ -238,11 +237,6 @@ export class Agent<Config = unknown> extends ClusterOperations {
   /** The permission that a client needs for a declared request. */
   actionFor(request: Pick<PluginRequest, 'handler' | 'plugin' | 'name'>): Action {
     return this.#services.find(({ actionFor }) => actionFor)?.actionFor?.(request) ?? 'all';
-  }
-
-  /** The maintenance and retirements that are in effect, sorted by node. */
-  nodeRecords(): readonly NodeRecord[] {
-    return this.#services.flatMap((service) => service.nodeRecords?.() ?? []);
   }
 
   /** All event handlers with their state. */

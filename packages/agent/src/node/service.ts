@@ -1,7 +1,6 @@
 import type { GaugeRecord, HandlerRecord, Stats } from '@tserf/client';
 import type { CallBody } from '@tserf/client/protocol';
 import type { Action } from '../auth/permissions.js';
-import type { NodeRecord } from './node-record.js';
 
 /** A declared request as a client sent it. Nothing in it has been validated. */
 export interface PluginRequest extends CallBody {
@@ -23,8 +22,6 @@ export interface Service {
   answerRequest?(request: PluginRequest): Promise<Uint8Array>;
   /** The permission that a client needs for a declared request. */
   actionFor?(request: Pick<PluginRequest, 'handler' | 'plugin' | 'name'>): Action;
-  /** The maintenance and retirements that are in effect. */
-  nodeRecords?(): readonly NodeRecord[];
   /** Sections that the service adds to the output of `info`. */
   stats?(): Stats;
   /** What the service knows about the event handlers. */

@@ -1,5 +1,6 @@
 import type { Tags } from '@tserf/core';
 import type { LocalService } from '../health/service-report.js';
+import type { NodeRecord } from '../node/node-record.js';
 import type { ClusterStatus } from './protocol.js';
 
 /** Everything that the status of a cluster depends on. Times are milliseconds since the epoch. */
@@ -38,12 +39,6 @@ export interface Absence {
   readonly cause: 'failed' | 'stopped';
   readonly sinceMs: number;
 }
-
-/** What an operator has decided about a node. */
-export type NodeRecord = { readonly node: string; readonly by: string; readonly atMs: number } & (
-  | { readonly type: 'maintenance'; readonly untilMs: number; readonly reason?: string | undefined }
-  | { readonly type: 'retired' }
-);
 
 /** Why a node is away, given its member status (undefined if it is no member) and what was known before. Undefined if it is alive. */
 export function absenceOf(

@@ -1,5 +1,8 @@
 import { defineAgentCommand, list, pairs } from '@tserf/command';
 
+const drainNote =
+  'Note: a node that is drained by hand still causes alerts, and without a tags file loses the tag when its agent restarts. For planned work, use "tserf maintenance NODE -for 1h".';
+
 export const command = defineAgentCommand({
   usage: 'tags [options]',
   description:
@@ -15,6 +18,7 @@ export const command = defineAgentCommand({
     const set = new Map(flags.set);
     await client.updateTags({ set: Object.fromEntries(set), delete: flags.delete });
     const deleted = flags.delete.filter((key) => !set.has(key));
-    return { text: 'Successfully updated agent tags', json: { set, deleted } };
+    const note = set.has('drain') ? drainNote : undefined;
+    return { text: 'Successfully updated agent tags', json: { set, deleted }, note };
   },
 });

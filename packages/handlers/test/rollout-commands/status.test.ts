@@ -83,6 +83,7 @@ test('status names a running rollout, also in its JSON', async () => {
           version: '1.2',
           desired: '1.2',
           current: true,
+          maintenance: false,
           phase: 'draining',
           ...rollout,
           action: 'update',

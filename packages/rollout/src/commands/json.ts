@@ -38,6 +38,7 @@ export function statusJson(status: Status): JsonValue {
       version: node.version ?? null,
       desired: node.desired ?? null,
       current: node.isCurrent,
+      maintenance: node.isInMaintenance ?? false,
       phase: node.phase ?? null,
       rollout: node.leasedTo?.rollout ?? null,
       action: node.action ?? null,

@@ -102,7 +102,7 @@ export async function requireKnown(
   throw new CommandError(`no node has ${resource}${hint}`);
 }
 
-/** The output of `status`, for one resource or for all. The exit code is 1 unless every node is in sync. */
+/** The output of `status`, for one resource or for all. The exit code is 1 unless every node is in sync or in maintenance. */
 export function statusResult(
   all: Status,
   resource: string | undefined,
@@ -115,7 +115,7 @@ export function statusResult(
   return {
     text: status.map((each) => resourceText(each, pauses.get(each.resource))).join('\n\n') || none,
     json: statusJson(status),
-    exitCode: status.every(({ nodes }) => nodes.every(isInSync)) ? 0 : 1,
+    exitCode: status.every(({ nodes }) => nodes.every((node) => node.isInMaintenance || isInSync(node))) ? 0 : 1,
   };
 }
 
@@ -127,10 +127,11 @@ function resourceText({ resource, nodes }: Status[number], pause: string | undef
       ? `in sync on ${nodes.filter(isInSync).length} of ${countNodes(nodes.length)}`
       : `${rollout.coordinator} coordinates the ${noun} ${shortId(rollout.rollout)}`;
   const rows = nodes.map(
-    ({ name, version = '-', desired, isCurrent, phase, problem, warning, leasedTo }) => {
+    ({ name, version = '-', desired, isCurrent, phase, problem, warning, leasedTo, isInMaintenance }) => {
       const isBehind = !isCurrent && leasedTo === undefined && desired !== version;
       const drift = isBehind ? `desired: ${desired}` : undefined;
-      const notes = [drift, phase ?? problem, warning].filter((note) => note !== undefined);
+      const maintenance = isInMaintenance ? 'in maintenance' : undefined;
+      const notes = [maintenance, drift, phase ?? problem, warning].filter((note) => note !== undefined);
       return [`  ${name}`, version, notes.join('; ')].map(showValue);
     },
   );

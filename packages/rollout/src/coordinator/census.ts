@@ -8,7 +8,7 @@ import {
   type ServiceReport,
 } from '@tserf/agent/plugin';
 import type { AntiEntropy } from '../desired-state/anti-entropy.js';
-import { type Answer, liveNames, type Member, type RolloutHost } from '../host/host.js';
+import { type Answer, isInMaintenance, liveNames, type Member, type RolloutHost } from '../host/host.js';
 import { scopeOf } from '../leases/keys.js';
 import type { HistoryEntry } from '../protocol/history.js';
 import type { Spec } from '../protocol/spec.js';
@@ -25,7 +25,7 @@ const muteMs = 60_000;
 /** A member that takes part in a rollout: a target, or a node that only runs the same service. */
 interface Found {
   readonly name: string;
-  /** `absent`: a target that has failed or does not answer. */
+  /** `absent`: a target that has failed, does not answer, or is left out because it is in maintenance. */
   readonly role: 'target' | 'bystander' | 'absent';
   /** The service that a change interrupts on a target. */
   readonly service: string | undefined;
@@ -35,6 +35,8 @@ interface Found {
   readonly reports?: readonly ServiceReport[] | undefined;
   /** Why it is absent although it is a live member. */
   readonly silence?: string | undefined;
+  /** Whether it is absent because it is in maintenance. */
+  readonly isInMaintenance?: boolean;
 }
 
 export interface Census {
@@ -113,6 +115,12 @@ export class CensusTaker {
 
     const peers = new Set([...surveyed.values()].flatMap(({ reply }) => reply?.peers ?? []));
     const selectedNames = new Set(selected.map(({ name }) => name));
+    // A restart has nothing to do with a node that neither has a version nor should have one.
+    const isAffected = ({ release }: { readonly release?: string | undefined }) => !isRestart || release !== 'none';
+    // Whatever is being done to a node in maintenance must not fail the rollout, so it reconciles later. If there is no other target, the
+    // rollout is meant for it.
+    const hasOtherTargets = [...targets].some(
+([name, target]) => isAffected(target) && !isInMaintenance(host, name));
     const nodes: Found[] = [];
     const unknown: string[] = [];
     for (const { name, status } of host.members()) {
@@ -120,13 +128,17 @@ export class CensusTaker {
       const surveyFields = { offer: survey?.offer, reports: survey?.services };
       const target = targets.get(name);
       const failure = inspected.get(name)?.failure;
-      const isMissing = status === 'failed' || (status === 'alive' && survey === undefined);
+      const inMaintenance = isInMaintenance(host, name);
+      // A node that was shut down for its maintenance is expected back.
+      const isMissing = status === 'alive' ? survey === undefined : status === 'failed' || inMaintenance;
       const mayBeTarget =
         selectedNames.has(name) &&
         (failure === 'incompatible' ||
           (isMissing && (failure === 'silent' || !inspected.has(name))));
-      // A restart has nothing to do with a node that neither has a version nor should have one.
-      if (target !== undefined && !(isRestart && target.release === 'none'))
+      const isTarget = target !== undefined && isAffected(target);
+      if (isTarget && inMaintenance && hasOtherTargets)
+        nodes.push({ name, role: 'absent', service: target.service, isInMaintenance: true });
+      else if (isTarget)
         nodes.push({ name, role: 'target', service: target.service, ...surveyFields });
       else if (mayBeTarget && (isExplicit || peers.has(name) || failure === 'incompatible'))
         nodes.push({
@@ -134,6 +146,7 @@ export class CensusTaker {
           role: 'absent',
           service: services[0],
           silence: silenceOf(status, failure),
+          isInMaintenance: inMaintenance,
         });
       else if (survey?.services.length || (isMissing && peers.has(name)))
         nodes.push({ name, role: 'bystander', service: undefined, ...surveyFields });

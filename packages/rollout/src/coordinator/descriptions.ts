@@ -1,5 +1,5 @@
 import type { LeaseHolder } from '@tserf/agent/plugin';
-import type { RolloutHost } from '../host/host.js';
+import { isInMaintenance, type RolloutHost } from '../host/host.js';
 import { sha256Of } from '../manifest/manifest.js';
 import { actionOf, type Spec } from '../protocol/spec.js';
 import type { Availability, FailureCode } from './plan.js';
@@ -63,6 +63,7 @@ export function admissionFailure(roster: Roster, spec: Spec): RolloutError | und
 
 /** Explains to the operator why the plan has given up. */
 export function failureOf(
+  host: RolloutHost,
   { code, node: name }: { readonly code: FailureCode; readonly node?: string | undefined },
   roster: Roster,
   { version, isRestart }: Spec,
@@ -81,9 +82,9 @@ export function failureOf(
   }
   const others = roster.all.flatMap((other) => {
     const availability = other.availability(node?.service);
-    return other === node || availability === undefined
-      ? []
-      : `${other.name} ${availabilityTexts[availability] ?? 'is not serving'}`;
+    if (other === node || availability === undefined) return [];
+    if (isInMaintenance(host, other.name)) return `${other.name} is in maintenance`;
+    return `${other.name} ${availabilityTexts[availability] ?? 'is not serving'}`;
   });
   const listed = others.slice(0, 3).join(', ') + (others.length > 3 ? ', …' : '');
   const problem = `${name} is the last node that serves ${node?.service} (${listed})`;

@@ -37,14 +37,15 @@ export class Roster {
   readonly #host: RolloutHost;
 
   static recordsOf({ nodes, lostPeers }: Census): ParticipantRecord[] {
-    return nodes.map(({ name, role, service, offer, silence }) => {
-      const absence = silence === undefined ? 'skipped' : 'unreachable';
+    return nodes.map(({ name, role, service, offer, silence, isInMaintenance }) => {
+      const absence = silence === undefined || isInMaintenance ? 'skipped' : 'unreachable';
+      const reason = isInMaintenance ? 'it is in maintenance' : (silence ?? 'it has failed');
       return participantSchema.parse({
         name,
         service,
         token: offer,
         state: { target: 'queued', absent: absence, bystander: undefined }[role],
-        reason: role === 'absent' ? (silence ?? 'it has failed') : undefined,
+        reason: role === 'absent' ? reason : undefined,
         wasGone: (role !== 'target' && offer === undefined) || role === 'absent',
         isLostPeer: lostPeers.includes(name),
       });

@@ -1,5 +1,5 @@
 import { byCodePoint } from '@tserf/agent/plugin';
-import { type Answer, liveNames, type Member } from '../host/host.js';
+import { type Answer, isInMaintenance, liveNames, type Member } from '../host/host.js';
 import { clipReason, fitting } from '../protocol/limits.js';
 import { type MessageInput, type MessageReply, pageSizes } from '../protocol/messages.js';
 import { outputsLimit } from '../protocol/progress.js';
@@ -76,7 +76,9 @@ export async function clusterStatus(
     const lines = members.flatMap(
       (member) => lineOf(parts, { resource, servers }, member, answers.get(member.name)) ?? [],
     );
-    const nodes = await withRemovedSigners(parts, resource, lines);
+    const nodes = (await withRemovedSigners(parts, resource, lines)).map((line) =>
+      isInMaintenance(host, line.name) ? { ...line, isInMaintenance: true } : line,
+    );
     const shown = nodes.filter(({ output }) => withOutput && output).slice(0, outputsLimit);
     resources.push({
       resource,
@@ -101,7 +103,7 @@ function knownServers(states: readonly ResourceState[]): ReadonlySet<string> | u
 
 /** Undefined if the member neither has the resource nor should have it. */
 function lineOf(
-  { store, antiEntropy }: EngineParts,
+  { host, store, antiEntropy }: EngineParts,
   { resource, servers }: { resource: string; servers: ReadonlySet<string> | undefined },
   member: Member,
   answer: Answer<MessageReply<'status'>> | undefined,
@@ -118,7 +120,10 @@ function lineOf(
   if (spec === undefined || desired === undefined) return undefined;
   // Without patterns, a spec selects all members, also those that have nothing to do with the resource.
   const isExplicit = Object.keys(spec.to).length > 0;
-  if (member.status === 'failed' && (isExplicit || servers === undefined || servers.has(name)))
+  const mayHaveIt = isExplicit || servers === undefined || servers.has(name);
+  if (member.status !== 'alive' && mayHaveIt && isInMaintenance(host, name))
+    return { name, desired, isCurrent: false, problem: 'it is off' };
+  if (member.status === 'failed' && mayHaveIt)
     return { name, desired, isCurrent: false, problem: 'this member has failed' };
   if (answer?.failure === 'incompatible')
     return { name, desired, isCurrent: false, problem: 'it speaks another protocol version' };

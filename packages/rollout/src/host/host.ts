@@ -121,6 +121,10 @@ export function orTimeout<Result>(
   return Promise.race([work, host.pause(ms, work).then(() => undefined)]);
 }
 
+export function isInMaintenance(host: RolloutHost, name: string): boolean {
+  return host.leases.recordOf(name)?.type === 'maintenance';
+}
+
 export function liveNames(host: RolloutHost): string[] {
   return host.members().flatMap(({ name, status }) => (status === 'alive' ? name : []));
 }

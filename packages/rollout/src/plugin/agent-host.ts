@@ -85,6 +85,9 @@ function announceResult(context: HandlerContext, { command }: RolloutKind, entry
   log[result === 'succeeded' ? 'info' : 'error'](text);
   const outcome = result === 'succeeded' ? 'succeeded' : 'failed';
   context.count(outcome);
+  const isInMaintenance = context.leases?.recordOf(context.self.name)?.type === 'maintenance';
+  // The event would become an alert.
+  if (action === 'reconcile' && outcome === 'failed' && isInMaintenance) return;
   const event = `${command}-${outcome}`;
   context
     .event(event, text.slice(0, eventTextLimit))

@@ -8,7 +8,7 @@ import {
   type ServiceAvailability,
 } from '@tserf/agent/plugin';
 import type { SpecStore } from '../desired-state/spec-store.js';
-import { inBackground, type Member, type RolloutHost, shuffled } from '../host/host.js';
+import { inBackground, isInMaintenance, type Member, type RolloutHost, shuffled } from '../host/host.js';
 import { scopeOf } from '../leases/keys.js';
 import { clipReason } from '../protocol/limits.js';
 import { batchSize, type Spec } from '../protocol/spec.js';
@@ -170,13 +170,14 @@ export class Clearance {
     return { escorts: found.slice(0, wanted), isShared };
   }
 
-  /** Whether a member that has failed or is silent runs the service, too. One that has left is gone on purpose. */
+  /** Whether a member that has failed or is silent runs the service, too. One that has left is gone on purpose, unless it is in maintenance. */
   async #hasLostPeers(answered: ReadonlySet<string>): Promise<boolean> {
     const host = this.#host;
     const { reply } = await host.askAgent(host.self.name, 'survey', this.#scope);
     return (reply?.peers ?? []).some((name) => {
       const status = host.member(name)?.status;
-      return (status === 'alive' || status === 'failed') && !answered.has(name);
+      const isExpected = status === 'alive' || status === 'failed' || isInMaintenance(host, name);
+      return isExpected && !answered.has(name);
     });
   }
 

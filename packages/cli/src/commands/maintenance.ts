@@ -1,0 +1,109 @@
+import { drainedServices, maintenanceLimits, maintenanceProtocol, propagationMs } from '@tserf/agent/plugin';
+import { commandTable, defineAgentCommand, defineCommandGroup, duration, formatTable, isoTime, type RpcClient, showDuration, showValue, signerFlags, text } from '@tserf/command';
+import { pause } from '@tserf/core/internal';
+import { allowDowntimeFlag, resultOf, waitForMember } from '../maintenance/outcome.js';
+import { submitIntent } from '../maintenance/submit.js';
+
+const start = defineAgentCommand({
+  usage: 'maintenance [options] node',
+  description: [
+    'Drains a node and silences its alerts for a while, also across reboots. The node may already be off. Repeat the command to change the time.',
+    'Waits for a running rollout, and refuses to take out the last node that serves a service. Needs the role maintenance.NODE@tserf.',
+  ],
+  argument: 'node',
+  flags: {
+    for: duration('DURATION', 'How long the maintenance lasts from now, up to 720h.', 3_600_000),
+    reason: text('TEXT', 'Why, for your colleagues.'),
+    ...allowDowntimeFlag,
+    ...signerFlags,
+  },
+  examples: [['tserf maintenance web-2 -for 1h -reason "kernel upgrade"', 'Take web-2 out for an hour.']],
+  check({ flags }) {
+    if (flags.for < 1_000 || flags.for > maintenanceLimits.durationMs) return '-for must be between 1s and 720h';
+    if ((flags.reason?.length ?? 0) > maintenanceLimits.reasonLength)
+      return `-reason may have up to ${maintenanceLimits.reasonLength} characters`;
+    return undefined;
+  },
+  failure: 'Error starting the maintenance',
+  async run(context, client) {
+    const { args, flags } = context;
+    const [node = ''] = args;
+    const durationMs = Math.round(flags.for);
+    const reason = flags.reason || undefined;
+    const allowDowntime = flags['allow-downtime'];
+    const delivery = await submitIntent(context, client, { verb: 'start', node, durationMs, reason, allowDowntime });
+    const isOff = delivery.isDrained === undefined;
+    const isDrained = delivery.isDrained === true && (await waitForDrain(client, node, true));
+    if (isDrained) await pause(propagationMs);
+    const until = isoTime(delivery.atMs + durationMs) ?? null;
+    const liveState = isDrained ? 'It is drained' : 'It is NOT drained';
+    const state = isOff ? 'It is off, and is drained when it returns' : liveState;
+    return resultOf(delivery, {
+      isComplete: isOff || isDrained,
+      lines: [
+        `${showValue(node)} is in maintenance for ${showDuration(durationMs)}, until ${until?.replace(/\.\d+/, '')}. ${state}.`,
+        `To end it early: tserf maintenance end ${showValue(node)}`,
+      ],
+      json: { node, until, live: !isOff, drained: isDrained },
+    });
+  },
+});
+
+const end = defineAgentCommand({
+  usage: 'maintenance end [options] node',
+  description: 'Ends the maintenance of a node early. Its healthy services get requests again, and the others cause alerts.',
+  argument: 'node',
+  flags: signerFlags,
+  examples: [['tserf maintenance end web-2', 'Put web-2 back.']],
+  failure: 'Error ending the maintenance',
+  async run(context, client) {
+    const [node = ''] = context.args;
+    const delivery = await submitIntent(context, client, { verb: 'end', node, allowDowntime: false });
+    const isOff = delivery.isDrained === undefined;
+    const isBack = delivery.isDrained === false && (await waitForDrain(client, node, false));
+    const liveState = isBack
+      ? 'It is no longer drained'
+      : 'It is still drained: if that was done by hand, run "tserf tags -delete drain" there';
+    return resultOf(delivery, {
+      isComplete: isOff || isBack,
+      lines: [`The maintenance of ${showValue(node)} has ended. ${isOff ? 'It is off, and counts as down from now on' : liveState}.`],
+      json: { node, live: !isOff, drained: !isOff && !isBack },
+    });
+  },
+});
+
+const list = defineAgentCommand({
+  usage: 'maintenance list [options]',
+  description: 'Lists the nodes that are in maintenance or retired.',
+  examples: [['tserf maintenance list', 'See who has taken out which node, and for how long.']],
+  failure: 'Error listing the maintenance',
+  async run(_context, client) {
+    const records = await client.call(maintenanceProtocol.requests.list, {});
+    const rows = records.map((record) => {
+      const { untilMs, reason } = record.type === 'maintenance' ? record : noPeriod;
+      const { node, type, by, atMs } = record;
+      return {
+        cells: [node, type, by, `${showDuration(Date.now() - atMs)} ago`, untilMs && `in ${showDuration(untilMs - Date.now())}`, reason],
+        json: { node, type, by, at: isoTime(atMs) ?? null, until: isoTime(untilMs) ?? null, reason: reason ?? null },
+      };
+    });
+    const table = formatTable(['NODE', 'STATE', 'BY', 'SIGNED', 'ENDS', 'REASON'], rows.map(({ cells }) => cells));
+    return { text: rows.length === 0 ? 'No node is in maintenance or retired.' : table, json: rows.map(({ json }) => json) };
+  },
+});
+
+export const command = defineCommandGroup({
+  name: 'maintenance',
+  description: 'Takes a node out for planned work.',
+  commands: commandTable({
+    end: ['Ends the maintenance of a node early', async () => end],
+    list: ['Lists the nodes that are in maintenance or retired', async () => list],
+  }),
+  otherwise: start,
+});
+
+const noPeriod = { untilMs: undefined, reason: undefined };
+
+function waitForDrain(client: RpcClient, node: string, isDrained: boolean): Promise<boolean> {
+  return waitForMember(client, node, (member) => (drainedServices(member?.tags ?? {}) === 'all') === isDrained);
+}

@@ -1,0 +1,43 @@
+import { defineAgentCommand, type RpcClient, showValue, signerFlags } from '@tserf/command';
+import { errorCode } from '@tserf/core/internal';
+import { allowDowntimeFlag, resultOf, waitForMember } from '../maintenance/outcome.js';
+import { submitIntent } from '../maintenance/submit.js';
+
+const reminder = [
+  'Power the machine off or wipe it: its apps may still run, and it still has the gossip key and its secrets.',
+  'If it leaves your control, run "tserf keys rotate", change those secrets, and remove it from your recipients. The steps:',
+  'https://github.com/tserf/tserf/blob/main/docs/security.md#a-compromised-server',
+];
+
+export const command = defineAgentCommand({
+  usage: 'retire [options] node',
+  description: [
+    'Removes a node for good: it no longer counts in any service, and causes no alerts. A live node is drained, leaves, and its agent refuses to start again. A new machine can take the name.',
+    'Waits for a running rollout, and refuses to take out the last node that serves a service. Needs the role retire.NODE@tserf.',
+  ],
+  argument: 'node',
+  flags: { ...allowDowntimeFlag, ...signerFlags },
+  examples: [['tserf retire web-3', 'Remove a server that will not come back.']],
+  failure: 'Error retiring the node',
+  async run(context, client) {
+    const [node = ''] = context.args;
+    const isOwnAgent = (await client.stats())['agent']?.['name'] === node;
+    const allowDowntime = context.flags['allow-downtime'];
+    const delivery = await submitIntent(context, client, { verb: 'retire', node, allowDowntime });
+    const isGone = await (isOwnAgent ? waitForExit(client, node) : waitForMember(client, node, (member) => member === undefined));
+    const state = isGone ? 'and has been removed from the cluster' : 'but is still a member: stop its agent';
+    return resultOf(delivery, {
+      isComplete: isGone,
+      lines: [`${showValue(node)} is retired, ${state}.`, ...reminder],
+      json: { node, removed: isGone },
+    });
+  },
+});
+
+/** Resolves to whether the agent of this connection has left the cluster. */
+function waitForExit(client: RpcClient, node: string): Promise<boolean> {
+  return waitForMember(client, node, (member) => member === undefined || member.status === 'left').catch((error) => {
+    if (errorCode(error) !== 'CLOSED') throw error;
+    return true;
+  });
+}

@@ -1,0 +1,93 @@
+// The operator's side of `maintenance` and `retire`. See docs/maintenance.md, "How it works".
+
+import { randomBytes } from 'node:crypto';
+import { maintenanceProtocol, type OutputOf } from '@tserf/agent/plugin';
+import { CommandError, printLine, type RpcClient, type SignerContext, showValue } from '@tserf/command';
+import { askOperators, findSigner, type Unsigned } from '@tserf/command/signing';
+import { pause } from '@tserf/core/internal';
+import { commandLifetimeMs, joinSignedText, type Subject } from '@tserf/signing';
+
+const { check, submit } = maintenanceProtocol.requests;
+
+/** What the operator asks for. */
+export type Intent = { readonly node: string; readonly allowDowntime: boolean } & (
+  | { readonly verb: 'start'; readonly durationMs: number; readonly reason: string | undefined }
+  | { readonly verb: 'end' | 'retire' }
+);
+
+/** Who has stored a command. */
+export type Delivery = Extract<OutputOf<typeof submit>, { status: 'done' }> & {
+  /** The time in the command. */
+  readonly atMs: number;
+};
+
+const retryMs = 1_000;
+
+/** How long a node may be silent, or its check without a result. A machine that was just powered off is declared failed by then. */
+const unsettledLimitMs = 30_000;
+
+/** A signature is reused for this long if a rival was faster, so that a hardware key needs one touch. */
+const reuseMs = 30_000;
+
+/**
+ * Waits until the command can be carried out, signs it, and has the agent send it to all members.
+ *
+ * @throws {CommandError} If it is refused, or no key has the role.
+ */
+export async function submitIntent(context: SignerContext, client: RpcClient, intent: Intent): Promise<Delivery> {
+  const { node, verb, allowDowntime } = intent;
+  const subject = { action: verb === 'retire' ? 'retire' : 'maintenance', resource: node };
+  const sign = await signerFor(context, client, subject);
+  let signed: { readonly text: string; readonly atMs: number } | undefined;
+
+  async function attempt() {
+    const checked = await client.call(check, { node, verb, allowDowntime });
+    if (checked.status !== 'ready') return checked;
+    if (signed === undefined || signed.atMs <= checked.afterMs || Date.now() - signed.atMs > reuseMs) {
+      const atMs = timeAfter(checked.afterMs, node);
+      const period = intent.verb === 'start' && { untilMs: atMs + intent.durationMs, reason: intent.reason };
+      signed = { atMs, text: await sign({ ...subject, to: {}, atMs, verb, allowDowntime, ...period }) };
+    }
+    const reply = await client.call(submit, { text: signed.text });
+    return reply.status === 'done' ? { ...reply, atMs: signed.atMs } : reply;
+  }
+
+  let shown: string | undefined;
+  for (let settledMs = performance.now(); ; await pause(retryMs)) {
+    const reply = await attempt();
+    if (reply.status === 'done') return reply;
+    if (reply.status === 'waiting') settledMs = performance.now();
+    if (reply.status === 'refused' || performance.now() - settledMs > unsettledLimitMs)
+      throw new CommandError(showValue(reply.reason));
+    if (reply.reason !== shown) printLine(context.io.stderr, `Waiting: ${showValue(reply.reason)}`);
+    shown = reply.reason;
+  }
+}
+
+/** An agent without `operators` takes the same text without a signature. */
+async function signerFor(
+  context: SignerContext,
+  client: RpcClient,
+  subject: Subject,
+): Promise<(fields: Unsigned & { readonly atMs: number }) => Promise<string>> {
+  const { flags, io } = context;
+  const hasDomain = Boolean(flags['trust-domain'] || io.env['TSERF_TRUST_DOMAIN']);
+  if (hasDomain || flags.identity || (await askOperators(client)) !== undefined)
+    return findSigner(context, client, subject);
+  const by = io.env['SUDO_USER'] || io.env['USER'] || io.env['USERNAME'];
+  return async (fields) => {
+    const id = randomBytes(9).toString('base64url');
+    const expiresMs = fields.atMs + commandLifetimeMs;
+    const json = JSON.stringify({ trustDomain: '', id, expiresMs, by, ...fields });
+    return joinSignedText(json, Buffer.alloc(0));
+  };
+}
+
+/** The later command wins, so this one must be dated after the last, even if that came from a clock that is ahead. */
+function timeAfter(afterMs: number, node: string): number {
+  const nowMs = Date.now();
+  if (afterMs - nowMs < commandLifetimeMs) return Math.max(nowMs, afterMs + 1);
+  throw new CommandError(
+    `what the cluster knows about ${showValue(node)} is dated ${new Date(afterMs).toISOString()} (is the clock of this machine wrong?)`,
+  );
+}
