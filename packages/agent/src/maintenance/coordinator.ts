@@ -88,7 +88,10 @@ async function planFor(host: MaintenanceHost, intent: Intent): Promise<Plan | Ob
   return (await clearance.survey()) ?? { status: 'ready', afterMs, isLive: true, clearance };
 }
 
-async function intentRefusal(host: MaintenanceHost, { node, verb }: Intent): Promise<string | undefined> {
+async function intentRefusal(
+  host: MaintenanceHost,
+  { node, verb }: Intent,
+): Promise<string | undefined> {
   const type = host.store.effectOn(node)?.type;
   if (type === 'retired') return verb === 'retire' ? undefined : `${node} is retired`;
   if (type === 'maintenance') return undefined;

@@ -1,10 +1,10 @@
 import type { Tags } from '@tserf/core';
 import { byCodePoint } from '@tserf/core/internal';
 import type { LocalService } from '../health/service-report.js';
+import type { NodeRecord } from '../node/node-record.js';
 import { downServices } from '../node/tags/down-tag.js';
 import { isDrained } from '../node/tags/drain-tag.js';
 import { warningNames } from '../node/tags/warn-tag.js';
-import type { NodeRecord } from '../node/node-record.js';
 import { type Absence, absenceOf, type StatusFacts } from './facts.js';
 import { headlineOf } from './headline.js';
 import type { ClusterStatus, NodeSummary, ServiceInstance, ServiceSummary } from './protocol.js';

@@ -1,6 +1,6 @@
 import type { Agent } from '../node/agent.js';
-import { clusterStatus } from './cluster-status.js';
 import type { NodeRecord } from '../node/node-record.js';
+import { clusterStatus } from './cluster-status.js';
 import type { ClusterStatus } from './protocol.js';
 import type { StatusConfig } from './settings.js';
 

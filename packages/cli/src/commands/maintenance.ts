@@ -1,5 +1,22 @@
-import { drainedServices, maintenanceLimits, maintenanceProtocol, propagationMs } from '@tserf/agent/plugin';
-import { commandTable, defineAgentCommand, defineCommandGroup, duration, formatTable, isoTime, type RpcClient, showDuration, showValue, signerFlags, text } from '@tserf/command';
+import {
+  drainedServices,
+  maintenanceLimits,
+  maintenanceProtocol,
+  propagationMs,
+} from '@tserf/agent/plugin';
+import {
+  commandTable,
+  defineAgentCommand,
+  defineCommandGroup,
+  duration,
+  formatTable,
+  isoTime,
+  type RpcClient,
+  showDuration,
+  showValue,
+  signerFlags,
+  text,
+} from '@tserf/command';
 import { pause } from '@tserf/core/internal';
 import { allowDowntimeFlag, resultOf, waitForMember } from '../maintenance/outcome.js';
 import { submitIntent } from '../maintenance/submit.js';
@@ -17,9 +34,12 @@ const start = defineAgentCommand({
     ...allowDowntimeFlag,
     ...signerFlags,
   },
-  examples: [['tserf maintenance web-2 -for 1h -reason "kernel upgrade"', 'Take web-2 out for an hour.']],
+  examples: [
+    ['tserf maintenance web-2 -for 1h -reason "kernel upgrade"', 'Take web-2 out for an hour.'],
+  ],
   check({ flags }) {
-    if (flags.for < 1_000 || flags.for > maintenanceLimits.durationMs) return '-for must be between 1s and 720h';
+    if (flags.for < 1_000 || flags.for > maintenanceLimits.durationMs)
+      return '-for must be between 1s and 720h';
     if ((flags.reason?.length ?? 0) > maintenanceLimits.reasonLength)
       return `-reason may have up to ${maintenanceLimits.reasonLength} characters`;
     return undefined;
@@ -31,7 +51,13 @@ const start = defineAgentCommand({
     const durationMs = Math.round(flags.for);
     const reason = flags.reason || undefined;
     const allowDowntime = flags['allow-downtime'];
-    const delivery = await submitIntent(context, client, { verb: 'start', node, durationMs, reason, allowDowntime });
+    const delivery = await submitIntent(context, client, {
+      verb: 'start',
+      node,
+      durationMs,
+      reason,
+      allowDowntime,
+    });
     const isOff = delivery.isDrained === undefined;
     const isDrained = delivery.isDrained === true && (await waitForDrain(client, node, true));
     if (isDrained) await pause(propagationMs);
@@ -51,14 +77,19 @@ const start = defineAgentCommand({
 
 const end = defineAgentCommand({
   usage: 'maintenance end [options] node',
-  description: 'Ends the maintenance of a node early. Its healthy services get requests again, and the others cause alerts.',
+  description:
+    'Ends the maintenance of a node early. Its healthy services get requests again, and the others cause alerts.',
   argument: 'node',
   flags: signerFlags,
   examples: [['tserf maintenance end web-2', 'Put web-2 back.']],
   failure: 'Error ending the maintenance',
   async run(context, client) {
     const [node = ''] = context.args;
-    const delivery = await submitIntent(context, client, { verb: 'end', node, allowDowntime: false });
+    const delivery = await submitIntent(context, client, {
+      verb: 'end',
+      node,
+      allowDowntime: false,
+    });
     const isOff = delivery.isDrained === undefined;
     const isBack = delivery.isDrained === false && (await waitForDrain(client, node, false));
     const liveState = isBack
@@ -66,7 +97,9 @@ const end = defineAgentCommand({
       : 'It is still drained: if that was done by hand, run "tserf tags -delete drain" there';
     return resultOf(delivery, {
       isComplete: isOff || isBack,
-      lines: [`The maintenance of ${showValue(node)} has ended. ${isOff ? 'It is off, and counts as down from now on' : liveState}.`],
+      lines: [
+        `The maintenance of ${showValue(node)} has ended. ${isOff ? 'It is off, and counts as down from now on' : liveState}.`,
+      ],
       json: { node, live: !isOff, drained: !isOff && !isBack },
     });
   },
@@ -83,12 +116,32 @@ const list = defineAgentCommand({
       const { untilMs, reason } = record.type === 'maintenance' ? record : noPeriod;
       const { node, type, by, atMs } = record;
       return {
-        cells: [node, type, by, `${showDuration(Date.now() - atMs)} ago`, untilMs && `in ${showDuration(untilMs - Date.now())}`, reason],
-        json: { node, type, by, at: isoTime(atMs) ?? null, until: isoTime(untilMs) ?? null, reason: reason ?? null },
+        cells: [
+          node,
+          type,
+          by,
+          `${showDuration(Date.now() - atMs)} ago`,
+          untilMs && `in ${showDuration(untilMs - Date.now())}`,
+          reason,
+        ],
+        json: {
+          node,
+          type,
+          by,
+          at: isoTime(atMs) ?? null,
+          until: isoTime(untilMs) ?? null,
+          reason: reason ?? null,
+        },
       };
     });
-    const table = formatTable(['NODE', 'STATE', 'BY', 'SIGNED', 'ENDS', 'REASON'], rows.map(({ cells }) => cells));
-    return { text: rows.length === 0 ? 'No node is in maintenance or retired.' : table, json: rows.map(({ json }) => json) };
+    const table = formatTable(
+      ['NODE', 'STATE', 'BY', 'SIGNED', 'ENDS', 'REASON'],
+      rows.map(({ cells }) => cells),
+    );
+    return {
+      text: rows.length === 0 ? 'No node is in maintenance or retired.' : table,
+      json: rows.map(({ json }) => json),
+    };
   },
 });
 
@@ -105,5 +158,9 @@ export const command = defineCommandGroup({
 const noPeriod = { untilMs: undefined, reason: undefined };
 
 function waitForDrain(client: RpcClient, node: string, isDrained: boolean): Promise<boolean> {
-  return waitForMember(client, node, (member) => (drainedServices(member?.tags ?? {}) === 'all') === isDrained);
+  return waitForMember(
+    client,
+    node,
+    (member) => (drainedServices(member?.tags ?? {}) === 'all') === isDrained,
+  );
 }

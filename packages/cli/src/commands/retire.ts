@@ -24,8 +24,12 @@ export const command = defineAgentCommand({
     const isOwnAgent = (await client.stats())['agent']?.['name'] === node;
     const allowDowntime = context.flags['allow-downtime'];
     const delivery = await submitIntent(context, client, { verb: 'retire', node, allowDowntime });
-    const isGone = await (isOwnAgent ? waitForExit(client, node) : waitForMember(client, node, (member) => member === undefined));
-    const state = isGone ? 'and has been removed from the cluster' : 'but is still a member: stop its agent';
+    const isGone = await (isOwnAgent
+      ? waitForExit(client, node)
+      : waitForMember(client, node, (member) => member === undefined));
+    const state = isGone
+      ? 'and has been removed from the cluster'
+      : 'but is still a member: stop its agent';
     return resultOf(delivery, {
       isComplete: isGone,
       lines: [`${showValue(node)} is retired, ${state}.`, ...reminder],
@@ -36,7 +40,11 @@ export const command = defineAgentCommand({
 
 /** Resolves to whether the agent of this connection has left the cluster. */
 function waitForExit(client: RpcClient, node: string): Promise<boolean> {
-  return waitForMember(client, node, (member) => member === undefined || member.status === 'left').catch((error) => {
+  return waitForMember(
+    client,
+    node,
+    (member) => member === undefined || member.status === 'left',
+  ).catch((error) => {
     if (errorCode(error) !== 'CLOSED') throw error;
     return true;
   });

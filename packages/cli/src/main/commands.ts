@@ -33,7 +33,10 @@ export const ownCommands = (catalog: () => Catalog): readonly CommandEntry[] =>
     keygen: ['Generates an encryption key', () => import('../commands/keygen.js')],
     keys: ['Manages the encryption keys of the cluster', () => import('../commands/keys.js')],
     leave: ['Makes the agent leave the cluster and exit', () => import('../commands/leave.js')],
-    maintenance: ['Drains a node and silences its alerts for a while', () => import('../commands/maintenance.js')],
+    maintenance: [
+      'Drains a node and silences its alerts for a while',
+      () => import('../commands/maintenance.js'),
+    ],
     members: ['Lists the members of the cluster', () => import('../commands/members.js')],
     monitor: ["Shows the agent's log and events live", () => import('../commands/monitor.js')],
     operators: [

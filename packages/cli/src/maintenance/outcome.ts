@@ -1,10 +1,21 @@
 import type { MemberRecord } from '@tserf/client';
-import { bool, countNodes, type FlagTable, type JsonValue, type Result, type RpcClient, showValue } from '@tserf/command';
+import {
+  bool,
+  countNodes,
+  type FlagTable,
+  type JsonValue,
+  type Result,
+  type RpcClient,
+  showValue,
+} from '@tserf/command';
 import { pause } from '@tserf/core/internal';
 import type { Delivery } from './submit.js';
 
 export const allowDowntimeFlag = {
-  'allow-downtime': bool('Take the node out even if it is the last one that serves a service.', false),
+  'allow-downtime': bool(
+    'Take the node out even if it is the last one that serves a service.',
+    false,
+  ),
 } satisfies FlagTable;
 
 /** How long the effect of a command may take to show in the member list. */
@@ -21,7 +32,11 @@ export async function waitForMember(
   node: string,
   isMet: (member: MemberRecord | undefined) => boolean,
 ): Promise<boolean> {
-  for (const untilMs = performance.now() + effectLimitMs; performance.now() < untilMs; await pause(pollMs))
+  for (
+    const untilMs = performance.now() + effectLimitMs;
+    performance.now() < untilMs;
+    await pause(pollMs)
+  )
     if (isMet((await client.members()).find(({ name }) => name === node))) return true;
   return false;
 }
@@ -41,7 +56,9 @@ export function resultOf(delivery: Delivery, { isComplete, lines, json }: Effect
   const more = (list: readonly unknown[]) =>
     list.length > shownLimit ? [`and ${list.length - shownLimit} more`] : [];
   const names = [...unreached.slice(0, shownLimit).map(showValue), ...more(unreached)].join(', ');
-  const problemLines = problems.slice(0, shownLimit).map(({ node, reason }) => showValue(`${node}: ${reason}`));
+  const problemLines = problems
+    .slice(0, shownLimit)
+    .map(({ node, reason }) => showValue(`${node}: ${reason}`));
   const report = [
     `Stored on ${countNodes(storedOn)}.`,
     ...(names === '' ? [] : [`Not reached, and updated later if they run a tserf agent: ${names}`]),

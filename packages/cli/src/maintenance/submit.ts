@@ -2,7 +2,13 @@
 
 import { randomBytes } from 'node:crypto';
 import { maintenanceProtocol, type OutputOf } from '@tserf/agent/plugin';
-import { CommandError, printLine, type RpcClient, type SignerContext, showValue } from '@tserf/command';
+import {
+  CommandError,
+  printLine,
+  type RpcClient,
+  type SignerContext,
+  showValue,
+} from '@tserf/command';
 import { askOperators, findSigner, type Unsigned } from '@tserf/command/signing';
 import { pause } from '@tserf/core/internal';
 import { commandLifetimeMs, joinSignedText, type Subject } from '@tserf/signing';
@@ -34,7 +40,11 @@ const reuseMs = 30_000;
  *
  * @throws {CommandError} If it is refused, or no key has the role.
  */
-export async function submitIntent(context: SignerContext, client: RpcClient, intent: Intent): Promise<Delivery> {
+export async function submitIntent(
+  context: SignerContext,
+  client: RpcClient,
+  intent: Intent,
+): Promise<Delivery> {
   const { node, verb, allowDowntime } = intent;
   const subject = { action: verb === 'retire' ? 'retire' : 'maintenance', resource: node };
   const sign = await signerFor(context, client, subject);
@@ -43,10 +53,20 @@ export async function submitIntent(context: SignerContext, client: RpcClient, in
   async function attempt() {
     const checked = await client.call(check, { node, verb, allowDowntime });
     if (checked.status !== 'ready') return checked;
-    if (signed === undefined || signed.atMs <= checked.afterMs || Date.now() - signed.atMs > reuseMs) {
+    if (
+      signed === undefined ||
+      signed.atMs <= checked.afterMs ||
+      Date.now() - signed.atMs > reuseMs
+    ) {
       const atMs = timeAfter(checked.afterMs, node);
-      const period = intent.verb === 'start' && { untilMs: atMs + intent.durationMs, reason: intent.reason };
-      signed = { atMs, text: await sign({ ...subject, to: {}, atMs, verb, allowDowntime, ...period }) };
+      const period = intent.verb === 'start' && {
+        untilMs: atMs + intent.durationMs,
+        reason: intent.reason,
+      };
+      signed = {
+        atMs,
+        text: await sign({ ...subject, to: {}, atMs, verb, allowDowntime, ...period }),
+      };
     }
     const reply = await client.call(submit, { text: signed.text });
     return reply.status === 'done' ? { ...reply, atMs: signed.atMs } : reply;

@@ -115,7 +115,11 @@ export function statusResult(
   return {
     text: status.map((each) => resourceText(each, pauses.get(each.resource))).join('\n\n') || none,
     json: statusJson(status),
-    exitCode: status.every(({ nodes }) => nodes.every((node) => node.isInMaintenance || isInSync(node))) ? 0 : 1,
+    exitCode: status.every(({ nodes }) =>
+      nodes.every((node) => node.isInMaintenance || isInSync(node)),
+    )
+      ? 0
+      : 1,
   };
 }
 
@@ -127,11 +131,23 @@ function resourceText({ resource, nodes }: Status[number], pause: string | undef
       ? `in sync on ${nodes.filter(isInSync).length} of ${countNodes(nodes.length)}`
       : `${rollout.coordinator} coordinates the ${noun} ${shortId(rollout.rollout)}`;
   const rows = nodes.map(
-    ({ name, version = '-', desired, isCurrent, phase, problem, warning, leasedTo, isInMaintenance }) => {
+    ({
+      name,
+      version = '-',
+      desired,
+      isCurrent,
+      phase,
+      problem,
+      warning,
+      leasedTo,
+      isInMaintenance,
+    }) => {
       const isBehind = !isCurrent && leasedTo === undefined && desired !== version;
       const drift = isBehind ? `desired: ${desired}` : undefined;
       const maintenance = isInMaintenance ? 'in maintenance' : undefined;
-      const notes = [maintenance, drift, phase ?? problem, warning].filter((note) => note !== undefined);
+      const notes = [maintenance, drift, phase ?? problem, warning].filter(
+        (note) => note !== undefined,
+      );
       return [`  ${name}`, version, notes.join('; ')].map(showValue);
     },
   );

@@ -8,7 +8,13 @@ import {
   type ServiceReport,
 } from '@tserf/agent/plugin';
 import type { AntiEntropy } from '../desired-state/anti-entropy.js';
-import { type Answer, isInMaintenance, liveNames, type Member, type RolloutHost } from '../host/host.js';
+import {
+  type Answer,
+  isInMaintenance,
+  liveNames,
+  type Member,
+  type RolloutHost,
+} from '../host/host.js';
 import { scopeOf } from '../leases/keys.js';
 import type { HistoryEntry } from '../protocol/history.js';
 import type { Spec } from '../protocol/spec.js';
@@ -116,11 +122,13 @@ export class CensusTaker {
     const peers = new Set([...surveyed.values()].flatMap(({ reply }) => reply?.peers ?? []));
     const selectedNames = new Set(selected.map(({ name }) => name));
     // A restart has nothing to do with a node that neither has a version nor should have one.
-    const isAffected = ({ release }: { readonly release?: string | undefined }) => !isRestart || release !== 'none';
+    const isAffected = ({ release }: { readonly release?: string | undefined }) =>
+      !isRestart || release !== 'none';
     // Whatever is being done to a node in maintenance must not fail the rollout, so it reconciles later. If there is no other target, the
     // rollout is meant for it.
     const hasOtherTargets = [...targets].some(
-([name, target]) => isAffected(target) && !isInMaintenance(host, name));
+      ([name, target]) => isAffected(target) && !isInMaintenance(host, name),
+    );
     const nodes: Found[] = [];
     const unknown: string[] = [];
     for (const { name, status } of host.members()) {
@@ -130,7 +138,8 @@ export class CensusTaker {
       const failure = inspected.get(name)?.failure;
       const inMaintenance = isInMaintenance(host, name);
       // A node that was shut down for its maintenance is expected back.
-      const isMissing = status === 'alive' ? survey === undefined : status === 'failed' || inMaintenance;
+      const isMissing =
+        status === 'alive' ? survey === undefined : status === 'failed' || inMaintenance;
       const mayBeTarget =
         selectedNames.has(name) &&
         (failure === 'incompatible' ||

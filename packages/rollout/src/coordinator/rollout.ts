@@ -196,7 +196,8 @@ export class Rollout {
       if (this.#hasQuorum()) {
         const decision = decideUpdate(this.#limits, this.#roster.all);
         if (decision.type === 'commit') return;
-        if (decision.type === 'fail') throw failureOf(this.#host, decision, this.#roster, this.spec);
+        if (decision.type === 'fail')
+          throw failureOf(this.#host, decision, this.#roster, this.spec);
         if (decision.type === 'pause') await this.#holdForPromotion();
         else await this.#perform(decision);
       }

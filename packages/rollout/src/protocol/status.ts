@@ -44,11 +44,12 @@ export const resourceStateSchema = stateSchema.extend({
 /** A resource on one node. */
 export type ResourceState = Readonly<z.output<typeof resourceStateSchema>>;
 
-const nodeSchema = stateSchema.extend({ name: z.string(), isInMaintenance: z.boolean().optional() });
+const nodeSchema = stateSchema.extend({
+  name: z.string(),
+  isInMaintenance: z.boolean().optional(),
+});
 
-export const statusSchema = z.array(
-  z.object({ resource: z.string(), nodes: z.array(nodeSchema) }),
-);
+export const statusSchema = z.array(z.object({ resource: z.string(), nodes: z.array(nodeSchema) }));
 
 /** The actual and desired state of each resource on each node, sorted by name. */
 export type Status = z.output<typeof statusSchema>;

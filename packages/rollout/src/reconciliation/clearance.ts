@@ -8,7 +8,13 @@ import {
   type ServiceAvailability,
 } from '@tserf/agent/plugin';
 import type { SpecStore } from '../desired-state/spec-store.js';
-import { inBackground, isInMaintenance, type Member, type RolloutHost, shuffled } from '../host/host.js';
+import {
+  inBackground,
+  isInMaintenance,
+  type Member,
+  type RolloutHost,
+  shuffled,
+} from '../host/host.js';
 import { scopeOf } from '../leases/keys.js';
 import { clipReason } from '../protocol/limits.js';
 import { batchSize, type Spec } from '../protocol/spec.js';

@@ -1,0 +1,124 @@
+// @module-tag slow
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { defineHandler, readStatus, z } from '@tserf/agent/plugin';
+import { TestCluster, type TestNode, TestOperator, waitFor } from '@tserf/agent/testing';
+import { invokeCommand } from '@tserf/command/testing';
+import { expect, test, vi } from 'vitest';
+import { command as maintenance } from '../src/commands/maintenance.js';
+import { command as retire } from '../src/commands/retire.js';
+
+vi.setConfig({ testTimeout: 120_000 });
+
+/** The service `shop`, which is down while the node's directory has the file `broken`. */
+const shop = defineHandler({
+  name: 'shop',
+  options: z.object({ dir: z.string() }),
+  setup({ services, options }) {
+    const check = () => !existsSync(join(options.dir, 'broken'));
+    services.watch('shop', check, { everyMs: 100, failures: 1, recoveries: 1, assumeUp: true });
+    return {};
+  },
+});
+
+const ada = new TestOperator('ada');
+
+function start(nodes: readonly string[], operators?: readonly TestOperator[]) {
+  return TestCluster.start(shop, {
+    nodes,
+    optionsFor: ({ dir }) => ({ dir }),
+    ...(operators && { operators }),
+  });
+}
+
+const seenBy = (node: TestNode, name: string) => node.members.find((each) => each.name === name);
+
+test('a maintenance drains a node across restarts, costs no availability, and can be ended', async () => {
+  await using cluster = await start(['web-1', 'web-2'], [ada]);
+  const one = cluster.node('web-1');
+  const two = cluster.node('web-2');
+  const run = (...args: string[]) => invokeCommand(maintenance, args, { env: one.env(ada) });
+
+  const started = await run('web-2', '-for', '1h', '-reason', 'kernel upgrade');
+  expect(started).toMatchObject({ code: 0, stdout: expect.stringContaining('It is drained.') });
+  expect(seenBy(one, 'web-2')?.tags).toMatchObject({
+    drain: 'true',
+    maintenance: expect.any(String),
+  });
+  expect((await run('list')).stdout).toMatch(/web-2 +maintenance +ada .* kernel upgrade/);
+  expect((await readStatus(one.client)).nodes).toContainEqual(
+    expect.objectContaining({ name: 'web-2', state: 'maintenance' }),
+  );
+  expect(two.auditLog).toMatchObject([
+    { action: 'maintenance', resource: 'web-2', signer: 'ada', result: 'accepted' },
+  ]);
+  expect(one.timeline).toMatchObject([{ by: 'ada', nodes: ['web-2'] }]);
+
+  expect(await run('web-1')).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('web-1 is the last node that serves shop (web-2 is drained)'),
+  });
+
+  await two.stop();
+  writeFileSync(join(two.dir, 'broken'), '');
+  await two.start();
+  expect(seenBy(one, 'web-2')?.tags['drain']).toBe('true');
+  await waitFor(async () => (await two.services())[0]?.state === 'down');
+  const [broken] = await two.services();
+  expect(broken?.lastHour).not.toContain('0');
+  expect(broken?.day ?? 1).toBe(1);
+
+  expect(await run('end', 'web-2')).toMatchObject({ code: 0 });
+  expect(seenBy(one, 'web-2')?.tags['drain']).toBeUndefined();
+  await waitFor(async () => (await two.services())[0]?.lastHour.includes('0'));
+});
+
+test('a maintenance expires by itself, and needs no signature where there are no operators', async () => {
+  await using cluster = await start(['solo']);
+  const solo = cluster.node('solo');
+
+  await invokeCommand(maintenance, ['solo', '-for=5s', '-allow-downtime'], { env: solo.env() });
+
+  expect(solo.log).toContainEqual(expect.stringContaining('Maintenance of solo until'));
+  await waitFor(() => solo.member.tags['drain'] === undefined);
+  expect(solo.member.tags).toEqual({});
+});
+
+test('a retired node leaves and refuses to start, but a new machine can take its name', async () => {
+  await using cluster = await start(['web-1', 'web-2'], [ada]);
+  const one = cluster.node('web-1');
+  const two = cluster.node('web-2');
+  const names = async () => (await readStatus(one.client)).nodes.map(({ name }) => name);
+
+  const retired = await invokeCommand(retire, ['web-2'], { env: two.env(ada) });
+
+  expect(retired).toMatchObject({ code: 0, stdout: expect.stringContaining('tserf keys rotate') });
+  await waitFor(() => seenBy(one, 'web-2') === undefined);
+  expect(await names()).toEqual(['web-1']);
+  await two.stop();
+  await expect(two.start()).rejects.toMatchObject({ code: 'RETIRED' });
+
+  rmSync(join(two.dir, '.agent', 'data'), { recursive: true });
+  await two.start();
+  await waitFor(async () => (await names()).includes('web-2'));
+  expect(two.member).toMatchObject({ status: 'alive', tags: {} });
+});
+
+test('a node that was off when it was retired is removed again when it returns', async () => {
+  await using cluster = await start(['web-1', 'web-2'], [ada]);
+  const one = cluster.node('web-1');
+  const two = cluster.node('web-2');
+  await two.leave();
+  await waitFor(() => seenBy(one, 'web-2')?.status !== 'alive');
+
+  const retired = await invokeCommand(retire, ['web-2', '-format=json'], { env: one.env(ada) });
+  expect(JSON.parse(retired.stdout)).toMatchObject({ ok: true, removed: true, stored_on: 1 });
+
+  await two.start();
+  await waitFor(
+    () =>
+      two.log.includes('INFO agent: shutdown complete') &&
+      two.log.some((line) => line.includes('ada has retired this node')),
+  );
+  await waitFor(() => seenBy(one, 'web-2') === undefined);
+});
