@@ -39,7 +39,7 @@ afterAll(async () => {
 describe.each(shells)('%s', (shell) => {
   test.each([
     ['tserf mem', ['members']],
-    ['tserf re', ['reachability', 'relay', 'reload']],
+    ['tserf re', ['reachability', 'relay', 'reload', 'retire']],
     ['tserf members -det', ['-detailed']],
     ['tserf members -format=', ['json', 'text']],
     ['tserf members -format ', ['json', 'text']],

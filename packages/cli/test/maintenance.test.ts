@@ -46,7 +46,7 @@ test('a maintenance drains a node across restarts, costs no availability, and ca
     maintenance: expect.any(String),
   });
   expect((await run('list')).stdout).toMatch(/web-2 +maintenance +ada .* kernel upgrade/);
-  expect((await readStatus(one.client)).nodes).toContainEqual(
+  expect((await readStatus(one.client)).status.nodes).toContainEqual(
     expect.objectContaining({ name: 'web-2', state: 'maintenance' }),
   );
   expect(two.auditLog).toMatchObject([
@@ -88,7 +88,7 @@ test('a retired node leaves and refuses to start, but a new machine can take its
   await using cluster = await start(['web-1', 'web-2'], [ada]);
   const one = cluster.node('web-1');
   const two = cluster.node('web-2');
-  const names = async () => (await readStatus(one.client)).nodes.map(({ name }) => name);
+  const names = async () => (await readStatus(one.client)).status.nodes.map(({ name }) => name);
 
   const retired = await invokeCommand(retire, ['web-2'], { env: two.env(ada) });
 
