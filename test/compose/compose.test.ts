@@ -25,6 +25,12 @@ afterAll(async () => {
   rmSync(dir, { recursive: true });
 });
 
+const until = (script: string, pattern: RegExp) =>
+  eventually(async () => expect(await machine.run(script)).toMatch(pattern), {
+    withinMs: 60_000,
+    everyMs: 500,
+  });
+
 test.concurrent('the guide works as printed', async () => {
   for (const section of guide.remaining) await guide.follow(section);
 
@@ -37,12 +43,6 @@ describe.concurrent('the image', () => {
     await machine.run(`docker run -d --name=${name} ${args}`);
     await until(`docker inspect -f {{.State.Health.Status}} ${name}`, /^healthy$/m);
   }
-
-  const until = (script: string, pattern: RegExp) =>
-    eventually(async () => expect(await machine.run(script)).toMatch(pattern), {
-      withinMs: 60_000,
-      everyMs: 500,
-    });
 
   function mounted(name: string, content: string): string {
     writeFileSync(join(dir, name), content, { mode: 0o644 });
@@ -98,18 +98,27 @@ describe.concurrent('the image', () => {
     expect(await machine.run('docker logs keys')).toMatch(/WARN.* keyring file .* is not writable/);
     await machine.run('docker rm -f keys');
   });
+});
 
-  test('warns when it joins over another network than the one that it advertises', async () => {
-    // Docker routes through the network that is not internal.
-    await machine.run(`
-      docker network create --subnet=10.77.1.0/24 front
-      docker network create --subnet=10.77.2.0/24 --internal gossip
-      docker run -d --name=seed --network=gossip tserf:local
-      docker create --name=both --network=front tserf:local agent -retry-join=seed
-      docker network connect gossip both
-      docker start both`);
+// On its own, because the guide also changes Docker's networks and firewall rules.
+test('the image warns when it joins over another network than the one that it advertises', async () => {
+  // The agent chooses among the interfaces that are up when it starts.
+  const start = `until grep -q up /sys/class/net/eth0/operstate && grep -q up /sys/class/net/eth1/operstate
+    do sleep 0.1; done; exec tserf agent -retry-join=seed -retry-interval=2s`;
+  // Docker routes through the network that is not internal.
+  await machine.run(`
+    docker network create --subnet=10.77.1.0/24 front
+    docker network create --subnet=10.77.2.0/24 --internal gossip
+    docker run -d --name=seed --network=gossip tserf:local`);
+  await until('docker inspect -f {{.State.Health.Status}} seed', /^healthy$/m);
+  await machine.run(`
+    docker create --name=both --network=front --entrypoint=sh tserf:local -c '${start}'
+    docker network connect gossip both
+    docker start both`);
 
-    await until('docker logs both', /WARN.* advertises 10\.77\.1\.\d+ .* -advertise=10\.77\.2\./);
-    await machine.run('docker rm -f seed both');
-  });
+  await until(
+    'docker logs both | grep -e Advertising -e Join || true',
+    /WARN.* advertises 10\.77\.1\.\d+ .* -advertise=10\.77\.2\./,
+  );
+  await machine.run('docker rm -f seed both');
 });

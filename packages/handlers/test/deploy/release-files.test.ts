@@ -37,10 +37,10 @@ beforeEach(() => {
 });
 
 /** The app as it is after a start of the agent. */
-function open(options: object = {}) {
+function open(options: object = {}, secrets: Record<string, string> = {}) {
   const { shop } = optionsSchema.parse({ apps: { shop: { dir, ...options } } }).apps;
   const resource = manageResource(
-    new HooksApp(appContext(root, { log }), shop as HooksOptions),
+    new HooksApp(appContext(root, { log, secrets }), shop as HooksOptions),
     kind,
     store,
   );
@@ -76,6 +76,80 @@ test('a release and the directories above it are readable whatever the umask, an
   for (const path of [join(root, 'srv'), dir, join(dir, 'releases'), current(), current('lib')])
     expect(fs.statSync(path).mode & 0o777, path).toBe(0o755);
   expect(fs.statSync(current('app.js'))).toMatchObject({ mode: 0o100644, mtimeMs: 1e12 });
+});
+
+describe('shared directories', () => {
+  const read = (path: string) => fs.readFileSync(join(dir, path), 'utf8');
+
+  test('outlive releases, and are not drift', async () => {
+    const app = open({ shared: ['var/uploads'], keep: 2 });
+    const specs = ['1', '2', '3'].map((version) =>
+      specFor(version, {
+        'var/uploads/logo': `logo ${version}`,
+        [`var/uploads/new/${version}`]: '',
+      }),
+    );
+
+    for (const spec of specs) {
+      await app.deploy(spec);
+      fs.appendFileSync(join(dir, 'current/var/uploads/photo'), spec.version);
+      await app.prune([spec]);
+      expect(await app.verify?.(spec, signal)).toBeUndefined();
+    }
+
+    expect(fs.readdirSync(join(dir, 'releases'))).toEqual(['2', '3']);
+    expect(read('current/var/uploads/photo')).toBe('123');
+    // A release adds files, but never overwrites one.
+    expect(read('current/var/uploads/logo')).toBe('logo 1');
+    expect(fs.readdirSync(join(dir, 'shared/var/uploads/new'))).toEqual(['1', '2', '3']);
+  });
+
+  test('take over what the running release has collected', async () => {
+    const spec = specFor('1', { 'uploads/.keep': '' });
+    await open().deploy(spec);
+    fs.writeFileSync(join(dir, 'current/uploads/photo'), 'photo');
+    const app = open({ shared: ['uploads'] });
+    expect(await app.difference?.(spec)).toContain("restart pending: 'shared' changed");
+
+    await app.deploy(spec);
+
+    expect(read('shared/uploads/photo')).toBe('photo');
+  });
+
+  test('are not deleted through a link above them', async () => {
+    writeTree(join(dir, 'shared'), { 'var/uploads/photo': 'photo' });
+    const app = open({ shared: ['var/uploads'], links: ['shared'] });
+
+    await expect(app.deploy(specFor('1', { var: '→ ../../shared/var' }))).rejects.toThrow(
+      'a directory above it is a link',
+    );
+
+    expect(read('shared/var/uploads/photo')).toBe('photo');
+  });
+});
+
+describe('build', () => {
+  test('runs once, before the release is activated, and its changes are not drift', async () => {
+    const app = open({ build: 'echo $MODE >> app.js', env: { MODE: 'fast' } });
+    const spec = specFor('1', files);
+
+    await app.prepare(spec, step);
+    expect(fs.existsSync(join(dir, 'current'))).toBe(false);
+    await app.deploy(spec);
+
+    expect(fs.readFileSync(join(dir, 'current/app.js'), 'utf8')).toBe('appfast\n');
+    expect(await app.verify?.(spec, signal)).toBeUndefined();
+  });
+
+  test('that has failed starts over with fresh files, and does not print secrets', async () => {
+    const spec = specFor('1', files);
+    const failing = open({ build: 'rm app.js; echo $TOKEN; exit 1' }, { TOKEN: 'hunter2' });
+    await expect(failing.deploy(spec)).rejects.toMatchObject({ output: '***' });
+
+    await open({ build: 'cp app.js built' }).deploy(spec);
+
+    expect(fs.readFileSync(join(dir, 'current/built'), 'utf8')).toBe('app');
+  });
 });
 
 describe('links', () => {

@@ -1,0 +1,80 @@
+// The units themselves run in test/debian.
+
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { optionsSchema } from '../../src/deploy/app/options.js';
+import { reviewApps } from '../../src/deploy/app/review.js';
+import { failureOutput } from '../../src/deploy/supervised/journal.js';
+import { commandScript } from '../../src/deploy/supervised/units.js';
+import { testDir } from '../shared/files.js';
+
+const appsOf = (apps: object) => optionsSchema.parse({ apps }).apps;
+const here = { isElsewhere: false };
+
+test("without systemd, 'run' is refused with a pointer to hooks, unless the file is for another machine", () => {
+  const apps = appsOf({ notes: { run: './notes' } });
+
+  expect(reviewApps(apps, here, false).problems).toEqual([
+    { path: ['apps', 'notes', 'run'], message: expect.stringMatching(/needs systemd.*'after'/) },
+  ]);
+  expect(reviewApps(apps, here, true).problems).toEqual([]);
+  expect(reviewApps(apps, { isElsewhere: true }, false).problems).toEqual([]);
+});
+
+test("a note names the apps that get the agent's permissions", () => {
+  const apps = appsOf({
+    supervised: { run: './x', build: 'make' },
+    site: { dir: '/srv/site', health: 'http://127.0.0.1/' },
+    hooked: { dir: '/srv/hooked', before: './migrate' },
+    boxed: { image: 'boxed' },
+  });
+
+  expect(reviewApps(apps, here, true).notes).toEqual([
+    expect.stringContaining("the commands of hooked run as the agent's user"),
+    expect.stringContaining('boxed runs in Docker'),
+  ]);
+});
+
+test('the value of a variable is never run as a command', () => {
+  const value = `it's "$(touch x)" \`id\` \\ \n$HOME`;
+  const script = commandScript('printf %s "$VALUE"; ls', testDir(), { VALUE: value });
+
+  expect(execFileSync('sh', ['-c', script], { encoding: 'utf8' })).toBe(value);
+});
+
+test('a failing line fails a command of several lines', () => {
+  const script = commandScript('false\necho done', testDir(), {});
+
+  expect(() => execFileSync('sh', ['-c', script])).toThrow();
+});
+
+test('the output of a crash loop is that of one crash of the new release', () => {
+  const crash = ['Error: no database', '* unit: Main process exited, status=1/FAILURE'];
+  const restart = ['* unit: Scheduled restart job', '* Stopped unit', '* Started unit'];
+  const old = ['* Started unit', 'old output', '* unit: Main process exited, status=143'];
+  const outputOf = (lines: string[]) =>
+    failureOutput(
+      lines.map((line) => ({
+        atMs: 0,
+        text: line.replace('* ', ''),
+        isFromSystemd: line.startsWith('*'),
+      })),
+    );
+
+  expect(outputOf([...old, '* Started unit', ...crash, ...restart, ...crash, ...restart])).toEqual([
+    'Error: no database',
+    'Main process exited, status=1/FAILURE',
+  ]);
+  expect(outputOf([...old, '* Started unit', 'listening'])).toEqual(['listening']);
+});
+
+test('the three units of an app have the same sandbox', () => {
+  const sandboxes = ['run', 'job', 'check'].map((name) => {
+    const url = new URL(`../../../cli/systemd/tserf-app-${name}@.service`, import.meta.url);
+    return /^User=[\s\S]*^LimitNOFILE=/m.exec(readFileSync(url, 'utf8'))?.[0];
+  });
+
+  expect(sandboxes[0]).toContain('ProtectSystem=strict');
+  expect(new Set(sandboxes).size).toBe(1);
+});
