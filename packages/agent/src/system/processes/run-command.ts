@@ -38,15 +38,18 @@ export class ShellCommandError extends Error {
   readonly failure: string;
   /** The end of what the command printed. */
   readonly output: string;
+  /** It was killed, by its time limit or a signal, and did not get to report a result. */
+  readonly wasKilled: boolean;
 
   /** @param name What the message calls the command. */
-  constructor(name: string, failure: string, output: string) {
+  constructor(name: string, failure: string, output: string, { wasKilled = false } = {}) {
     const summary = `${name} failed (${failure})`;
     super(`${summary}${quotation(output)}`);
     this.summary = summary;
     this.reason = `${failure}${quotation(output)}`;
     this.failure = failure;
     this.output = output;
+    this.wasKilled = wasKilled;
   }
 }
 
@@ -87,7 +90,8 @@ export async function runCommand(
       ? `timed out after ${formatGoDuration(timeoutMs)}`
       : failureText(result.end, program.file);
     if (failure === undefined) return output;
-    throw new ShellCommandError(name ?? quotedName(script), failure, output);
+    const wasKilled = result.end.type === 'signalled' || result.end.type === 'aborted';
+    throw new ShellCommandError(name ?? quotedName(script), failure, output, { wasKilled });
   });
 }
 

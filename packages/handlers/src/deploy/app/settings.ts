@@ -1,8 +1,16 @@
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { isDiskFull, readJson, replaceFile, writingTo, z } from '@tserf/agent/plugin';
-import { type StepContext, StepError, stepError } from '@tserf/rollout';
+import {
+  ControlError,
+  isDiskFull,
+  readJson,
+  replaceFile,
+  ShellCommandError,
+  writingTo,
+  z,
+} from '@tserf/agent/plugin';
+import { InterruptedStepError, type StepContext, StepError, stepError } from '@tserf/rollout';
 import { unlessMissing } from '../../shared/unless-missing.js';
 import type { AppContext } from './app.js';
 
@@ -115,14 +123,15 @@ export class AppSettings {
     return (text) => longestFirst.reduce((rest, line) => rest.replaceAll(line, '***'), text);
   }
 
-  /** Masks the secrets in the error of a command. */
+  /** Turns the failure of a command into a `StepError` without secrets. */
   async masked<T>(command: Promise<T>): Promise<T> {
     try {
       return await command;
     } catch (error) {
       const { message, output } = stepError(error);
       const mask = await this.masker();
-      throw new StepError(mask(message), mask(output));
+      const Failure = isOutcomeUnknown(error) ? InterruptedStepError : StepError;
+      throw new Failure(mask(message), mask(output));
     }
   }
 
@@ -149,6 +158,12 @@ export function environmentOf(app: string, settings: Settings): Record<string, s
     DEPLOY_APP: app,
     DEPLOY_VERSION: settings.version,
   };
+}
+
+function isOutcomeUnknown(error: unknown): boolean {
+  if (error instanceof ShellCommandError) return error.wasKilled;
+  if (error instanceof ControlError) return error.status === undefined;
+  return error instanceof InterruptedStepError;
 }
 
 function changedNames(before: Settings['env'], after: Settings['env']): string[] {

@@ -31,6 +31,11 @@ export interface JobOptions {
   readonly isUninterruptible?: boolean;
 }
 
+interface JobFailure {
+  readonly text: string;
+  readonly wasKilled: boolean;
+}
+
 /** The exit status of `tserf-control` while the slot is in use. */
 const busyStatus = 75;
 const busyRetryMs = 500;
@@ -138,8 +143,8 @@ export class AppUnits {
       try {
         const failure = await this.#runScript(slot, options);
         const output = await tail(join(this.#dir, `${slot}.log`));
-        if (failure !== undefined) throw new ShellCommandError(options.name, failure, output);
-        return output;
+        if (failure === undefined) return output;
+        throw new ShellCommandError(options.name, failure.text, output, failure);
       } finally {
         await rm(path, { force: true });
       }
@@ -147,7 +152,7 @@ export class AppUnits {
   }
 
   /** Resolves to how the job has failed, or to undefined. */
-  async #runScript(slot: Slot, options: JobOptions): Promise<string | undefined> {
+  async #runScript(slot: Slot, options: JobOptions): Promise<JobFailure | undefined> {
     const { signal, timeoutMs } = options;
     return withSignal([signal], timeoutMs, async (limited) => {
       try {
@@ -157,7 +162,7 @@ export class AppUnits {
         if (!limited.aborted) return failureOf(error);
         if (!signal.aborted || !options.isUninterruptible) await this.#request('cancel', [slot]);
         signal.throwIfAborted();
-        return `timed out after ${formatGoDuration(timeoutMs)}`;
+        return { text: `timed out after ${formatGoDuration(timeoutMs)}`, wasKilled: true };
       }
     });
   }
@@ -201,14 +206,18 @@ export function startScript(...args: Parameters<typeof commandScript>): string {
 }
 
 /** Reads the properties of the failed unit, which `tserf-control` has printed. Rethrows other errors. */
-function failureOf(error: unknown): string {
+function failureOf(error: unknown): JobFailure {
   const text = error instanceof ControlError ? error.message : '';
   const result = /^Result=(.+)$/m.exec(text)?.[1];
   const status = /^ExecMainStatus=(\d+)$/m.exec(text)?.[1];
   if (result === undefined) throw error;
-  if (result === 'exit-code') return `exit status ${status}`;
-  if (result === 'signal' || result === 'core-dump') return `killed by signal ${status}`;
-  return result === 'oom-kill' ? 'out of memory' : `stopped by systemd: ${result}`;
+  if (result === 'exit-code') return { text: `exit status ${status}`, wasKilled: false };
+  const reasons: Readonly<Record<string, string>> = {
+    signal: `killed by signal ${status}`,
+    'core-dump': `killed by signal ${status}`,
+    'oom-kill': 'out of memory',
+  };
+  return { text: reasons[result] ?? `stopped by systemd: ${result}`, wasKilled: true };
 }
 
 /** The log of a job has no size limit. */
