@@ -6,3 +6,8 @@ handlers:
     with:
       checks:
         web: { http: "http://127.0.0.1:8080/", every: 1s } # by default 5s
+  - use: "@tserf/handlers/notify" # the same entry on every machine; one of them sends each message
+    with:
+      webhook: { url: "http://10.0.0.5:8080/alerts" }
+      collect: 1s
+      failed_for: 2s

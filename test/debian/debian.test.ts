@@ -257,6 +257,7 @@ const balancer = machine('balancer');
 const places: Readonly<Record<string, readonly string[]>> = {
   'All machines: install tserf': [balancer, ...webServers],
   'Web servers': webServers,
+  'All machines: alerts': [balancer, ...webServers],
   'A web server dies': [machine('web-2')],
 };
 
@@ -264,7 +265,7 @@ const places: Readonly<Record<string, readonly string[]>> = {
 const own: Record<string, string> = {
   'https://github.com/tserf/tserf/releases/latest/download': 'file:///dist',
   'apt-get update && ': '',
-  'topic: TOPIC': 'topic: shop, server: "http://127.0.0.1:9999"',
+  'topic: TOPIC': 'topic: shop, server: "http://10.0.0.5:9999"',
 };
 
 test('the page leads from empty servers to a deploy, a broken release and a dead server', async () => {
@@ -294,13 +295,14 @@ test('the page leads from empty servers to a deploy, a broken release and a dead
         throw new Error(`docs/first-deploy.md:${line} on ${name}: ${error}`, { cause: error });
       }
     if (heading === 'Create the cluster') own['INVITATION'] = /echo (\S+)/.exec(printed)?.[1] ?? '';
-    if (heading.startsWith('All machines')) docker('exec', '--detach', balancer, 'sh', '-c', ntfy);
+    if (heading.endsWith('install tserf')) docker('exec', '--detach', balancer, 'sh', '-c', ntfy);
   }
 
-  await isTold('shop on web-2: down');
+  await isTold('shop: 2 of 3 serving; down on web-2');
   expect(inside(balancer, 'tserf members')).toContain('down=shop');
   inside(machine('web-2'), 'systemctl start nginx');
-  await isTold('shop on web-2: up');
+  await isTold('shop: 3 of 3 serving; up again on web-2');
+  expect(inside(balancer, 'cat /messages').match(/"message":"[^"]*down on web-2/g)).toHaveLength(1);
   expect(inside(machine('web-3'), 'tserf history -verify /var/lib/tserf/*/audit.jsonl')).toMatch(
     /audit\.jsonl +[1-9]/,
   );
@@ -358,7 +360,7 @@ const words = (text: string) => text.replace(/\s+/g, ' ');
 const ntfy = `/usr/lib/tserf/node -e '
   http.createServer((request, response) => {
     request.on("data", (part) => fs.appendFileSync("/messages", part)).on("end", () => response.end());
-  }).listen(9999, "127.0.0.1")'`;
+  }).listen(9999, "10.0.0.5")'`;
 
 const isTold = (text: string) =>
   eventually(() => expect(inside(balancer, 'cat /messages')).toContain(text), {

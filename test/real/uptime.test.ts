@@ -63,7 +63,7 @@ test('when the service of a node dies, the load balancer, DNS and people know, a
   await use('web-1', 'web-3');
   const traffic = new Traffic(haproxy.port);
   await eventually(
-    () => expect(messages).toEqual(['web on web-2: down (connection refused)']),
+    () => expect(messages).toEqual(['web: 2 of 3 serving; down on web-2 (connection refused)']),
     generous,
   );
   const seen = await site.run('web-1', 'uptime');
@@ -71,7 +71,7 @@ test('when the service of a node dies, the load balancer, DNS and people know, a
 
   await startWeb('web-2');
   await use(...nodes);
-  await eventually(() => expect(messages.slice(1)).toEqual(['web on web-2: up']), generous);
+  await eventually(() => expect(messages.slice(1)).toEqual(['web: 3 of 3 serving; up again on web-2']), generous);
   traffic.served = {};
   await sleep(500);
   await traffic.stop();

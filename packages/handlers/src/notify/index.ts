@@ -1,82 +1,119 @@
+import { basename, join } from 'node:path';
 import {
   defineHandler,
+  type HandlerContext,
   type HandlerDefinition,
   printable,
   reasonOf,
-  withSignal,
 } from '@tserf/agent/plugin';
-import { mail } from './mail.js';
-import { eventNotice, MemberNotices, type Notice } from './notices.js';
-import { type Channel, Notifier } from './notifier.js';
-import { optionsSchema, webhookNames } from './options.js';
-import { webhook } from './post-channel.js';
+import { eventNotice, type Notice } from './alerts/notices.js';
+import type { Channel, IncidentChange, Report } from './channels/channel.js';
+import { mail } from './channels/mail.js';
+import { webhook } from './channels/post-channel.js';
+import { watchJoins } from './joins.js';
+import { type Options, optionsSchema, webhookNames } from './options.js';
 import { protocol } from './protocol.js';
-import { withReasons } from './reasons.js';
+import { ledgerFile, SavedLedger } from './senders/saved-ledger.js';
+import { Sender } from './senders/sender.js';
 
-/** Sends messages about members, services and events to people. */
+/** Sends messages about services, nodes and events to people. */
 const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
   name: 'notify',
-  on: [
-    'member-failed',
-    'member-join',
-    'member-update',
-    'user:deploy-succeeded',
-    'user:deploy-failed',
-    'user:push-failed',
-  ],
+  on: ['user:deploy-succeeded', 'user:deploy-failed', 'user:push-failed'],
   options: optionsSchema,
   protocol,
-  setup({ options, self, problem, count }) {
-    const channels = webhookNames.flatMap((name) => {
-      const post = options[name];
-      return post === undefined ? [] : [webhook(name, post, self.name)];
-    });
-    if (options.mail !== undefined) channels.push(mail(options.mail, self.name));
-    const problems = new Map<string, string>();
-    const notifiers = channels.map(
-      (channel) =>
-        new Notifier(channel, options, (found, isDropped) => {
-          if (isDropped) count('messages dropped');
-          if (found === undefined) problems.delete(channel.name);
-          else problems.set(channel.name, found);
-          problem([...problems.values()].join('; ') || undefined);
+  async setup(context) {
+    const { options, self } = context;
+    const problems = new Map<Channel, string>();
+    const senders = await Promise.all(
+      channelsOf(options, self.name).map((channel) =>
+        startSender(channel, context, (problem) => {
+          if (problem === undefined) problems.delete(channel);
+          else problems.set(channel, problem);
+          context.problem([...problems.values()].join('; ') || undefined);
         }),
+      ),
     );
-    const members = new MemberNotices();
-    const add = (notices: readonly Notice[]) => {
-      if (notices.length > 0) for (const notifier of notifiers) notifier.add(notices);
+    const add = (notice: Notice) => {
+      for (const sender of senders) sender.add(notice);
     };
+    if (options.joins) void watchJoins(context, add);
     return {
-      async onMembers(event, context) {
-        const notices = members.of(event, options, context.members());
-        const nodes = event.members.map(({ name }) => name);
-        add(await withReasons(notices, nodes, context));
-      },
-      onUser: (event) => add([eventNotice(event)]),
+      onUser: (event, { eventId }) => add(eventNotice(event, eventId)),
       requests: {
-        test: () => Promise.all(channels.map((channel) => test(channel, self.name))),
+        test: () => Promise.all(senders.map((sender) => test(sender, self.name))),
       },
       async stop() {
-        await Promise.all(notifiers.map((notifier) => notifier.stop()));
+        await Promise.all(senders.map((sender) => sender.stop()));
       },
     };
   },
 });
 export default handler;
 
-/** Sends a test message. An incident is opened and resolved. */
-async function test(channel: Channel, node: string) {
-  const { name, isIncident } = channel;
-  const notice = { subject: 'test', what: `this is a test message from ${printable(node)}` };
+function channelsOf(options: Options, node: string): Channel[] {
+  const webhooks = webhookNames.flatMap((name) => {
+    const post = options[name];
+    return post === undefined ? [] : [webhook(name, post, node)];
+  });
+  return options.mail === undefined ? webhooks : [...webhooks, mail(options.mail, node)];
+}
+
+async function startSender(
+  channel: Channel,
+  context: HandlerContext<Options>,
+  setProblem: (problem: string | undefined) => void,
+): Promise<Sender> {
+  const { options, log } = context;
+  const dir = dirOf(context);
+  const store = dir === undefined ? undefined : ledgerFile(join(dir, `${channel.type}.json`), log);
+  const ledger = await SavedLedger.load(store);
+  return new Sender(channel, ledger, {
+    context,
+    node: context.self.name,
+    // The directory is named after the handler, of which a node may have several.
+    requestName: `notify/${basename(dir ?? 'notify')}/${channel.type}`,
+    periods: {
+      collectMs: options.collect,
+      failedForMs: options.failed_for,
+      quietMs: options.quiet,
+    },
+    sendsAlerts: options.alerts,
+    delivered(result, problem) {
+      if (result !== 'failed') context.count(`messages ${result}`);
+      setProblem(problem);
+    },
+  });
+}
+
+/** Alerts must also work on a read-only file system. */
+function dirOf(context: HandlerContext): string | undefined {
   try {
-    for (const news of isIncident ? [{ isProblem: true }, { isProblem: false }] : [{}])
-      await withSignal([], testLimitMs, (signal) =>
-        channel.send([{ ...notice, ...news }], { signal }),
-      );
-    return { channel: name };
+    return context.dir;
   } catch (error) {
-    return { channel: name, problem: reasonOf(error) };
+    context.log.warn(`${reasonOf(error)}; alerts may be repeated after a restart`);
+    return undefined;
   }
 }
 
-const testLimitMs = 20_000;
+/** Sends a test message. For PagerDuty, it opens an incident and resolves it. */
+async function test(sender: Sender, node: string) {
+  const summary = `test: this is a test message from ${printable(node)}`;
+  const incident = (action: IncidentChange['action']): IncidentChange => ({
+    key: 'test',
+    action,
+    severity: 'critical',
+    summary,
+  });
+  const report: Report = {
+    lines: [summary],
+    incidents: [incident('trigger'), incident('resolve')],
+  };
+  const channel = sender.channelName;
+  try {
+    await sender.test(report);
+    return { channel };
+  } catch (error) {
+    return { channel, problem: reasonOf(error) };
+  }
+}

@@ -1,6 +1,6 @@
 import { duration, z } from '@tserf/agent/plugin';
-import { mailOptions } from './mail.js';
-import { webhooks } from './webhooks.js';
+import { mailOptions } from './channels/mail.js';
+import { webhooks } from './channels/webhooks.js';
 
 export const webhookNames = Object.keys(webhooks) as (keyof typeof webhooks)[];
 
@@ -8,11 +8,15 @@ export const optionsSchema = z
   .strictObject({
     ...z.strictObject(webhooks).partial().shape,
     mail: mailOptions.optional(),
-    /** The first event waits this long for others, so that one message has all of them. */
+    /** Whether to report on services, nodes and warnings. Without it, only events are sent. */
+    alerts: z.boolean().default(true),
+    /** A change waits this long for others, so that one cause gives one message. */
     collect: duration('10s'),
-    /** The same news about a node or a service is sent no earlier than this after the last time. */
+    /** A node that fails is reported after this time, unless a service is down because of it. */
+    failed_for: duration('1m'),
+    /** A problem that returns within this time is flapping. An event with the same text is sent at most once in it. */
     quiet: duration('5m'),
-    /** Whether to mention members that join and were not away before. */
+    /** Whether to mention new nodes. */
     joins: z.boolean().default(false),
   })
   .refine(
@@ -21,3 +25,5 @@ export const optionsSchema = z
       error: `needs a channel: ${webhookNames.join(', ')} or mail`,
     },
   );
+
+export type Options = z.output<typeof optionsSchema>;

@@ -14,7 +14,7 @@ import {
   test,
   vi,
 } from 'vitest';
-import { mail, mailOptions } from '../../src/notify/mail.js';
+import { mail, mailOptions } from '../../src/notify/channels/mail.js';
 
 /** Where the server appears to be. */
 const network = vi.hoisted(() => ({ remoteAddress: '127.0.0.1' }));
@@ -68,9 +68,12 @@ async function mailServer(options: SMTPServerOptions = {}) {
 
 function send(options: object): Promise<void> {
   const channel = mail(mailOptions.parse({ ...addresses, ...options }), 'self');
-  return channel.send([{ subject: 'web-1', what: 'failed' }], {
-    signal: new AbortController().signal,
-  });
+  return channel.send(
+    { lines: ['web-1 failed'], incidents: [] },
+    {
+      signal: new AbortController().signal,
+    },
+  );
 }
 
 test.each([

@@ -33,29 +33,16 @@ const generous = { timeout: 30_000 };
 
 const members = ['web-1', 'web-2'].map((name) => testMember({ name }));
 
-test('a flapping node sends a few messages, and no other node waits for it', async () => {
+test('with `alerts: false`, only events are sent, and with `joins` new nodes', async () => {
   const { posts, url } = await channel();
-  const options = { webhook: { url }, collect: '50ms', quiet: '1h' };
-  const handler = await TestHandler.start(notify, { options, members });
+  const options = { webhook: { url }, collect: '1ms', alerts: false, joins: true };
+  await using handler = await TestHandler.start(notify, { options, members });
 
-  await handler.fail('web-1');
+  await handler.update('web-1', { down: 'shop' });
+  await handler.join(testMember({ name: 'web-3' }));
   await vi.waitFor(() => expect(posts).toHaveLength(1), generous);
-  await handler.join(handler.member('web-1'));
-  await vi.waitFor(() => expect(posts).toHaveLength(2), generous);
-  for (let count = 0; count < 25; count += 1) {
-    await handler.fail('web-1');
-    await handler.join(handler.member('web-1'));
-  }
-  await handler.fail('web-2');
-  await vi.waitFor(() => expect(posts).toHaveLength(3), generous);
-  await handler.stop();
 
-  expect(posts.map(({ body }) => JSON.parse(body).text)).toEqual([
-    'web-1: failed',
-    'web-1: returned',
-    'web-2: failed',
-    'web-1: failed 25 times, returned 25 times, last: returned',
-  ]);
+  expect(posts[0]?.body).toBe('{"text":"joined: web-3"}');
 });
 
 test('an event waits only for one with the same text', async () => {
@@ -104,7 +91,7 @@ test('a message that cannot be sent is a problem until it was sent', async () =>
   const options = { webhook: { url }, collect: '1ms' };
   const handler = await TestHandler.start(notify, { options, members });
 
-  await handler.fail('web-1');
+  await handler.event('deploy-failed', 'shop 1.1');
   await vi.waitFor(() => expect(handler.problem).toMatch(/HTTP 503 cannot post to \/…$/), generous);
   status = 200;
   await handler.stop();
@@ -131,7 +118,7 @@ test('a message that the channel refuses is shortened, then dropped, and never h
   await handler.event('later', '');
   await vi.waitFor(() => expect(posts.at(-1)?.body).toBe('{"text":"event later"}'), generous);
   expect(handler.problem).toBeUndefined();
-  expect(handler.counters).toEqual({ 'messages dropped': 1 });
+  expect(handler.counters).toMatchObject({ 'messages dropped': 1 });
   await handler.stop();
 });
 
@@ -145,6 +132,7 @@ test('each service gets the body that it expects, without markup from outside', 
       telegram: { token: '1:b', chat: -5, server: origin },
       ntfy: { topic: 'ops', server: `${origin}/` },
       pagerduty: { key: 'KEY', server: origin },
+      collect: '1ms',
     },
     members,
     reply: () => ({
@@ -153,7 +141,7 @@ test('each service gets the body that it expects, without markup from outside', 
           name: 'shop',
           state: 'down',
           isFlapping: false,
-          reason: 'status 503',
+          reason: '<!here> [a](b)',
           lastHour: '0'.repeat(60),
         },
       ],
@@ -161,39 +149,39 @@ test('each service gets the body that it expects, without markup from outside', 
   });
 
   await handler.update('web-1', { down: 'shop' });
-  await handler.event('x', '<!here> [a](b)');
+  await vi.waitFor(() => expect(posts).toHaveLength(5), generous);
   await handler.stop();
 
+  const text = 'shop is down: 0 of 1 serving (<!here> [a](b))';
   const bodies = new Map(
     posts.map(({ body }, index) => [`${paths[index]} ${body.split('"')[1]}`, JSON.parse(body)]),
   );
   expect(Object.fromEntries(bodies)).toEqual({
     '/T0KEN text': {
-      text: 'shop on web-1: down (status 503)\nevent x: &lt;!here&gt; [a](b)',
+      text: 'shop is down: 0 of 1 serving (&lt;!here&gt; [a](b))',
       mrkdwn: false,
       unfurl_links: false,
     },
     '/T0KEN content': {
-      content: 'shop on web-1\\: down \\(status 503\\)\nevent x\\: \\<!here\\> \\[a\\]\\(b\\)',
+      content: 'shop is down\\: 0 of 1 serving \\(\\<!here\\> \\[a\\]\\(b\\)\\)',
       allowed_mentions: { parse: [] },
       flags: 4,
     },
     '/bot1:b/sendMessage chat_id': {
       chat_id: -5,
-      text: 'shop on web-1: down (status 503)\nevent x: <!here> [a](b)',
+      text,
       link_preview_options: { is_disabled: true },
     },
     '/ topic': {
       topic: 'ops',
-      title: 'shop on web-1: down (status 503) and 1 more',
-      message: 'shop on web-1: down (status 503)\nevent x: <!here> [a](b)',
+      message: text,
     },
     '/v2/enqueue routing_key': {
       routing_key: 'KEY',
       event_action: 'trigger',
-      dedup_key: 'tserf shop on web-1',
+      dedup_key: 'tserf outage shop',
       payload: {
-        summary: 'shop on web-1: down (status 503)',
+        summary: text,
         source: 'self',
         severity: 'critical',
       },
@@ -278,10 +266,11 @@ test('a warning is sent with its message, and is an incident of lower severity',
   await handler.update('web-1', { warn: 'disk' });
   await vi.waitFor(() => expect(posts).toHaveLength(1), generous);
   await handler.update('web-1', {});
+  await vi.waitFor(() => expect(posts).toHaveLength(2), generous);
   await handler.stop();
 
-  const dedup_key = 'tserf warning about disk on web-1';
-  const summary = 'warning about disk on web-1: raised (93 % full)';
+  const dedup_key = 'tserf warning disk on web-1';
+  const summary = 'warning about disk on web-1 (93 % full)';
   expect(posts.map(({ body }) => JSON.parse(body))).toMatchObject([
     { event_action: 'trigger', dedup_key, payload: { summary, severity: 'warning' } },
     { event_action: 'resolve', dedup_key },
@@ -313,16 +302,16 @@ test('it sends mail', async () => {
     });
 
   const handler = await start('s3cret');
-  await handler.fail('web-1');
+  await handler.event('push-failed', 'env');
   await vi.waitFor(() => expect(mails).toHaveLength(1), generous);
   await handler.stop();
   const refused = await start('wr0ng');
-  await refused.fail('web-1');
+  await refused.event('push-failed', 'env');
   await vi.waitFor(() => expect(refused.problem).toBeDefined(), generous);
   await refused.stop();
 
-  expect(mails).toEqual([expect.stringMatching(/^Subject: web-1: failed\r$/m)]);
-  expect(mails[0]).toMatch(/\r\nweb-1: failed\r\n\r\nSent by tserf on self\.\r\n/);
+  expect(mails).toEqual([expect.stringMatching(/^Subject: event push-failed: env\r$/m)]);
+  expect(mails[0]).toMatch(/\r\nevent push-failed: env\r\n\r\nSent by tserf on self\.\r\n/);
   expect(refused.problem).toMatch(/^cannot send to mail \(127\.0\.0\.1:\d+\): .*wrong password/);
   expect(refused.problem).not.toContain('wr0ng');
 });

@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net';
 import { unescape as percentDecode } from 'node:querystring';
 import { connectTcp, reasonOf, tlsOptions, z } from '@tserf/agent/plugin';
-import { summaryOf } from './notices.js';
-import { type Channel, RefusedError, shortBytes } from './notifier.js';
+import { type Channel, RefusedError, shortBytes } from './channel.js';
+import { messageOf } from './message.js';
 import { render, template } from './template.js';
 
 export const mailOptions = z
@@ -46,12 +46,13 @@ type MailOptions = z.output<typeof mailOptions>;
 
 /** Sends each message as a mail. */
 export function mail(options: MailOptions, node: string): Channel {
-  const { host, port, from, to, subject, password } = options;
+  const { host, port, from, to, subject, user, password } = options;
   return {
+    type: 'mail',
     name: `mail (${host.includes(':') ? `[${host}]` : host}:${port})`,
-    isIncident: false,
-    async send(notices, { isShort = false, signal }) {
-      const message = summaryOf(notices, { limit: isShort ? shortBytes : undefined });
+    identity: JSON.stringify([host, port, user, password, [to].flat().sort()]),
+    async send({ lines }, { isShort = false, signal }) {
+      const message = messageOf(lines, { limit: isShort ? shortBytes : undefined });
       const { createTransport } = await import('nodemailer');
       const socket = await connectTcp({ host, port }, { signal });
       try {

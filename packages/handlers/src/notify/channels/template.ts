@@ -1,6 +1,6 @@
 import { errorText, z } from '@tserf/agent/plugin';
 import { Liquid } from 'liquidjs';
-import type { Message } from './notices.js';
+import type { Message } from './message.js';
 
 const liquid = new Liquid({ ownPropertyOnly: true, strictFilters: true, templates: {} });
 

@@ -1,7 +1,7 @@
 import { unescape as percentDecode } from 'node:querystring';
 import { httpRequest, printable, reasonOf, within } from '@tserf/agent/plugin';
-import { type Message, type Notice, summaryOf } from './notices.js';
-import { type Channel, RefusedError, shortBytes } from './notifier.js';
+import { type Channel, type IncidentChange, RefusedError, shortBytes } from './channel.js';
+import { type Message, messageOf } from './message.js';
 import type { Post } from './webhooks.js';
 
 /** How long to wait for the text of an error. */
@@ -11,7 +11,7 @@ const textLimitMs = 2_000;
 const secretLength = 5;
 
 /** Posts messages to a URL. */
-export function webhook(name: string, post: Post, node: string): Channel {
+export function webhook(type: string, post: Post, node: string): Channel {
   const { url, headers = {}, plain, limit, isIncident = false, secret = '' } = post;
   const { host } = new URL(url);
   const secrets = [url.replace(/^\w+:/, '').replace(host, ' '), ...Object.values(headers), secret]
@@ -23,8 +23,8 @@ export function webhook(name: string, post: Post, node: string): Channel {
   const withoutSecrets = (text: string) =>
     printable(secrets.reduce((rest, word) => rest.replaceAll(word, '…'), text).slice(0, 300));
 
-  const send = async (message: Message, notice: Notice | undefined, signal: AbortSignal) => {
-    const content = post.body({ ...message, node }, notice);
+  const send = async (message: Message, signal: AbortSignal, incident?: IncidentChange) => {
+    const content = post.body({ ...message, node }, incident);
     const isText = typeof content === 'string';
     const response = await httpRequest(url, {
       method: 'POST',
@@ -45,15 +45,15 @@ export function webhook(name: string, post: Post, node: string): Channel {
     throw new (isFinal ? RefusedError : Error)(reason);
   };
   return {
-    name: `${name} (${host})`,
-    isIncident,
-    async send(notices, { isShort = false, signal }) {
+    type,
+    name: `${type} (${host})`,
+    // The body has a part of the destination, such as a topic or a chat.
+    identity: JSON.stringify([url, headers, post.body({ title: '', text: '', node: '' })]),
+    async send({ lines, incidents }, { isShort = false, signal }) {
       const form = { limit: isShort ? shortBytes : limit, plain };
-      if (!isIncident) return send(summaryOf(notices, form), undefined, signal);
-      const news = notices.filter(({ isProblem }) => isProblem !== undefined);
-      // The last of each subject.
-      for (const notice of new Map(news.map((each) => [each.subject, each])).values())
-        await send(summaryOf([notice], form), notice, signal);
+      if (!isIncident) return send(messageOf(lines, form), signal);
+      for (const incident of incidents)
+        await send(messageOf([incident.summary], form), signal, incident);
     },
   };
 }

@@ -1,14 +1,15 @@
 import { z } from '@tserf/agent/plugin';
-import type { Form, Notice } from './notices.js';
+import type { IncidentChange } from './channel.js';
+import type { Form } from './message.js';
 import { render, template, type Variables } from './template.js';
 
 /** How a service takes messages. */
 export interface Post extends Form {
   readonly url: string;
   readonly headers?: Readonly<Record<string, string>>;
-  /** A text, or an object that is sent as JSON. `notice` is what an incident is about. */
-  body(message: Variables, notice?: Notice): unknown;
-  /** Each node and service has an incident of its own, which is opened and resolved. */
+  /** A text, or an object that is sent as JSON. */
+  body(message: Variables, incident?: IncidentChange): unknown;
+  /** The service gets one request for each incident that opens or closes, and no other messages. */
   readonly isIncident?: boolean;
   /** A secret in the body. Errors never contain it, nor what is in `url` and `headers`. */
   readonly secret?: string;
@@ -78,16 +79,13 @@ export const webhooks = {
     .transform(
       ({ key, server }): Post => ({
         url: `${server}/v2/enqueue`,
-        body: ({ title, node }, { subject, isProblem, kind } = { subject: '', what: '' }) => ({
+        body: ({ text, node }, incident) => ({
           routing_key: key,
-          event_action: isProblem ? 'trigger' : 'resolve',
-          dedup_key: `tserf ${subject}`.slice(0, 255),
-          payload: {
-            summary: title,
-            source: node,
-            severity: kind === 'warning' ? 'warning' : 'critical',
-          },
+          event_action: incident?.action,
+          dedup_key: `tserf ${incident?.key}`.slice(0, 255),
+          payload: { summary: text, source: node, severity: incident?.severity },
         }),
+        limit: 1_024,
         isIncident: true,
         secret: key,
       }),

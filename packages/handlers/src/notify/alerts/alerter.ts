@@ -1,0 +1,184 @@
+import type { Assessment, Outcome, Problem } from './assessment.js';
+import { type Entry, entryLimit, type Ledger } from './ledger.js';
+import type { Now, Periods } from './periods.js';
+import { Stopwatches } from './stopwatches.js';
+import { bySeverity, keyOf, type Subject } from './subject.js';
+
+/** The difference between the cluster's status and what the channel has been told. */
+export interface Changes {
+  /** Worst first. */
+  readonly opened: readonly Opening[];
+  readonly closed: readonly Closing[];
+}
+
+export interface Opening {
+  readonly subject: Subject;
+  readonly isFlapping: boolean;
+}
+
+export interface Closing {
+  readonly subject: Subject;
+  readonly outcome: Outcome;
+  /** False if the problem ended before any node could deliver its alert. */
+  readonly wasReported: boolean;
+}
+
+export const noChanges: Changes = { opened: [], closed: [] };
+
+/** While problems keep appearing, a message waits for at most this many `collect` periods. */
+const collectLimit = 4;
+
+/** Alerts that were sent within this time of each other probably have one cause. */
+const sameCauseMs = 120_000;
+
+/** How long a recovery waits for the others with the same cause. */
+const stragglerMs = 60_000;
+
+/** A node that fails this often within `quiet` is not just rebooting. */
+const repeatedFailures = 3;
+
+/** Other alerts leave this many entries of the ledger to outages. */
+const outageReserve = 1_000;
+
+/**
+ * Decides what to tell a channel, and when. It is level-triggered: each call compares the present problems with the ledger, so it doesn't
+ * matter which node has sent what, or which events this node has missed. Its own state is only how long each difference has lasted.
+ */
+export class Alerter {
+  readonly #periods: Periods;
+  /** By key: since when a problem has been visible. */
+  readonly #seen = new Stopwatches();
+  /** By key: since when a problem has deserved an alert. */
+  readonly #opening = new Stopwatches();
+  /** By key: since when the problem of an open alert has been gone. */
+  readonly #closing = new Stopwatches();
+  /** By key: when a node has failed within the last `quiet`. */
+  readonly #failures = new Map<string, readonly number[]>();
+  /** By key: alerts that this node failed to deliver, with the time of the ledger's entry back then. */
+  readonly #undelivered = new Map<string, { subject: Subject; entryAtMs: number | undefined }>();
+
+  constructor(periods: Periods) {
+    this.#periods = periods;
+  }
+
+  /** The changes to send now. Call it about once a second. It returns them again until the ledger has them. */
+  due(assessment: Assessment, ledger: Ledger, now: Now): Changes {
+    const { collectMs } = this.#periods;
+    const unreported = this.#unreported(assessment, ledger, now);
+    const ripe = unreported.filter((problem) => this.#isRipe(problem, now));
+    const agesMs = this.#opening.run(keysOf(ripe), now);
+    const closed = this.#closings(assessment, ledger, now);
+    if (ripe.length === 0) return { opened: [], closed };
+
+    const hasSettled =
+      agesMs.every((ageMs) => ageMs >= collectMs) ||
+      agesMs.some((ageMs) => ageMs >= collectLimit * collectMs);
+    if (!hasSettled) return noChanges;
+    // What would be reported later is probably the cause of an outage, so it belongs in the same message.
+    const hasOutage = ripe.some(({ subject }) => subject.type === 'outage');
+    const subjects = (hasOutage ? unreported : ripe).map(({ subject }) => subject);
+    const opened = subjects.map((subject) => ({
+      subject,
+      isFlapping: this.#isFlapping(keyOf(subject), ledger, now),
+    }));
+    return { opened, closed };
+  }
+
+  /** Notes a failed delivery, so that a problem that ends before the next one is still mentioned. */
+  deliveryFailed({ opened }: Changes, ledger: Ledger): void {
+    for (const { subject } of opened) {
+      const key = keyOf(subject);
+      if (this.#undelivered.size < entryLimit)
+        this.#undelivered.set(key, { subject, entryAtMs: ledger.entry(key)?.atMs });
+    }
+  }
+
+  /** The problems without an open alert, worst first, as far as the ledger has room for them. */
+  #unreported({ problems }: Assessment, ledger: Ledger, now: Now): Problem[] {
+    this.#countFailures(problems, now);
+    const noticeable = problems.filter(({ urgency }) => urgency !== 'with-outage');
+    this.#seen.run(keysOf(noticeable), now);
+    const room = entryLimit - ledger.openEntries().length;
+    return problems
+      .filter(({ subject }) => !ledger.isOpen(keyOf(subject)))
+      .sort((one, other) => bySeverity(one.subject, other.subject))
+      .filter(
+        ({ subject }, index) => index < room - (subject.type === 'outage' ? 0 : outageReserve),
+      );
+  }
+
+  #countFailures(problems: readonly Problem[], { monotonicMs }: Now): void {
+    for (const [key, timesMs] of this.#failures) {
+      const recent = timesMs.filter((atMs) => monotonicMs - atMs < this.#periods.quietMs);
+      if (recent.length === 0) this.#failures.delete(key);
+      else this.#failures.set(key, recent.slice(-repeatedFailures));
+    }
+    for (const key of keysOf(problems.filter(({ urgency }) => urgency === 'if-it-lasts')))
+      if (!this.#seen.isRunning(key))
+        this.#failures.set(key, [...(this.#failures.get(key) ?? []), monotonicMs]);
+  }
+
+  #isRipe({ subject, urgency }: Problem, now: Now): boolean {
+    if (urgency !== 'if-it-lasts') return urgency === 'now';
+    const key = keyOf(subject);
+    // `collect` follows, so the message is sent after `failed_for`.
+    const waitMs = this.#periods.failedForMs - this.#periods.collectMs;
+    return this.#seen.ageMs(key, now) >= waitMs || this.#failsRepeatedly(key);
+  }
+
+  #failsRepeatedly(key: string): boolean {
+    return (this.#failures.get(key)?.length ?? 0) >= repeatedFailures;
+  }
+
+  #isFlapping(key: string, ledger: Ledger, { wallMs }: Now): boolean {
+    const sinceRecoveryMs = Math.abs(wallMs - (ledger.entry(key)?.atMs ?? -Infinity));
+    return sinceRecoveryMs < this.#periods.quietMs || this.#failsRepeatedly(key);
+  }
+
+  /** The alerts whose problem has been gone for long enough. */
+  #closings(assessment: Assessment, ledger: Ledger, now: Now): Closing[] {
+    const { collectMs, quietMs } = this.#periods;
+    const entries = [...ledger.openEntries(), ...this.#undeliveredEntries(assessment, ledger, now)];
+    const gone = entries.flatMap((entry) => {
+      const outcome = assessment.outcomeOf(entry.subject);
+      return outcome === undefined ? [] : [{ ...entry, outcome }];
+    });
+    this.#closing.run(keysOf(gone), now);
+    const overdueMs = ({ subject, alert, outcome }: (typeof gone)[number]) => {
+      const stableMs = alert?.isFlapping && outcome === 'recovered' ? quietMs : 0;
+      return this.#closing.ageMs(keyOf(subject), now) - Math.max(collectMs, stableMs);
+    };
+    const ready = gone.filter((entry) => overdueMs(entry) >= 0);
+
+    const readyKeys = new Set(keysOf(ready));
+    const stragglers = entries.filter(
+      ({ subject }) => subject.type !== 'warning' && !readyKeys.has(keyOf(subject)),
+    );
+    const stragglerTimesMs = [...new Set(stragglers.map(({ atMs }) => atMs))];
+    const waitsForOthers = ({ subject, atMs }: Entry) =>
+      subject.type !== 'warning' &&
+      stragglerTimesMs.some((otherMs) => Math.abs(otherMs - atMs) <= sameCauseMs);
+    const hasWaitedEnough = ready.some((entry) => overdueMs(entry) >= stragglerMs);
+    return ready
+      .filter((entry) => hasWaitedEnough || !waitsForOthers(entry))
+      .map(({ subject, outcome, alert }) => ({
+        subject,
+        outcome,
+        wasReported: alert !== undefined,
+      }))
+      .sort((one, other) => bySeverity(one.subject, other.subject));
+  }
+
+  #undeliveredEntries({ problems }: Assessment, ledger: Ledger, { wallMs }: Now): Entry[] {
+    // What a cut-off node saw was wrong, and the others have reported the node itself.
+    if (problems.some(({ subject }) => subject.type === 'isolation')) this.#undelivered.clear();
+    for (const [key, { subject, entryAtMs }] of this.#undelivered)
+      if (subject.type === 'isolation' || ledger.entry(key)?.atMs !== entryAtMs)
+        this.#undelivered.delete(key);
+    return [...this.#undelivered.values()].map(({ subject }) => ({ subject, atMs: wallMs }));
+  }
+}
+
+function keysOf(all: readonly { readonly subject: Subject }[]): string[] {
+  return all.map(({ subject }) => keyOf(subject));
+}

@@ -1,0 +1,136 @@
+import type { ClusterStatus, NodeSummary, ServiceSummary } from '@tserf/agent/plugin';
+import type { Ledger } from './ledger.js';
+import { keyOf, type Subject } from './subject.js';
+
+export interface Problem {
+  readonly subject: Subject;
+  /**
+   * - `now`: it deserves an alert.
+   * - `if-it-lasts`: it may be a machine that was reset, and is booting.
+   * - `with-outage`: it is within its grace period, and only worth mentioning as the possible cause of an outage.
+   */
+  readonly urgency: 'now' | 'if-it-lasts' | 'with-outage';
+}
+
+/** Why an alert can be closed. */
+export type Outcome = 'recovered' | 'maintenance' | 'removed';
+
+/** What a status means for alerts. */
+export interface Assessment {
+  readonly problems: readonly Problem[];
+  /** Undefined while the subject still has its problem, or it is too early to tell. */
+  outcomeOf(subject: Subject): Outcome | undefined;
+}
+
+/** Finds the problems in the status that the node `self` sees. */
+export function assess(status: ClusterStatus, self: string, ledger: Ledger): Assessment {
+  if (!status.isSettled) return { problems: [], outcomeOf: () => undefined };
+  const problems = [
+    ...status.services.flatMap(serviceProblems),
+    ...status.nodes.flatMap(nodeProblems),
+  ];
+  const outcomeOf = outcomesIn(status);
+  if (!isCutOff(status, self, ledger)) return { problems, outcomeOf };
+
+  // All that this node can tell is that it is alone, and how its own services are.
+  const isLocal = (subject: Subject) =>
+    (subject.type === 'service' || subject.type === 'warning') && subject.node === self;
+  const isolation: Problem = { subject: { type: 'isolation', node: self }, urgency: 'if-it-lasts' };
+  const isExpected = isInMaintenance(status, self);
+  return {
+    problems: [
+      ...(isExpected ? [] : [isolation]),
+      ...problems.filter((each) => isLocal(each.subject)),
+    ],
+    outcomeOf: (subject) => (isLocal(subject) ? outcomeOf(subject) : undefined),
+  };
+}
+
+export function isInMaintenance({ nodes }: ClusterStatus, node: string): boolean {
+  return nodes.some(({ name, state }) => name === node && state === 'maintenance');
+}
+
+function serviceProblems({ name: service, state, isInGrace, nodes }: ServiceSummary): Problem[] {
+  const problems = nodes
+    .filter(({ state }) => state === 'down')
+    .map(({ node }): Problem => ({ subject: { type: 'service', service, node }, urgency: 'now' }));
+  // A service that is only drained everywhere is down on purpose.
+  const isBroken = nodes.some(({ state }) => state === 'down' || state === 'offline');
+  if (state !== 'outage' || !isBroken) return problems;
+  const urgency = isInGrace ? 'with-outage' : 'now';
+  return [{ subject: { type: 'outage', service }, urgency }, ...problems];
+}
+
+function nodeProblems({ name: node, state, isOverdue, warnings }: NodeSummary): Problem[] {
+  const subject: Subject = { type: 'node', node };
+  switch (state) {
+    case 'failed':
+      return [{ subject, urgency: 'if-it-lasts' }];
+    case 'stopped':
+      return [{ subject, urgency: isOverdue ? 'now' : 'with-outage' }];
+    case 'maintenance':
+      return [];
+    case 'alive':
+      return warnings.map((warning) => ({
+        subject: { type: 'warning', warning, node },
+        urgency: 'now',
+      }));
+  }
+}
+
+/** When several nodes fail and none is left, the likeliest cause is this node's own network. */
+function isCutOff({ nodes }: ClusterStatus, self: string, ledger: Ledger): boolean {
+  const others = nodes.filter(({ name }) => name !== self);
+  if (others.some(({ isAlive }) => isAlive)) return false;
+  const failed = others.filter(({ state }) => state === 'failed');
+  if (ledger.isOpen(keyOf({ type: 'isolation', node: self }))) return failed.length > 0;
+  const isReported = (node: string) => ledger.isOpen(keyOf({ type: 'node', node }));
+  return failed.filter(({ name }) => !isReported(name)).length > 1;
+}
+
+function outcomesIn(status: ClusterStatus): Assessment['outcomeOf'] {
+  const nodes = new Map(status.nodes.map((node) => [node.name, node]));
+  const services = new Map(status.services.map((service) => [service.name, service]));
+  const starting = new Set(
+    status.services.flatMap((service) =>
+      service.nodes.filter(({ state }) => state === 'starting').map(({ node }) => node),
+    ),
+  );
+  return (subject) => {
+    if (subject.type === 'outage')
+      return outageOutcomes[services.get(subject.service)?.state ?? 'undeployed'];
+    if (subject.type === 'service') {
+      const instance = services
+        .get(subject.service)
+        ?.nodes.find(({ node }) => node === subject.node);
+      return instanceOutcomes[instance?.state ?? 'empty'];
+    }
+    const node = nodes.get(subject.node);
+    if (node === undefined) return 'removed';
+    // A node is back when its services are. Until then, its checks haven't raised their warnings again either.
+    const isBack = node.state === 'alive' && !starting.has(node.name);
+    if (subject.type === 'warning')
+      return isBack && !node.warnings.includes(subject.warning) ? 'recovered' : undefined;
+    if (node.state === 'maintenance') return 'maintenance';
+    return isBack ? 'recovered' : undefined;
+  };
+}
+
+const outageOutcomes: Record<ServiceSummary['state'], Outcome | undefined> = {
+  outage: undefined,
+  starting: undefined,
+  degraded: 'recovered',
+  ok: 'recovered',
+  maintenance: 'maintenance',
+  undeployed: 'removed',
+};
+
+const instanceOutcomes: Record<ServiceSummary['nodes'][number]['state'], Outcome | undefined> = {
+  down: undefined,
+  offline: undefined,
+  starting: undefined,
+  serving: 'recovered',
+  drained: 'recovered',
+  maintenance: 'maintenance',
+  empty: 'removed',
+};

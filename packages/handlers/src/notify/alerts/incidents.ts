@@ -1,0 +1,57 @@
+import type { IncidentChange } from '../channels/channel.js';
+import type { Changes, Opening } from './alerter.js';
+import type { Entry, Ledger } from './ledger.js';
+import { bySeverity, keyOf, type Subject } from './subject.js';
+import { groupBy } from './text.js';
+
+/** What sending some changes does. */
+export interface Effects {
+  readonly incidents: readonly IncidentChange[];
+  /** What the ledger gets once they are sent. */
+  readonly entries: Entry[];
+}
+
+/**
+ * Groups alerts into incidents. The problems of one message are one incident, and its warnings another. An incident is named after its
+ * worst subject, and resolved with it. What is left of it then becomes a new incident, whose summary is true again.
+ *
+ * @param describe Returns the lines about some open problems.
+ */
+export function effectsOf(
+  { opened, closed }: Changes,
+  ledger: Ledger,
+  wallMs: number,
+  describe: (alerts: readonly Opening[]) => readonly string[],
+): Effects {
+  const nextMs = (subject: Subject) =>
+    Math.max(wallMs, (ledger.entry(keyOf(subject))?.atMs ?? 0) + 1);
+  const entries: Entry[] = closed.map(({ subject }) => ({ subject, atMs: nextMs(subject) }));
+  const resolved = closed
+    .map(({ subject }) => ({ key: keyOf(subject), severity: severityOf(subject) }))
+    .filter(({ key }) => ledger.entry(key)?.alert?.incident === key);
+
+  const closedKeys = new Set(closed.map(({ subject }) => keyOf(subject)));
+  const leftOver = ledger.openEntries().flatMap(({ subject, alert }) => {
+    const isLeft = alert && closedKeys.has(alert.incident) && !closedKeys.has(keyOf(subject));
+    return isLeft ? [{ subject, isFlapping: alert.isFlapping }] : [];
+  });
+  const alerts = [...opened, ...leftOver].sort((one, other) =>
+    bySeverity(one.subject, other.subject),
+  );
+  const incidents: IncidentChange[] = [];
+  for (const group of groupBy(alerts, ({ subject }) => severityOf(subject)).values()) {
+    const worst = group[0].subject;
+    const key = keyOf(worst);
+    const summary = describe(group).join('; ');
+    incidents.push({ key, action: 'trigger', severity: severityOf(worst), summary });
+    for (const { subject, isFlapping } of group)
+      entries.push({ subject, atMs: nextMs(subject), alert: { incident: key, isFlapping } });
+  }
+  for (const incident of resolved)
+    incidents.push({ ...incident, action: 'resolve', summary: 'resolved' });
+  return { incidents, entries };
+}
+
+function severityOf({ type }: Subject): IncidentChange['severity'] {
+  return type === 'warning' ? 'warning' : 'critical';
+}

@@ -1,0 +1,120 @@
+import { createHash } from 'node:crypto';
+import { printable } from '@tserf/agent/plugin';
+import type { UserEvent } from '@tserf/core';
+import { type Ledger, type LedgerData, sentNoticeLimit } from './ledger.js';
+import type { Now, Periods } from './periods.js';
+import { groupBy, plainName } from './text.js';
+
+/** Something that happened once and has no recovery, such as a user event. */
+export interface Notice {
+  /** The same on all nodes. */
+  readonly id: string;
+  /** Notices with the same topic share a line. */
+  readonly topic: string;
+  readonly text: string;
+}
+
+interface Waiting extends Notice {
+  readonly idHash: string;
+  readonly textHash: string;
+  readonly received: Now;
+}
+
+/** Notices that are ready to be sent. */
+export interface NoticeBatch {
+  readonly ids: readonly string[];
+  readonly lines: readonly string[];
+  /** What the ledger gets once they are sent. */
+  readonly records: LedgerData['notices'];
+}
+
+/** Beyond it, the oldest are dropped. The ledger has two records for each. */
+const waitingLimit = sentNoticeLimit / 2;
+
+/** Ids repeat when a cluster restarts without snapshots, so a much older record is about another event. */
+const sameNoticeMs = 600_000;
+
+const textLimit = 500;
+
+export function eventNotice({ name, text }: UserEvent, id: string): Notice {
+  return { id, topic: `event ${plainName(name)}`, text: printable(text.slice(0, textLimit)) };
+}
+
+export function joinNotice(node: string): Notice {
+  return { id: `join ${node}`, topic: 'joined', text: plainName(node) };
+}
+
+/** The notices that this node has received and that no node has sent yet. */
+export class NoticeQueue {
+  readonly #periods: Periods;
+  #waiting: Waiting[] = [];
+
+  constructor(periods: Periods) {
+    this.#periods = periods;
+  }
+
+  add(notice: Notice, received: Now): void {
+    const textHash = hashOf(`text ${notice.topic}: ${notice.text}`);
+    this.#waiting.push({ ...notice, idHash: hashOf(`id ${notice.id}`), textHash, received });
+    if (this.#waiting.length > waitingLimit) this.#waiting.shift();
+  }
+
+  /** The notices to send now. A repeated text waits for its quiet period, unless its topic has other news. */
+  due(ledger: Ledger, now: Now): NoticeBatch {
+    this.#dropSent(ledger);
+    const { collectMs, quietMs } = this.#periods;
+    const ready = this.#waiting.filter(({ textHash, received }) => {
+      const sinceSentMs = now.wallMs - (ledger.noticeSentAtMs(textHash) ?? -Infinity);
+      return sinceSentMs >= quietMs || now.monotonicMs - received.monotonicMs >= quietMs;
+    });
+    const isDue = ready.some(({ received }) => now.monotonicMs - received.monotonicMs >= collectMs);
+    const topics = new Set(isDue ? ready.map(({ topic }) => topic) : []);
+    return batchOf(
+      this.#waiting.filter(({ topic }) => topics.has(topic)),
+      now,
+    );
+  }
+
+  /** Every notice that waits, for an agent that stops. */
+  all(ledger: Ledger, now: Now): NoticeBatch {
+    this.#dropSent(ledger);
+    return batchOf(this.#waiting, now);
+  }
+
+  /** Removes the notices of a batch. One with the same id that has arrived since is a repetition of the same event. */
+  remove({ ids }: NoticeBatch): void {
+    const sent = new Set(ids);
+    this.#waiting = this.#waiting.filter(({ id }) => !sent.has(id));
+  }
+
+  #dropSent(ledger: Ledger): void {
+    this.#waiting = this.#waiting.filter(
+      ({ idHash, received }) =>
+        (ledger.noticeSentAtMs(idHash) ?? -Infinity) < received.wallMs - sameNoticeMs,
+    );
+  }
+}
+
+function batchOf(notices: readonly Waiting[], { wallMs }: Now): NoticeBatch {
+  const hashes = new Set(notices.flatMap(({ idHash, textHash }) => [idHash, textHash]));
+  return {
+    ids: notices.map(({ id }) => id),
+    lines: [...groupBy(notices, ({ topic }) => topic)].map(([topic, all]) => lineOf(topic, all)),
+    records: [...hashes].map((hash) => [hash, wallMs]),
+  };
+}
+
+/** `event backup: failed 25 times, done 25 times, last: done`. */
+function lineOf(topic: string, notices: readonly Notice[]): string {
+  if (notices.every(({ text }) => text === '')) return topic;
+  const byText = groupBy(notices, ({ text }) => text);
+  const parts = [...byText].map(([text, { length }]) =>
+    length === 1 ? text : `${text} ${length} times`,
+  );
+  const isOrderLost = byText.size > 1 && notices.length > byText.size;
+  return `${topic}: ${parts.join(', ')}${isOrderLost ? `, last: ${notices.at(-1)?.text}` : ''}`;
+}
+
+function hashOf(text: string): string {
+  return createHash('sha256').update(text).digest('base64url').slice(0, 16);
+}

@@ -1,0 +1,47 @@
+import { byCodePoint, z } from '@tserf/agent/plugin';
+
+const name = z.string().max(1_024);
+
+/** What an alert is about. */
+export const subjectSchema = z.discriminatedUnion('type', [
+  /** No node serves the service. */
+  z.object({ type: z.literal('outage'), service: name }),
+  /** The node sees no other live node. */
+  z.object({ type: z.literal('isolation'), node: name }),
+  /** The node has failed or shut down. */
+  z.object({ type: z.literal('node'), node: name }),
+  /** The service's check fails on a live node. */
+  z.object({ type: z.literal('service'), service: name, node: name }),
+  z.object({ type: z.literal('warning'), warning: name, node: name }),
+]);
+
+export type Subject = z.output<typeof subjectSchema>;
+
+/** Identifies a subject in the ledger, and an incident at PagerDuty. All versions of tserf must agree on it. */
+export function keyOf(subject: Subject): string {
+  switch (subject.type) {
+    case 'outage':
+      return `outage ${subject.service}`;
+    case 'isolation':
+    case 'node':
+      return `${subject.type} ${subject.node}`;
+    case 'service':
+      return `service ${subject.service} on ${subject.node}`;
+    case 'warning':
+      return `warning ${subject.warning} on ${subject.node}`;
+  }
+}
+
+const worstFirst: readonly Subject['type'][] = [
+  'outage',
+  'isolation',
+  'node',
+  'service',
+  'warning',
+];
+
+/** Sorts what users notice most to the front, in the same order on every node. */
+export function bySeverity(one: Subject, other: Subject): number {
+  const difference = worstFirst.indexOf(one.type) - worstFirst.indexOf(other.type);
+  return difference || byCodePoint(keyOf(one), keyOf(other));
+}

@@ -1,0 +1,24 @@
+const shownNames = 10;
+
+/** A name without characters that could be a link, a mention or other markup in any service. */
+export function plainName(name: string): string {
+  return name.replace(/[^\p{L}\p{M}\p{N} ._+-]/gu, '?');
+}
+
+/** `web-1, web-2`, or the first ten and `… (2 more)`. */
+export function nameList(names: readonly string[]): string {
+  const more = names.length > shownNames ? [`… (${names.length - shownNames} more)`] : [];
+  return [...names.slice(0, shownNames).map(plainName), ...more].join(', ');
+}
+
+/** `Map.groupBy`, which Node.js 20 lacks. */
+export function groupBy<T>(all: Iterable<T>, keyOf: (each: T) => string): Map<string, [T, ...T[]]> {
+  const groups = new Map<string, [T, ...T[]]>();
+  for (const each of all) {
+    const key = keyOf(each);
+    const group = groups.get(key);
+    if (group === undefined) groups.set(key, [each]);
+    else group.push(each);
+  }
+  return groups;
+}

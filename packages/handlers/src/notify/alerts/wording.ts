@@ -1,0 +1,190 @@
+import type { ClusterStatus } from '@tserf/agent/plugin';
+import type { Closing, Opening } from './alerter.js';
+import type { Outcome } from './assessment.js';
+import { keyOf, type Subject } from './subject.js';
+import { groupBy, nameList, plainName } from './text.js';
+
+/** Why checks fail and what warnings say, by the key of their subject. */
+export type Reasons = ReadonlyMap<string, string>;
+
+/** Up to this many nodes or warnings with the same news get a line each. More share one. */
+const ownLines = 3;
+
+/** Maximum number of services that the line about a node lists. */
+const shownServices = 5;
+
+/** The lines of an alert, with what users notice first. */
+export function alertLines(
+  opened: readonly Opening[],
+  status: ClusterStatus,
+  reasons: Reasons,
+): string[] {
+  const outages = ofType(opened, 'outage');
+  const isOut = (service: string) => outages.some(({ subject }) => subject.service === service);
+  const because = (all: readonly { readonly subject: Subject }[]) => {
+    const reason = all.map(({ subject }) => reasons.get(keyOf(subject))).find(Boolean);
+    return reason === undefined ? '' : ` (${reason})`;
+  };
+  const nodes = new Map(status.nodes.map((node) => [node.name, node]));
+  const verbOf = (node: string) => (nodes.get(node)?.state === 'stopped' ? 'shut down' : 'failed');
+  const instances = groupBy(ofType(opened, 'service'), ({ subject }) => subject.service);
+
+  const outageLines = outages.map((outage) => {
+    const { service } = outage.subject;
+    const why = because(downInstances(status, service).map((subject) => ({ subject })));
+    return `${plainName(service)} is down: ${serving(status, service)}${why}${flapping([outage])}`;
+  });
+  const isolationLines = ofType(opened, 'isolation').map(({ subject: { node } }) => {
+    const others = [...nodes.keys()].filter((name) => name !== node);
+    return `${plainName(node)} reaches no other node (${nameList(others)}): it is cut off, or they are down`;
+  });
+  const nodeLines = batches(ofType(opened, 'node'), ({ subject }) => verbOf(subject.node)).map(
+    (all) => {
+      const names = nodesOf(all);
+      const [first = ''] = names;
+      const awayMs = status.atMs - (nodes.get(first)?.sinceMs ?? status.atMs);
+      const news =
+        names.length === 1
+          ? `${plainName(first)} ${verbOf(first)} ${durationText(awayMs)} ago`
+          : `${names.length} nodes ${verbOf(first)}: ${nameList(names)}`;
+      return `${news}${impact(status, names, isOut)}${flapping(all)}`;
+    },
+  );
+  const instanceLines = [...instances]
+    .filter(([service]) => !isOut(service))
+    .map(
+      ([service, all]) =>
+        `${plainName(service)}: ${serving(status, service)}; down on ${nameList(nodesOf(all))}${because(all)}${flapping(all)}`,
+    );
+  const warningLines = batches(ofType(opened, 'warning'), ({ subject }) => subject.warning).map(
+    (all) => `${warningAbout(all)}${because(all)}`,
+  );
+  return [...outageLines, ...isolationLines, ...nodeLines, ...instanceLines, ...warningLines];
+}
+
+/** The lines of a recovery message. */
+export function recoveryLines(closed: readonly Closing[], status: ClusterStatus): string[] {
+  const outages = ofType(closed, 'outage');
+  const wasOut = (service: string) => outages.some(({ subject }) => subject.service === service);
+  // The other nodes call a node failed that calls itself cut off.
+  const nodes = new Map(
+    [...ofType(closed, 'isolation'), ...ofType(closed, 'node')].map((each) => [
+      each.subject.node,
+      each,
+    ]),
+  );
+  const instances = ofType(closed, 'service').filter(
+    ({ subject }) => !wasOut(subject.service) && !nodes.has(subject.node),
+  );
+
+  const outageLines = outages.map(({ subject: { service }, outcome }) => {
+    const share = outcome === 'recovered' ? `: ${serving(status, service)}` : '';
+    return `${plainName(service)} is ${serviceWords[outcome]}${share}`;
+  });
+  const nodeLines = batches([...nodes.values()], ({ outcome }) => outcome).map((all) => {
+    const names = nodesOf(all);
+    const words = nodeWords[all[0].outcome];
+    const news =
+      names.length === 1
+        ? `${nameList(names)} ${words.one}`
+        : `${names.length} nodes ${words.many}: ${nameList(names)}`;
+    return `${news}${impact(status, names, wasOut)}`;
+  });
+  const instanceLines = [
+    ...groupBy(instances, ({ subject, outcome }) => `${outcome} ${subject.service}`).values(),
+  ].map((all) => {
+    const [{ subject, outcome }] = all;
+    const share = serving(status, subject.service);
+    const news = `${serviceWords[outcome]} on ${nameList(nodesOf(all))}`;
+    return `${plainName(subject.service)}: ${share ? `${share}; ` : ''}${news}`;
+  });
+  const warningLines = batches(ofType(closed, 'warning'), ({ subject }) => subject.warning).map(
+    (all) => `resolved: ${warningAbout(all)}`,
+  );
+  const lines = [...outageLines, ...nodeLines, ...instanceLines, ...warningLines];
+  const isLate = closed.some(({ wasReported }) => !wasReported);
+  return isLate ? [...lines, 'The alert could not be delivered in time.'] : lines;
+}
+
+/** The subjects of the nodes on which a service's check fails. */
+export function downInstances({ services }: ClusterStatus, service: string): Subject[] {
+  return (services.find(({ name }) => name === service)?.nodes ?? [])
+    .filter(({ state }) => state === 'down')
+    .map(({ node }) => ({ type: 'service', service, node }));
+}
+
+const serviceWords: Record<Outcome, string> = {
+  recovered: 'up again',
+  maintenance: 'in maintenance',
+  removed: 'no longer monitored',
+};
+
+const nodeWords: Record<Outcome, { readonly one: string; readonly many: string }> = {
+  recovered: { one: 'is back', many: 'are back' },
+  maintenance: { one: 'is in maintenance', many: 'are in maintenance' },
+  removed: { one: 'was removed', many: 'were removed' },
+};
+
+type About<Type extends Subject['type']> = { readonly subject: Extract<Subject, { type: Type }> };
+
+function ofType<T extends { readonly subject: Subject }, Type extends Subject['type']>(
+  all: readonly T[],
+  type: Type,
+): (Omit<T, 'subject'> & About<Type>)[] {
+  return all.filter((each): each is T & About<Type> => each.subject.type === type);
+}
+
+/** The items of each line. */
+function batches<T>(all: readonly T[], newsOf: (each: T) => string): [T, ...T[]][] {
+  return [...groupBy(all, newsOf).values()].flatMap((group) =>
+    group.length > ownLines ? [group] : group.map((each): [T] => [each]),
+  );
+}
+
+function nodesOf(all: readonly { readonly subject: { readonly node: string } }[]): string[] {
+  return all.map(({ subject }) => subject.node);
+}
+
+function warningAbout(all: readonly [About<'warning'>, ...About<'warning'>[]]): string {
+  return `warning about ${plainName(all[0].subject.warning)} on ${nameList(nodesOf(all))}`;
+}
+
+function flapping(all: readonly { readonly isFlapping: boolean }[]): string {
+  return all.every(({ isFlapping }) => isFlapping) ? '; flapping' : '';
+}
+
+/** `2 of 3 serving`. Empty for a service that no longer exists. */
+function serving({ services }: ClusterStatus, service: string): string {
+  const summary = services.find(({ name }) => name === service);
+  return summary === undefined ? '' : `${summary.serving} of ${summary.total} serving`;
+}
+
+/** `; notes: 2 of 3 serving` for the services of some nodes, except those that have a line of their own. */
+function impact(
+  status: ClusterStatus,
+  nodes: readonly string[],
+  hasOwnLine: (service: string) => boolean,
+): string {
+  const names = new Set(nodes);
+  return status.services
+    .filter(
+      (service) => !hasOwnLine(service.name) && service.nodes.some(({ node }) => names.has(node)),
+    )
+    .slice(0, shownServices)
+    .map(({ name }) => `; ${plainName(name)}: ${serving(status, name)}`)
+    .join('');
+}
+
+const second = { name: 'second', ms: 1_000 };
+const largerUnits = [
+  { name: 'day', ms: 86_400_000 },
+  { name: 'hour', ms: 3_600_000 },
+  { name: 'minute', ms: 60_000 },
+];
+
+/** `1 minute`, `5 minutes`. */
+function durationText(ms: number): string {
+  const unit = largerUnits.find((each) => ms >= each.ms) ?? second;
+  const count = Math.max(0, Math.floor(ms / unit.ms));
+  return `${count} ${unit.name}${count === 1 ? '' : 's'}`;
+}

@@ -1,0 +1,256 @@
+/*
+ * The nodes with the same channel find each other and share their ledgers with one request:
+ *
+ *   first contact   → {}                                        ← { share }
+ *   after that      → { share, proof, body: state and nonce }   ← { share, proof, body: state, and the ledger if the digests differ }
+ *
+ * A response without a proof means that the responder has another channel, or a new share. A responder whose digest differs makes the same
+ * request in return. So ledgers only travel in responses, which may be large.
+ */
+
+import { randomUUID } from 'node:crypto';
+import {
+  byCodePoint,
+  type HandlerContext,
+  type IncomingRequest,
+  RequestError,
+  readJson,
+  z,
+} from '@tserf/agent/plugin';
+import { type LedgerData, ledgerSchema } from '../alerts/ledger.js';
+import { Pairing } from './pairing.js';
+import { byTurn, fitnesses, type Peer } from './turns.js';
+
+const token = z.string().max(64);
+
+const envelopeSchema = z.object({
+  share: token.optional(),
+  signed: z.object({ body: z.string(), proof: token }).optional(),
+});
+
+type Envelope = z.output<typeof envelopeSchema>;
+
+const stateSchema = z.object({
+  fitness: z.enum(fitnesses),
+  isSending: z.boolean(),
+  /** The hash of the node's ledger. */
+  digest: token,
+});
+
+const requestSchema = stateSchema.extend({ nonce: token, isInReturn: z.boolean() });
+const responseSchema = stateSchema.extend({ ledger: ledgerSchema.optional() });
+
+export type SenderState = z.output<typeof stateSchema>;
+
+export interface PeersHost extends Pick<HandlerContext, 'members' | 'request'> {
+  readonly node: string;
+  /** The name of the request. */
+  readonly requestName: string;
+  state(): SenderState;
+  ledger(): LedgerData;
+  merge(ledger: LedgerData): void;
+}
+
+/** What this node knows about another member. */
+type Contact =
+  | { readonly type: 'peer'; readonly share: string; readonly peer: Peer }
+  /** It did not respond to the first request. */
+  | { readonly type: 'uncertain'; readonly askAgainMs: number }
+  /** It doesn't have the channel. With `share`, it has another one of the same type. */
+  | { readonly type: 'stranger'; readonly askAgainMs: number; readonly share?: string | undefined };
+
+/** A node keeps in touch with this many peers: those whose turn comes first. */
+export const peerLimit = 4;
+
+/** Maximum number of members that are contacted in the background at a time. */
+const backgroundLimit = 8;
+
+const requestLimitMs = 3_000;
+
+/** A node that gets the channel introduces itself, so strangers are asked again only as a safety net. */
+const strangerMs = 600_000;
+/** A member that doesn't respond gets a second chance after this time. Members that run Serf never respond. */
+const secondChanceMs = 10_000;
+
+/** Each wrong proof may be a guess at the channel's secret. Beyond this many in a minute, no new shares are examined. */
+const guessLimit = 60;
+
+/** The other nodes that send to one channel. */
+export class Peers {
+  readonly #host: PeersHost;
+  readonly #pairing: Pairing;
+  /** By member name. */
+  readonly #contacts = new Map<string, Contact>();
+  /** The members that are being contacted in the background. */
+  readonly #inBackground = new Set<string>();
+  #guessesMs: number[] = [];
+
+  constructor(identity: string, host: PeersHost) {
+    this.#host = host;
+    this.#pairing = new Pairing(identity);
+  }
+
+  /** The live peers whose turn comes first. */
+  first(): Peer[] {
+    return this.#liveMembers()
+      .flatMap((name) => {
+        const contact = this.#contacts.get(name);
+        return contact?.type === 'peer' ? [contact.peer] : [];
+      })
+      .sort(byTurn)
+      .slice(0, peerLimit);
+  }
+
+  /** Whether members that come before some of `first` may still turn out to be peers. */
+  get isSearching(): boolean {
+    return this.#candidates().some((name) => this.#contacts.get(name)?.type !== 'stranger');
+  }
+
+  /** Exchanges state and ledgers with the first peers. Never rejects. */
+  async sync(): Promise<void> {
+    await Promise.all(this.first().map(({ name }) => this.#contact(name)));
+  }
+
+  /** Asks the next few members whether they have the channel. It runs in the background, since some never respond. */
+  search(): void {
+    const members = new Set(this.#host.members().map(({ name }) => name));
+    for (const name of this.#contacts.keys()) if (!members.has(name)) this.#contacts.delete(name);
+    const nowMs = performance.now();
+    const askAgainMs = (name: string) => {
+      const contact = this.#contacts.get(name);
+      return contact === undefined || contact.type === 'peer' ? 0 : contact.askAgainMs;
+    };
+    const due = this.#candidates()
+      .filter((name) => askAgainMs(name) <= nowMs)
+      .sort((one, other) => askAgainMs(one) - askAgainMs(other) || byCodePoint(one, other));
+    for (const name of due) this.#contactInBackground(name);
+  }
+
+  /** Answers the request of any member. */
+  respond({ from, text }: Pick<IncomingRequest, 'from' | 'text'>): Envelope {
+    const { node, state, ledger, members } = this.#host;
+    const ownShare = this.#pairing.share;
+    const { share, signed } = readJson(envelopeSchema, text) ?? {};
+    if (share === undefined || signed === undefined) return { share: ownShare };
+
+    const contact = this.#contacts.get(from);
+    const nowMs = performance.now();
+    this.#guessesMs = this.#guessesMs.filter((atMs) => nowMs - atMs < 60_000);
+    const isPaired = contact?.type === 'peer' && contact.share === share;
+    if (!isPaired && this.#guessesMs.length >= guessLimit) throw new Error('too many wrong proofs');
+    const key = this.#pairing.keyWith(share);
+    const isProven = key?.verifies(signed.proof, ['request', from, node, signed.body]);
+    const request = isProven ? readJson(requestSchema, signed.body) : undefined;
+    if (key === undefined || request === undefined) {
+      if (!isPaired) this.#guessesMs.push(nowMs);
+      return { share: ownShare };
+    }
+
+    const own = state();
+    const isInSync = own.digest === request.digest;
+    if (members().some(({ name }) => name === from)) {
+      this.#contacts.set(from, peerContact(from, share, request));
+      if (!isInSync && !request.isInReturn) this.#contactInBackground(from, true);
+    }
+    const body = JSON.stringify({ ...own, ledger: isInSync ? undefined : ledger() });
+    const proof = key.prove(['response', from, node, request.nonce, body]);
+    return { share: ownShare, signed: { body, proof } };
+  }
+
+  #liveMembers(): string[] {
+    const { members, node } = this.#host;
+    return members()
+      .filter(({ name, status }) => status === 'alive' && name !== node)
+      .map(({ name }) => name);
+  }
+
+  /** The members that would be among the first peers if they had the channel. */
+  #candidates(): string[] {
+    const last = this.first()[peerLimit - 1];
+    return this.#liveMembers()
+      .filter((name) => this.#contacts.get(name)?.type !== 'peer')
+      .filter((name) => last === undefined || byTurn({ name, fitness: 'ready' }, last) < 0);
+  }
+
+  #contactInBackground(name: string, isInReturn = false): void {
+    // Members that never respond must not keep a peer's news waiting.
+    const limit = isInReturn ? 2 * backgroundLimit : backgroundLimit;
+    if (this.#inBackground.has(name) || this.#inBackground.size >= limit) return;
+    this.#inBackground.add(name);
+    void this.#contact(name, isInReturn).finally(() => this.#inBackground.delete(name));
+  }
+
+  async #contact(name: string, isInReturn = false): Promise<void> {
+    const before = this.#contacts.get(name);
+    const contact = await this.#pair(name, before, isInReturn).catch((error) =>
+      contactAfterError(before, error),
+    );
+    // It may have made a request of its own meanwhile, which is newer.
+    if (contact.type === 'peer' && !contact.peer.isSilent) this.#contacts.set(name, contact);
+    else if (this.#contacts.get(name) === before) this.#contacts.set(name, contact);
+  }
+
+  async #pair(name: string, before: Contact | undefined, isInReturn: boolean): Promise<Contact> {
+    let share = before?.type === 'peer' ? before.share : (await this.#request(name, {})).share;
+    let wrongShare = before?.type === 'stranger' ? before.share : undefined;
+    // The second attempt is for a peer that has restarted, and has a new share.
+    for (
+      let attempt = 0;
+      attempt < 2 && share !== undefined && share !== wrongShare;
+      attempt += 1
+    ) {
+      const result = await this.#exchange(name, share, isInReturn);
+      if ('fitness' in result) return peerContact(name, share, result);
+      wrongShare = share;
+      share = result.share;
+    }
+    return { type: 'stranger', askAgainMs: performance.now() + strangerMs, share: wrongShare };
+  }
+
+  /** Resolves to the member's state, or to its whole response if that has no valid proof. */
+  async #exchange(
+    name: string,
+    share: string,
+    isInReturn: boolean,
+  ): Promise<SenderState | Envelope> {
+    const { node, state, merge } = this.#host;
+    const key = this.#pairing.keyWith(share);
+    if (key === undefined) return {};
+    const nonce = randomUUID();
+    const body = JSON.stringify({ ...state(), nonce, isInReturn });
+    const envelope = await this.#request(name, {
+      share: this.#pairing.share,
+      signed: { body, proof: key.prove(['request', node, name, body]) },
+    });
+    const { signed } = envelope;
+    const isProven =
+      signed && key.verifies(signed.proof, ['response', node, name, nonce, signed.body]);
+    const response = isProven ? readJson(responseSchema, signed.body) : undefined;
+    if (response === undefined) return envelope;
+    if (response.ledger !== undefined) merge(response.ledger);
+    return response;
+  }
+
+  async #request(name: string, envelope: Envelope): Promise<Envelope> {
+    const { request, requestName } = this.#host;
+    const options = { timeoutMs: requestLimitMs };
+    const { text } = await request(name, requestName, JSON.stringify(envelope), options);
+    return readJson(envelopeSchema, text) ?? {};
+  }
+}
+
+function peerContact(name: string, share: string, { fitness, isSending }: SenderState): Contact {
+  return { type: 'peer', share, peer: { name, fitness, isSending, isSilent: false } };
+}
+
+function contactAfterError(before: Contact | undefined, error: unknown): Contact {
+  const nowMs = performance.now();
+  if (error instanceof RequestError && error.code === 'NO_RESPONDER') {
+    // The plugin may be starting.
+    const waitMs = before?.type === 'stranger' ? strangerMs : secondChanceMs;
+    return { type: 'stranger', askAgainMs: nowMs + waitMs };
+  }
+  if (before === undefined) return { type: 'uncertain', askAgainMs: nowMs + secondChanceMs };
+  if (before.type !== 'peer') return { type: 'stranger', askAgainMs: nowMs + strangerMs };
+  return { ...before, peer: { ...before.peer, isSending: false, isSilent: true } };
+}

@@ -1,0 +1,257 @@
+import {
+  type ClusterStatus,
+  type HandlerContext,
+  pause,
+  reasonOf,
+  within,
+  withSignal,
+} from '@tserf/agent/plugin';
+import { Alerter, type Changes, noChanges } from '../alerts/alerter.js';
+import { assess, isInMaintenance } from '../alerts/assessment.js';
+import { effectsOf } from '../alerts/incidents.js';
+import { type Notice, type NoticeBatch, NoticeQueue } from '../alerts/notices.js';
+import type { Now, Periods } from '../alerts/periods.js';
+import { Stopwatches } from '../alerts/stopwatches.js';
+import { keyOf } from '../alerts/subject.js';
+import { alertLines, recoveryLines } from '../alerts/wording.js';
+import { type Channel, RefusedError, type Report, sendLimitMs } from '../channels/channel.js';
+import { Peers, peerLimit } from './peers.js';
+import { askReasons } from './reasons.js';
+import type { SavedLedger } from './saved-ledger.js';
+import { type Candidate, type Peer, takeoverMs, waitMsOf } from './turns.js';
+
+export interface SenderHost {
+  readonly context: Pick<
+    HandlerContext,
+    'ask' | 'log' | 'members' | 'onRequest' | 'request' | 'status'
+  >;
+  readonly node: string;
+  /** The name of the request between the senders of this channel. */
+  readonly requestName: string;
+  readonly periods: Periods;
+  /** False if only notices are sent. */
+  readonly sendsAlerts: boolean;
+  /** Called after each delivery. `failed`: another attempt follows. */
+  delivered(result: 'sent' | 'failed' | 'dropped', problem?: string): void;
+}
+
+/** Everything that one message says. */
+interface Due {
+  readonly changes: Changes;
+  readonly notices: NoticeBatch;
+}
+
+const retryMs = 30_000;
+
+/** Ledgers are compared this often even if nothing is due, in case a peer has missed a change. */
+const idleSyncMs = 60_000;
+
+/** While it waits for its turn, a node asks its peers this many times whether they have sent the message. */
+const pollsPerWait = 10;
+
+/** The agent waits two seconds for a plugin when it stops. */
+const farewell = { syncMs: 500, sendMs: 1_300 };
+
+/** Keeps one channel informed, in turns with the other nodes that have it. */
+export class Sender {
+  readonly #channel: Channel;
+  readonly #ledger: SavedLedger;
+  readonly #host: SenderHost;
+  readonly #alerter: Alerter;
+  readonly #notices: NoticeQueue;
+  readonly #peers: Peers;
+  /** For how long each part of the next message has been due. */
+  readonly #due = new Stopwatches();
+  /** Spreads out the nodes that are too far back in line to know of each other. */
+  readonly #jitterMs = Math.random() * takeoverMs;
+  readonly #stopping = new AbortController();
+  readonly #running: Promise<void>;
+  #isInMaintenance = false;
+  #isFailing = false;
+  #isSending = false;
+  #retryAtMs = 0;
+  #syncedAtMs = performance.now();
+
+  constructor(channel: Channel, ledger: SavedLedger, host: SenderHost) {
+    this.#channel = channel;
+    this.#ledger = ledger;
+    this.#host = host;
+    this.#alerter = new Alerter(host.periods);
+    this.#notices = new NoticeQueue(host.periods);
+    this.#peers = new Peers(channel.identity, {
+      node: host.node,
+      requestName: host.requestName,
+      members: host.context.members,
+      request: host.context.request,
+      state: () => ({
+        fitness: this.#self.fitness,
+        isSending: this.#isSending,
+        digest: ledger.digest,
+      }),
+      ledger: () => ledger.toJSON(),
+      merge: (data) => ledger.merge(data, Date.now()),
+    });
+    host.context.onRequest(host.requestName, (request) => this.#peers.respond(request));
+    this.#running = this.#run();
+  }
+
+  get channelName(): string {
+    return this.#channel.name;
+  }
+
+  add(notice: Notice): void {
+    this.#notices.add(notice, now());
+  }
+
+  /** Sends a message from this node right away. Once it is accepted, the node no longer counts as failing. */
+  async test(report: Report): Promise<void> {
+    await withSignal([], sendLimitMs, (signal) => this.#channel.send(report, { signal }));
+    this.#isFailing = false;
+    this.#host.delivered('sent');
+  }
+
+  /** Leaves alerts to the other nodes, or to the next start. Notices would be lost, so the last node that can send them does. */
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    // A delivery in progress must reach the ledger. A request that hangs doesn't matter.
+    if (this.#isSending) await within(farewell.sendMs, this.#running, undefined);
+    else await this.#sendLastNotices();
+    await this.#ledger.save();
+  }
+
+  get #self(): Candidate {
+    const isUnable = this.#isFailing || this.#stopping.signal.aborted;
+    const fitness = this.#isInMaintenance ? 'maintenance' : 'ready';
+    return { name: this.#host.node, fitness: isUnable ? 'failing' : fitness };
+  }
+
+  async #run(): Promise<void> {
+    const { signal } = this.#stopping;
+    const tickMs = Math.min(1_000, Math.max(20, this.#host.periods.collectMs / 2));
+    while (!signal.aborted) {
+      this.#peers.search();
+      await this.#step().catch((error) => {
+        if (!signal.aborted)
+          this.#host.context.log.error(`cannot compare the status: ${reasonOf(error)}`);
+      });
+      await pause(tickMs, signal);
+    }
+  }
+
+  async #step(): Promise<void> {
+    const sinceSyncMs = performance.now() - this.#syncedAtMs;
+    const { dueForMs } = await this.#look();
+    if (dueForMs === undefined) return sinceSyncMs >= idleSyncMs ? this.#sync() : undefined;
+    const waitMs = this.#waitMs();
+    if (dueForMs < waitMs && Math.min(dueForMs, sinceSyncMs) < waitMs / pollsPerWait) return;
+
+    // Another node may have sent it, or may be unable to.
+    await this.#sync();
+    const { status, due, dueForMs: stillDueForMs = -1 } = await this.#look();
+    if (stillDueForMs < this.#waitMs() || this.#stopping.signal.aborted) return;
+    this.#isSending = true;
+    try {
+      await this.#send(due, status);
+    } finally {
+      this.#isSending = false;
+    }
+    // The peers fetch the new ledger, or learn that it is their turn.
+    await this.#sync();
+  }
+
+  /** Compares the status with the ledger. `dueForMs` is undefined if there is nothing to send now. */
+  async #look(): Promise<{ status: ClusterStatus; due: Due; dueForMs: number | undefined }> {
+    const { node, sendsAlerts } = this.#host;
+    const status = await this.#host.context.status();
+    this.#isInMaintenance = isInMaintenance(status, node);
+    const time = now();
+    const changes = sendsAlerts
+      ? this.#alerter.due(assess(status, node, this.#ledger), this.#ledger, time)
+      : noChanges;
+    const notices = this.#notices.due(this.#ledger, time);
+    const parts = [
+      ...changes.opened.map(({ subject }) => `open ${keyOf(subject)}`),
+      ...changes.closed.map(({ subject }) => `close ${keyOf(subject)}`),
+      ...notices.ids,
+    ];
+    const agesMs = this.#due.run(time.monotonicMs < this.#retryAtMs ? [] : parts, time);
+    const dueForMs = agesMs.length === 0 ? undefined : Math.max(...agesMs);
+    return { status, due: { changes, notices }, dueForMs };
+  }
+
+  #waitMs(): number {
+    const waitMs = waitMsOf(this.#self, this.#peers.first());
+    if (waitMs >= peerLimit * takeoverMs) return waitMs + this.#jitterMs;
+    return this.#peers.isSearching ? Math.max(waitMs, takeoverMs) : waitMs;
+  }
+
+  async #sync(): Promise<void> {
+    await this.#peers.sync();
+    this.#syncedAtMs = performance.now();
+  }
+
+  async #send({ changes, notices }: Due, status: ClusterStatus): Promise<void> {
+    const subjects = changes.opened.map(({ subject }) => subject);
+    const reasons = await askReasons(subjects, status, this.#host.context.ask);
+    const { incidents, entries } = effectsOf(changes, this.#ledger, Date.now(), (alerts) =>
+      alertLines(alerts, status, reasons),
+    );
+    const lines = [
+      ...alertLines(changes.opened, status, reasons),
+      ...recoveryLines(changes.closed, status),
+      ...notices.lines,
+    ];
+    if (await this.#deliver({ lines, incidents }, sendLimitMs)) {
+      this.#ledger.merge({ entries, notices: notices.records }, Date.now());
+      this.#notices.remove(notices);
+      await this.#ledger.save();
+    } else {
+      this.#alerter.deliveryFailed(changes, this.#ledger);
+      this.#retryAtMs = performance.now() + retryMs;
+    }
+  }
+
+  async #sendLastNotices(): Promise<void> {
+    const waiting = () => this.#notices.all(this.#ledger, now());
+    if (waiting().ids.length === 0) return;
+    const hasSynced = await within(
+      farewell.syncMs,
+      this.#peers.sync().then(() => true),
+      false,
+    );
+    const canSend = ({ fitness, isSilent }: Peer) => fitness !== 'failing' && !isSilent;
+    if (hasSynced && this.#peers.first().some(canSend)) return;
+    const { lines, records } = waiting();
+    if (lines.length > 0 && (await this.#deliver({ lines, incidents: [] }, farewell.sendMs)))
+      this.#ledger.merge({ entries: [], notices: records }, Date.now());
+  }
+
+  /** Resolves to whether the message was sent or dropped, and needs no other attempt. */
+  async #deliver(report: Report, limitMs: number): Promise<boolean> {
+    const channel = this.#channel;
+    try {
+      await withSignal([], limitMs, (signal) =>
+        channel.send(report, { signal }).catch((error) => {
+          if (!(error instanceof RefusedError)) throw error;
+          return channel.send(report, { isShort: true, signal });
+        }),
+      );
+      this.#isFailing = false;
+      this.#host.delivered('sent');
+      return true;
+    } catch (error) {
+      // The refusal may come from this node's own proxy or mail relay, so the others try first.
+      const isLast = this.#peers.first().every(({ fitness }) => fitness === 'failing');
+      const isDropped = error instanceof RefusedError && isLast;
+      const problem = `cannot send to ${channel.name}: ${reasonOf(error)}`;
+      this.#isFailing = true;
+      if (isDropped) this.#host.delivered('dropped', `${problem}; the message was dropped`);
+      else this.#host.delivered('failed', problem);
+      return isDropped;
+    }
+  }
+}
+
+function now(): Now {
+  return { monotonicMs: performance.now(), wallMs: Date.now() };
+}

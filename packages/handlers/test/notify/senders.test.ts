@@ -1,0 +1,193 @@
+// @module-tag slow
+import { expect, test } from 'vitest';
+import { RefusedError } from '../../src/notify/channels/channel.js';
+import { Pairing } from '../../src/notify/senders/pairing.js';
+import { minutes, seconds, VirtualCluster } from './virtual-cluster.js';
+
+const dbDown = 'db is down: 0 of 1 serving (refused)';
+const dbUp = 'db is up again: 1 of 1 serving';
+const event = { id: '1', topic: 'event deploy', text: 'v1' };
+
+const sendersOf = ({ delivered }: VirtualCluster) => delivered.map(({ from }) => from);
+
+test('of many nodes with the same channel, one sends each alert and event', async () => {
+  const web = Array.from({ length: 10 }, (_, index) => [`web-${index}`, []]);
+  const cluster = await VirtualCluster.start(undefined, {
+    'db-1': ['db'],
+    ...Object.fromEntries(web),
+  });
+  cluster.setTags('db-1', { down: 'db' });
+  cluster.broadcast(event);
+  await minutes(3);
+  expect(cluster.news().join('\n').split('\n').sort()).toEqual([dbDown, 'event deploy: v1']);
+  expect(new Set(sendersOf(cluster))).toEqual(new Set(['db-1']));
+});
+
+test('nodes with different channels each send their own, and never reveal them', async () => {
+  const cluster = await VirtualCluster.start((node) => `secret-of-${node.slice(0, 2)}`);
+  cluster.setTags('db-1', { down: 'db' });
+  await seconds(12);
+  expect(sendersOf(cluster).sort()).toEqual(['balancer', 'db-1', 'web-1']);
+  expect(cluster.traffic.join()).not.toContain('secret');
+  // A value that depends on the secret alone would let a member test guesses offline.
+  expect(new Pairing('secret').share).not.toBe(new Pairing('secret').share);
+});
+
+test('when the sender dies, the next reports it, and the sender does not repeat that', async () => {
+  const cluster = await VirtualCluster.start();
+  await cluster.kill('balancer');
+  await minutes(2);
+  await cluster.boot('balancer');
+  await minutes(3);
+  expect(cluster.news()).toEqual(['balancer failed 1 minute ago', 'balancer is back']);
+});
+
+test('what the sender had not delivered when it died is sent by the next', async () => {
+  const cluster = await VirtualCluster.start();
+  cluster.setTags('db-1', { down: 'db' });
+  cluster.broadcast(event);
+  await seconds(7);
+  await cluster.kill('balancer');
+  await seconds(5);
+  expect(cluster.news()).toEqual([
+    expect.stringMatching(/^db is down.*\nbalancer failed.*\nevent deploy: v1$/),
+  ]);
+});
+
+test('the next sender reports the recovery from an alert of the previous one', async () => {
+  const cluster = await VirtualCluster.start();
+  cluster.setTags('db-1', { down: 'db' });
+  await seconds(12);
+  await cluster.shutDown('balancer');
+  cluster.setTags('db-1', {});
+  await minutes(1);
+  expect(cluster.news()).toEqual([dbDown, dbUp]);
+  expect(sendersOf(cluster)).toEqual(['balancer', 'db-1']);
+  expect(cluster.incidents).toEqual(['trigger outage db', 'resolve outage db']);
+});
+
+test('the only sender neither repeats an alert after a restart, nor misses the recovery', async () => {
+  const cluster = await VirtualCluster.start((node) => (node === 'web-3' ? 'secret' : undefined));
+  await cluster.kill('web-1');
+  await minutes(1.5);
+  await cluster.stopAgent('web-3');
+  await cluster.boot('web-3');
+  await minutes(1.5);
+  await cluster.stopAgent('web-3');
+  await cluster.boot('web-1');
+  await cluster.boot('web-3');
+  await minutes(1);
+  expect(cluster.news()).toEqual([
+    'web-1 failed 1 minute ago; notes: 2 of 3 serving',
+    'web-1 is back; notes: 3 of 3 serving',
+  ]);
+});
+
+test.each([
+  ['is broken', new Error('no route to host')],
+  ['ends at a proxy that refuses it', new RefusedError('HTTP 403')],
+])('if the route of the first nodes %s, the one that has a route sends', async (_, error) => {
+  const cluster = await VirtualCluster.start();
+  for (const name of ['balancer', 'db-1', 'web-1', 'web-2']) cluster.node(name).routeError = error;
+  cluster.setTags('db-1', { down: 'db' });
+  await seconds(30);
+  expect(cluster.news()).toEqual([dbDown]);
+  // Their routes work again, which must not cause duplicates.
+  for (const node of cluster.nodes.values()) node.routeError = undefined;
+  cluster.setTags('db-1', {});
+  await minutes(3);
+  expect(cluster.news()).toEqual([dbUp]);
+  expect(sendersOf(cluster)).toEqual(['web-3', 'web-3']);
+});
+
+test('when the channel returns after an outage of its own, one node sends what is missing', async () => {
+  const cluster = await VirtualCluster.start();
+  for (const node of cluster.nodes.values()) node.routeError = new Error('HTTP 503');
+  cluster.setTags('db-1', { down: 'db' });
+  await minutes(2);
+  for (const node of cluster.nodes.values()) node.routeError = undefined;
+  await minutes(3);
+  expect(cluster.news()).toEqual([dbDown]);
+});
+
+test('a message that is refused from every node is dropped once', async () => {
+  const cluster = await VirtualCluster.start();
+  for (const node of cluster.nodes.values()) node.routeError = new RefusedError('HTTP 400');
+  cluster.broadcast(event);
+  await minutes(3);
+  expect(cluster.dropped).toBe(1);
+});
+
+test('a node in maintenance leaves the sending to others', async () => {
+  const cluster = await VirtualCluster.start();
+  const atMs = Date.now();
+  cluster.records = [{ type: 'maintenance', node: 'balancer', by: 'ada', atMs, untilMs: atMs * 2 }];
+  cluster.setTags('db-1', { down: 'db' });
+  await seconds(20);
+  expect(sendersOf(cluster)).toEqual(['db-1']);
+});
+
+test('a sender that says it is ready but sends nothing only delays the alert', async () => {
+  const cluster = await VirtualCluster.start();
+  // The first in turn doesn't see what the others see.
+  for (const { name, agent } of cluster.nodes.values())
+    if (name !== 'balancer') agent?.sender.add(event);
+  await seconds(35);
+  expect(cluster.news()).toEqual([]);
+  await minutes(3);
+  expect(cluster.news()).toEqual(['event deploy: v1']);
+});
+
+test('a node that stops leaves its events to the others, and the last one sends them', async () => {
+  const cluster = await VirtualCluster.start(undefined, { a: [], b: [] });
+  cluster.broadcast(event);
+  await cluster.stopAgent('a');
+  expect(cluster.news()).toEqual([]);
+  await cluster.stopAgent('b');
+  expect(cluster.news()).toEqual(['event deploy: v1']);
+});
+
+test.each(['balancer', 'web-3'])('%s says once that it is cut off', async (node) => {
+  const cluster = await VirtualCluster.start();
+  await cluster.cutOff(node);
+  await minutes(7);
+  expect(cluster.news()).toEqual([
+    expect.stringContaining(`${node} failed 1 minute ago`),
+    expect.stringMatching(
+      /^\S+ reaches no other node \(.*db-1.*\): it is cut off, or they are down$/,
+    ),
+  ]);
+  await cluster.boot(node);
+  await minutes(3);
+  expect(cluster.news()).toEqual([expect.stringMatching(`^${node} is back[^\\n]*$`)]);
+  expect(cluster.incidents.slice(2)).toEqual([`resolve isolation ${node}`, `resolve node ${node}`]);
+});
+
+test('a node that was cut off from the channel too has nothing to say afterwards', async () => {
+  const cluster = await VirtualCluster.start();
+  cluster.node('balancer').routeError = new Error('no route to host');
+  await cluster.cutOff('balancer');
+  await minutes(3);
+  await cluster.boot('balancer');
+  await minutes(3);
+  expect(cluster.news()).toEqual(['balancer failed 1 minute ago', 'balancer is back']);
+});
+
+test('a member without the channel gets no ledger, has few guesses, and cannot break up the senders', async () => {
+  const cluster = await VirtualCluster.start((node) => (node === 'web-3' ? undefined : 'secret'));
+  const respond = (text: string) =>
+    cluster.node('balancer').agent?.respond({ from: 'web-3', text });
+  const guess = (share: string) =>
+    respond(JSON.stringify({ share, signed: { body: '{}', proof: 'x' } }));
+  const onlyShare = { share: expect.any(String) };
+
+  for (const text of ['', '{', '[]', '{"share":5}']) expect(respond(text)).toEqual(onlyShare);
+  // The first is a point of low order, which would give a key that anyone knows.
+  const shares = ['A'.repeat(43), '?', ...Array(58).fill(new Pairing('guess').share)];
+  for (const share of shares) expect(guess(share)).toEqual(onlyShare);
+  expect(() => guess(new Pairing('secret').share)).toThrow('too many wrong proofs');
+
+  cluster.setTags('db-1', { down: 'db' });
+  await minutes(3);
+  expect(cluster.news()).toEqual([dbDown]);
+});
