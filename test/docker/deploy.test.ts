@@ -1,20 +1,25 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { TestCluster, TestOperator } from '@tserf/agent/testing';
+import { invokeCommand } from '@tserf/command/testing';
+import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { optionsSchema } from '../../packages/handlers/src/deploy/app/options.js';
+import { command as deployCommand } from '../../packages/handlers/src/deploy/commands/index.js';
 import { ContainerApp } from '../../packages/handlers/src/deploy/container/container-app.js';
+import deploy from '../../packages/handlers/src/deploy/index.js';
+import { command as logsCommand } from '../../packages/handlers/src/deploy/logs/commands/index.js';
 import { appContext } from '../../packages/handlers/test/deploy/app-context.js';
 import { testSpec } from '../../packages/handlers/test/shared/rollouts.js';
 import type { AcceptedSpec, StepContext } from '../../packages/rollout/src/resource/resource.js';
-import { docker } from '../harness/docker.ts';
+import { docker, inside } from '../harness/docker.ts';
 import { makeShellImage, shellImage } from '../harness/docker-images.ts';
 import { eventually } from '../harness/eventually.ts';
 import { freePort } from '../harness/ports.ts';
 import { endAll, Running } from '../harness/processes.ts';
 
 const app = `shop-${process.pid}`;
-const folder = mkdtempSync(join(tmpdir(), 'tserf-containers-'));
+const dir = mkdtempSync(join(tmpdir(), 'tserf-containers-'));
 const { signal } = new AbortController();
 const context: StepContext = {
   signal,
@@ -30,8 +35,8 @@ beforeAll(async () => {
   const registry = `127.0.0.1:${await freePort()}`;
   port = await freePort();
   image = `${registry}/${app}`;
-  const storage = `{ filesystem: { rootdirectory: ${join(folder, 'registry')} } }`;
-  const config = join(folder, 'registry.yml');
+  const storage = `{ filesystem: { rootdirectory: ${join(dir, 'registry')} } }`;
+  const config = join(dir, 'registry.yml');
   writeFileSync(
     config,
     `{ version: 0.1, log: { level: error }, storage: ${storage}, http: { addr: '${registry}' } }`,
@@ -43,61 +48,80 @@ beforeAll(async () => {
   publish('1.0', 'mkdir /www; echo 1.0 > /www/index.html; exec httpd -f -p 80 -h /www');
   publish('1.1', 'echo no database; sleep 0.5; exit 1');
   publish('1.2', 'mkdir /www; echo $GREETING > /www/index.html; exec httpd -f -p 80 -h /www');
+  publish(
+    '2.0',
+    'echo "started $DEPLOY_VERSION with $TOKEN"; exec sleep 1000',
+    'VOLUME /data /own',
+  );
+  publish('2.1', 'echo "started $DEPLOY_VERSION" >&2; exec sleep 1000', 'VOLUME /data /own');
+}, 120_000);
+
+afterEach(async () => {
+  await open().remove({ deletesData: true, signal });
 }, 120_000);
 
 afterAll(async () => {
   docker('rm', '-f', app);
   await endAll();
   docker('image', 'rm', '-f', shellImage, ...docker('image', 'ls', '-q', image).split('\n'));
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
 /** Puts an image that runs this script into the registry, and only there. */
-function publish(version: string, script: string): void {
+function publish(version: string, script: string, change = 'EXPOSE 80'): void {
   const name = `${image}:${version}`;
   const build = docker('create', '--entrypoint', 'sh', shellImage, '-c', script);
-  docker('commit', build, name);
+  docker('commit', `--change=${change}`, build, name);
   docker('rm', build);
   docker('push', name);
   docker('image', 'rm', name);
 }
 
-function open(): ContainerApp {
-  const run = `--init -p 127.0.0.1:${port}:80 -e GREETING="hello from $DEPLOY_VERSION"`;
-  const options = optionsSchema.parse({ apps: { [app]: { image, docker_options: run, keep: 2 } } })
-    .apps[app];
+function open(given: object = {}, secrets: Record<string, string> = {}): ContainerApp {
+  const published = `--init -p 127.0.0.1:${port}:80 -e GREETING="hello from $DEPLOY_VERSION"`;
+  const entry = { image, docker_options: published, keep: 2, ...given };
+  const options = optionsSchema.parse({ apps: { [app]: entry } }).apps[app];
   if (options === undefined) throw new Error('no options');
-  return new ContainerApp({ ...appContext(folder), name: app }, { ...options, image });
+  return new ContainerApp({ ...appContext(dir, { secrets }), name: app }, { ...options, image });
 }
 
-function specFor(version: string, content: AcceptedSpec['content'] = {}): AcceptedSpec {
+function specFor(version: string, content: AcceptedSpec['content']): AcceptedSpec {
   return { ...testSpec({ resource: app, version, content }), content };
 }
 
+/** The spec that a deploy without -checksum gets. */
+async function resolved(version: string): Promise<AcceptedSpec> {
+  return specFor(version, { digest: await open().lookUp(version, signal), isFromTag: true });
+}
+
+async function change(resource: ContainerApp, spec: AcceptedSpec, step = context): Promise<void> {
+  await resource.prepare(spec, step);
+  await resource.activate(spec, step);
+  await resource.start(spec, step);
+}
+
+const volumes = () =>
+  docker('volume', 'ls', '-q', `--filter=label=tserf.app=${app}`).split('\n').filter(Boolean);
+const patience = { withinMs: 60_000 };
 const page = async () => (await fetch(`http://127.0.0.1:${port}/`)).text();
 
 test('a container is replaced by the next version, and runs again when that fails', async () => {
   const resource = open();
-  const change = async (spec: AcceptedSpec) => {
-    await resource.activate(spec, context);
-    await resource.start(spec, context);
-  };
   const healthy = () => eventually(() => resource.health?.check(signal), { withinMs: 60_000 });
-  const one = specFor('1.0', await resource.resolve('1.0', signal));
-  expect(one.content).toEqual({ digest: expect.stringMatching(/^sha256:/) });
+  const one = await resolved('1.0');
 
   await resource.prepare(one, context);
   expect(await resource.isEmpty()).toBe(true);
-  await change(one);
+  await change(resource, one);
   expect(await resource.isEmpty()).toBe(false);
   await healthy();
   await resource.prune([one]);
   expect(await page()).toBe('1.0\n');
 
-  const bad = specFor('1.1');
+  const bad = await resolved('1.1');
   await resource.prepare(bad, context);
   expect(await page()).toBe('1.0\n');
-  await change(bad);
+  await change(resource, bad);
   await expect(resource.health?.check(signal)).rejects.toThrow('the container');
   await eventually(
     async () => expect(await resource.health?.output(signal)).toMatch('no database'),
@@ -105,15 +129,15 @@ test('a container is replaced by the next version, and runs again when that fail
       withinMs: 60_000,
     },
   );
-  await change(one);
+  await change(resource, one);
   await healthy();
   await resource.prune([one]);
   expect(await page()).toBe('1.0\n');
 
-  const two = specFor('1.2');
+  const two = await resolved('1.2');
   await resource.prepare(two, context);
   expect(docker('image', 'ls', '-q', `${image}:1.1`)).toBe('');
-  await change(two);
+  await change(resource, two);
   await healthy();
   expect(await page()).toBe('hello from 1.2\n');
 
@@ -121,16 +145,144 @@ test('a container is replaced by the next version, and runs again when that fail
   await resource.start(undefined, context);
   expect(resource.health).toBeUndefined();
   expect(docker('ps', '-aq', `--filter=name=${app}`)).toBe('');
-
-  await resource.prepare(specFor('1.0'), context);
-  expect(docker('image', 'ls', '--format={{.Tag}}', image)).toBe('1.0');
 });
 
-test('refuses a container that was started by hand, and what is no image', async () => {
+test('refuses a container that was started by hand, and what is no pinned image', async () => {
   const resource = open();
+  const spec = await resolved('1.0');
   docker('create', `--name=${app}`, shellImage, 'true');
 
-  await expect(resource.prepare(specFor('1.0'), context)).rejects.toThrow('is from no deploy');
-  expect(await resource.refuses(specFor('1.0; reboot'))).toMatch('the version must have');
-  expect(await resource.refuses(specFor('1.0', { file: {} }))).toMatch('runs in a container');
+  await expect(resource.prepare(spec, context)).rejects.toThrow('is from no deploy');
+  await resource.remove({ deletesData: false, signal });
+  expect(docker('rm', app)).toBe(app);
+  expect(await resource.refuses({ ...spec, version: '1; reboot' })).toMatch(
+    'the version must have',
+  );
+  for (const content of [{}, { file: {} }])
+    expect(await resource.refuses(specFor('1.0', content))).toMatch('runs in a container');
+});
+
+test('a target refuses a digest that the tag does not lead to, unless an operator has chosen it', async () => {
+  const { content } = await resolved('1.0');
+  const forged = specFor('1.2', content);
+
+  await expect(open().prepare(forged, context)).rejects.toThrow('choose the image with -checksum');
+  await open().prepare(specFor('1.2', { digest: content['digest'] }), context);
+});
+
+test("shared directories and an image's volumes outlive releases, and logs follow a deploy", async () => {
+  const options = { shared: ['/uploads'], docker_options: '--init --tmpfs /own' };
+  const resource = open(options, { TOKEN: 'hunter2' });
+  await change(resource, await resolved('2.0'));
+  inside(app, 'echo photo > /uploads/file; echo rows > /data/file');
+  const following = new AbortController();
+  const lines: string[] = [];
+  const reading = (async () => {
+    const logs = resource.logs({ lines: 10, follows: true, signal: following.signal });
+    for await (const { text } of logs) lines.push(text);
+  })();
+  await eventually(() => expect(lines).toHaveLength(1), patience);
+
+  await change(resource, await resolved('2.1'));
+  await eventually(() => expect(lines).toHaveLength(2), patience);
+  docker('restart', app);
+  await eventually(() => expect(lines).toHaveLength(3), patience);
+  following.abort();
+  await reading.catch(() => undefined);
+
+  expect(lines).toEqual(['started 2.0 with ***', 'started 2.1', 'started 2.1']);
+  expect(inside(app, 'cat /uploads/file /data/file')).toBe('photo\nrows');
+  const mounted = docker('inspect', '--format={{range .Mounts}}{{.Name}} {{end}}', app);
+  expect(mounted.split(' ').sort()).toEqual(volumes().sort());
+
+  const { keptData } = await resource.remove({ deletesData: false, signal });
+  expect(keptData).toBe(`the Docker volumes ${volumes().sort().join(', ')}`);
+  expect(volumes()).toHaveLength(2);
+  expect(docker('ps', '-aq', `--filter=name=${app}`)).toBe('');
+  expect(docker('image', 'ls', '-q', image)).toBe('');
+  await resource.remove({ deletesData: true, signal });
+  expect(volumes()).toEqual([]);
+}, 180_000);
+
+test('a changed secret is pending until a restart, and a rollback restores the previous one', async () => {
+  const secrets = { TOKEN: ' a "b" $c #d ', KEY: 'line one\nline two' };
+  const resource = open({ env: { PATH: '/bin:/app' } }, secrets);
+  const spec = await resolved('2.0');
+  const seen = () => inside(app, 'echo "[$TOKEN][$KEY][$PATH]"');
+  const original = '[ a "b" $c #d ][line one\nline two][/bin:/app]';
+  await change(resource, spec);
+  await resource.prune([spec]);
+  expect(seen()).toBe(original);
+
+  secrets.TOKEN = 'wrong';
+  expect(await resource.difference()).toMatch('restart pending: secret TOKEN changed');
+  await change(resource, spec);
+  expect(seen()).toMatch('[wrong]');
+  expect(await resource.difference()).toBeUndefined();
+
+  await change(resource, spec, { ...context, isRollingBack: true });
+  expect(seen()).toBe(original);
+  expect(await resource.find('2.0')).toEqual(spec.content);
+}, 180_000);
+
+test('migrate runs beside the app, with its secrets and volumes, and is killed when it is interrupted', async () => {
+  const spec = await resolved('2.0');
+  await change(open(), spec);
+  const migrate = async (options: object) =>
+    open(options, { TOKEN: 'hunter2' }).migrate?.(spec, context);
+
+  await migrate({ migrate: 'echo $TOKEN > /data/migrated' });
+  expect(inside(app, 'cat /data/migrated')).toBe('hunter2');
+  await expect(migrate({ migrate: 'echo "no login for $TOKEN"; exit 3' })).rejects.toMatchObject({
+    name: 'StepError',
+    message: "the hook 'migrate' failed (exit status 3)",
+    output: 'no login for ***',
+  });
+  const stopping = new AbortController();
+  const endless = open({ migrate: 'touch /data/begun; sleep 1000' });
+  const running = Promise.resolve(endless.migrate?.(spec, { ...context, signal: stopping.signal }));
+  const outcome = running.catch((error) => error);
+  await eventually(() => inside(app, 'test -e /data/begun'), patience);
+  stopping.abort();
+  expect(await outcome).toMatchObject({ name: 'InterruptedStepError' });
+  expect(docker('ps', '-a', '--format={{.Names}}', `--filter=name=${app}`)).toBe(app);
+}, 180_000);
+
+test('a signed deploy through an agent without the app stays pinned when its tag moves', {
+  tags: ['nightly'],
+  timeout: 600_000,
+}, async () => {
+  const ada = new TestOperator('ada');
+  const entry = { image, docker_options: '--init', drain: '1ms', healthy_for: '1ms' };
+  await using cluster = await TestCluster.start(deploy, {
+    nodes: [
+      { name: 'lb', options: {} },
+      { name: 'web', options: { apps: { [app]: entry } } },
+    ],
+    operators: [ada],
+  });
+  const env = cluster.node('lb').env(ada);
+  const succeeds = async (...args: string[]) => {
+    const { code, stdout, stderr } = await invokeCommand(deployCommand, args, { env });
+    expect(code, stdout + stderr).toBe(0);
+    return stdout + stderr;
+  };
+  const logs = async () => (await invokeCommand(logsCommand, [app], { env })).stdout;
+  publish('3', 'echo first; exec sleep 1000');
+
+  const [digest] = /sha256:\w{64}/.exec(await succeeds(app, '3')) ?? [];
+  expect(cluster.node('web').auditLog[0]?.command).toContain(`"digest":"${digest}"`);
+  publish('3', 'echo moved; exec sleep 1000');
+  await succeeds(app, '2.1');
+  await succeeds('rollback', app);
+  expect(await logs()).toBe('web | first\n');
+  await succeeds(app, '2.1');
+  await succeeds(app, '3');
+  expect(await logs()).toBe('web | first\n');
+
+  expect(await succeeds('remove', app)).toMatch('its data stays in the Docker volumes');
+  expect(docker('ps', '-aq', `--filter=name=${app}`)).toBe('');
+  await succeeds(app, '3');
+  expect(await logs()).toBe('web | moved\n');
+  await succeeds('remove', app, '-delete-data', '-yes');
 });

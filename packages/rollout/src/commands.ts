@@ -9,6 +9,7 @@ export type {
   UpdateSession,
 } from './commands/definition.js';
 export { restartFlags } from './commands/flags.js';
+export { prepareForget } from './commands/forget.js';
 export { type RestartOptions, restartProblem, runRestart } from './commands/restart.js';
 export {
   chunkBytes,

@@ -1,18 +1,13 @@
 import { z } from '@tserf/agent/plugin';
-import {
-  type Content,
-  defineRolloutPlugin,
-  manifestOf,
-  type ProposedUpdate,
-  type RolloutContext,
-  type Rollouts,
-} from '@tserf/rollout';
+import { defineRolloutPlugin, manifestOf, type RolloutContext } from '@tserf/rollout';
 import type { App, AppSecrets } from './app/app.js';
-import { appNameSchema, nameSchema, optionsSchema } from './app/options.js';
+import { agentApp, appNameSchema, nameSchema, optionsSchema } from './app/options.js';
 import { reviewApps } from './app/review.js';
 import { ContainerApp } from './container/container-app.js';
 import { HooksApp } from './hooks/hooks-app.js';
+import { operationsProtocol, operationsRoles, startOperations } from './operations.js';
 import { kind } from './protocol.js';
+import { resolveContent } from './resolve-content.js';
 import { SupervisedApp } from './supervised/supervised-app.js';
 
 /** Installs releases of apps on this node, and coordinates the deploys that `tserf deploy` starts on this agent. */
@@ -27,19 +22,21 @@ export default defineRolloutPlugin({
     maxBytes: limits.max_mib * 1_024 ** 2,
     hint: "see the option 'limits' of the deploy plugin",
   }),
+  protocol: operationsProtocol,
+  otherRoles: operationsRoles,
   setup(context, rollouts) {
     let apps = appsOf(context);
+    const operations = startOperations(context, rollouts, (name) => apps.get(name));
     return {
+      queries: operations.queries,
       resource: (name) => apps.get(name) ?? `this node has no app ${name} in its option 'apps'`,
       resourceNames: () => [...apps.keys()],
-      // As docs/service.md sets it up, this app is the agent itself.
-      isSensitive: ({ resource }) => resource === 'tserf',
+      isSensitive: ({ resource }) => resource === agentApp,
       admit({ resource, version }) {
         const [issue] = updateSchema.safeParse({ app: resource, version }).error?.issues ?? [];
         if (issue !== undefined) throw new Error(`${issue.path.join('.')} ${issue.message}`);
       },
-      resolveContent: (update) =>
-        resolveContent(update, apps.get(update.resource), rollouts, context.signal),
+      resolveContent: (update) => resolveContent(update, context, rollouts),
       async keptManifests() {
         const releases = await Promise.all([...apps.values()].map((app) => app.releases()));
         return releases.flat().flatMap((release) => manifestOf(release) ?? []);
@@ -47,13 +44,12 @@ export default defineRolloutPlugin({
       reconfigure() {
         apps = appsOf(context);
       },
+      stop: () => operations.stop(),
     };
   },
 });
 
 const updateSchema = z.object({ app: appNameSchema, version: nameSchema });
-
-type LocalApp = App | ContainerApp;
 
 const noSecrets: AppSecrets = {
   missing: async () => undefined,
@@ -67,8 +63,8 @@ function appsOf({
   options,
   dir: stateDir,
   log,
-}: RolloutContext<z.output<typeof optionsSchema>>): ReadonlyMap<string, LocalApp> {
-  const apps = new Map<string, LocalApp>();
+}: RolloutContext<z.output<typeof optionsSchema>>): ReadonlyMap<string, App> {
+  const apps = new Map<string, App>();
   for (const [name, app] of Object.entries(options.apps)) {
     const context = { name, stateDir, log, secrets: noSecrets };
     const { run, dir, image } = app;
@@ -77,25 +73,4 @@ function appsOf({
     else if (image !== undefined) apps.set(name, new ContainerApp(context, { ...app, image }));
   }
   return apps;
-}
-
-/** A release is a set of uploaded files, an image, or a version that some node has kept. */
-async function resolveContent(
-  { resource, version, content }: ProposedUpdate,
-  app: LocalApp | undefined,
-  rollouts: Rollouts,
-  signal: AbortSignal,
-): Promise<Content> {
-  if (Object.keys(content).length > 0) return content;
-  const found =
-    app instanceof ContainerApp
-      ? await app.resolve(version, signal)
-      : await rollouts.find(resource, version);
-  if (found !== undefined) return found;
-  const known = (await rollouts.status()).map((each) => each.resource);
-  if (known.includes(resource))
-    throw new Error(
-      `no node has kept ${resource} ${version}: name its directory, archive or URL (write a directory with a slash, as in ./build)`,
-    );
-  throw new Error(`no node has an app '${resource}' (there are: ${known.join(', ') || 'none'})`);
 }

@@ -64,7 +64,12 @@ test('shows no part of a password whose slash was not escaped', async () => {
 });
 
 test('without a source, it names a kept release or the digest of an image', async () => {
-  expect((await deploy('1.7')).staged).toEqual({ resource: 'shop', version: '1.7', content: {} });
+  expect((await deploy('1.7')).staged).toEqual({
+    resource: 'shop',
+    version: '1.7',
+    content: {},
+    params: { to: {} },
+  });
   expect((await deploy('1.7', wrongChecksum)).staged?.['content']).toEqual({
     digest: `sha256:${'a'.repeat(64)}`,
   });

@@ -13,7 +13,11 @@ vi.mock('@tserf/agent/plugin', async (original) => ({
   runCommand: vi.fn(),
 }));
 
-const spec = testSpec({ resource: 'shop', version: '1', content: {} });
+const spec = testSpec({
+  resource: 'shop',
+  version: '1',
+  content: { digest: `sha256:${'a'.repeat(64)}` },
+});
 const step = {
   signal: new AbortController().signal,
   sources: [],
@@ -29,11 +33,13 @@ beforeEach(() => {
   containers = new Set();
   vi.useFakeTimers({ toFake: ['performance'] });
   vi.mocked(runCommand).mockImplementation(async (given) => {
-    const command = String(given);
+    const command = [given].flat().join(' ');
     if (containers === undefined) throw new Error('cannot connect to Docker');
-    if (command.startsWith('docker create')) containers.add('shop[.]tserf-next');
+    if (command.includes('docker create')) containers.add('shop[.]tserf-next');
     if (command.startsWith('docker rename')) containers = new Set(['shop']);
-    return containers.has(/name=\^\/(.*)\$/.exec(command)?.[1] ?? '') ? 'shop:1\n' : '';
+    if (command.startsWith('docker container inspect')) return 'tserf:[[],null,null]\n';
+    const isListed = containers.has(/name=\^\/(.*)\$/.exec(command)?.[1] ?? '');
+    return isListed ? `tserf:shop:1@${spec.content?.['digest']}\n` : '';
   });
 });
 afterEach(() => {

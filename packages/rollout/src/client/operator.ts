@@ -158,12 +158,18 @@ export class Operator {
     return requests.control({ command, coordinator });
   }
 
-  /** Stops managing a resource. Nodes keep what they have. */
-  async forget(resource: string, options: Pick<SubmitOptions, 'onClockSkew'> = {}): Promise<void> {
+  /** Stops managing a resource. Nodes keep what they have. It rejects for one that never was managed, unless `mayBeUnknown`. */
+  async forget(
+    resource: string,
+    {
+      mayBeUnknown = false,
+      ...options
+    }: Pick<SubmitOptions, 'onClockSkew'> & { readonly mayBeUnknown?: boolean } = {},
+  ): Promise<void> {
     const { requests, by } = this.#options;
     const plan = { canary: 0, batch: '100%', maxFailures: 0 };
     const envelopes: Envelope[] = [];
-    for (const { version, to, earliestMs } of await requests.managed({ resource })) {
+    for (const { version, to, earliestMs } of await requests.managed({ resource, mayBeUnknown })) {
       const key = this.#newKey();
       const atMs = await this.#timeFrom(earliestMs, options);
       const spec = await this.#sign({

@@ -128,10 +128,12 @@ export class Submitter {
     return this.#operator.control(verb, this.#options.resource, rollout).catch(asCommandError);
   }
 
-  /** Stops managing the resource. */
-  forget(): Promise<void> {
+  /** Stops managing the resource. It rejects for one that never was managed, unless `mayBeUnknown`. */
+  forget({ mayBeUnknown = false } = {}): Promise<void> {
     const onClockSkew = (problem: string) => this.#tell(`Waiting, because ${problem}`);
-    return this.#operator.forget(this.#options.resource, { onClockSkew }).catch(asCommandError);
+    return this.#operator
+      .forget(this.#options.resource, { onClockSkew, mayBeUnknown })
+      .catch(asCommandError);
   }
 
   async #submit(change: Change, { plan, waits }: Pace): Promise<RolloutRef> {

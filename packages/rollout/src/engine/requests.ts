@@ -29,9 +29,10 @@ export function requestHandlers(parts: EngineParts): EngineRequests {
       return reply && withProvenEnd(reply, { rollout: input.rollout, coordinator: member });
     },
     control: ({ command, coordinator: member }) => control(parts, command, member),
-    async managed({ resource }) {
+    async managed({ resource, mayBeUnknown }) {
       await coordinator.catchUp(resource);
       const newest = store.newest(resource);
+      if (newest === undefined && mayBeUnknown) return [];
       if (newest === undefined) throw store.noVersionError(resource);
       const specs = store.of(resource).filter(({ content }) => content !== undefined);
       return specs.map(({ version, to }) => ({ version, to, earliestMs: newest.atMs + 1 }));

@@ -209,6 +209,19 @@ export class Executor {
     });
   }
 
+  /** Drains the service, and has `work` delete what is here. Only call it while nothing runs. */
+  async uninstall(work: (signal: AbortSignal) => Promise<void>): Promise<void> {
+    let failure: unknown = new Error('the plugin was stopped');
+    const isDone = await this.#run({}, (change) => {
+      this.#admission = undefined;
+      return this.#changer.uninstall(change, work).catch((error) => {
+        failure = error;
+        throw error;
+      });
+    });
+    if (!isDone) throw failure;
+  }
+
   /** Resolves when nothing runs, after the signal of the host was aborted. */
   async stop(): Promise<void> {
     await this.#last;

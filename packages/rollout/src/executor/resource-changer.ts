@@ -118,6 +118,20 @@ export class ResourceChanger {
     await this.#save();
   }
 
+  async uninstall(change: ChangeContext, work: (signal: AbortSignal) => Promise<void>) {
+    const { resource } = change;
+    const isEmpty = await resource.isEmpty?.();
+    await change.setSwitching(true);
+    if (resource.drainMs !== undefined && !isEmpty) {
+      change.enter('draining');
+      await this.#host.pause(resource.drainMs);
+    }
+    change.enter('removing');
+    await this.forget();
+    this.isUnhealthy = false;
+    await work(change.signal);
+  }
+
   async apply(spec: Spec, change: ChangeContext): Promise<void> {
     await change.resource.prepare(spec, change);
     // Fail now if the disk is full. A later failure would restart the service for nothing.

@@ -15,6 +15,7 @@ import { StoreJobs } from '../content/store-jobs.js';
 import { Engine } from '../engine/engine.js';
 import type { Content, RolloutKind } from '../protocol/kind.js';
 import { manifestOf, type Spec } from '../protocol/spec.js';
+import { uninstall } from '../reconciliation/uninstall.js';
 import { openHost } from './agent-host.js';
 import type {
   RolloutContext,
@@ -96,7 +97,10 @@ export function defineRolloutPlugin<
     name: kind.plugin,
     platforms: untyped.platforms,
     privileged: true,
-    takesSignedCommands: { roles: [`${kind.action}.*`], unless: 'unsigned' },
+    takesSignedCommands: {
+      roles: [`${kind.action}.*`, ...(untyped.otherRoles ?? [])],
+      unless: 'unsigned',
+    },
     options: withUnsigned(options),
     review: (given, place) => untyped.review?.(given, place) ?? {},
     protocol: mergedProtocol(kind, untyped.protocol),
@@ -163,6 +167,7 @@ async function start(
     find: (resource, version) => findContent(host, resource, version),
     status: () => readStatus(engine.requests.status),
     refresh: () => engine.refresh(),
+    uninstall: (resource, work) => uninstall(engine.parts, resource, work),
   };
   const functions: RolloutFunctions & { readonly requests?: object; readonly queries?: object } =
     definition.setup === undefined ? definition : await definition.setup(context, rollouts);

@@ -37,6 +37,13 @@ export interface Rollouts {
   status(): Promise<Status>;
   /** Applies the current spec again to each resource whose `isStale` says so. */
   refresh(): void;
+  /**
+   * Takes a resource off this node after `forget`: waits for running rollouts of its service, drains it, and runs `work`, which stops and
+   * deletes it. No step runs meanwhile. The caller must have verified the operator's command.
+   *
+   * @throws {Error} If the resource is still managed, if it stays busy for a minute, or if `work` rejects.
+   */
+  uninstall(resource: string, work: (signal: AbortSignal) => Promise<void>): Promise<void>;
 }
 
 /** What a rollout plugin does. Only `resource` is required. */
@@ -86,6 +93,8 @@ export interface RolloutPluginSettings<Options, C extends Content> {
   review?(options: NoInfer<Options>, place: { readonly isElsewhere: boolean }): OptionsReview;
   /** How many files one version may have. Without it, the plugin accepts none. */
   readonly files?: ManifestLimits | ((options: NoInfer<Options>) => ManifestLimits);
+  /** The roles that the plugin's own protocol checks, besides that of the kind, such as `logs.*`. Typos in them are then reported. */
+  readonly otherRoles?: readonly string[];
   /** Where the plugin runs, as in `defineHandler`. Default: everywhere. */
   readonly platforms?: HandlerDefinition['platforms'];
 }

@@ -153,10 +153,10 @@ export const engineRequests = {
     input: z.object({ command: signedSchema, coordinator: rolloutRefSchema.shape.coordinator }),
     output: z.object({ nodes: nodeSampleSchema, refusal: reasonSchema.optional() }),
   },
-  /** The sets of targets for which a resource is managed. */
+  /** The sets of targets for which a resource is managed. It fails for one that never was, unless `mayBeUnknown`. */
   managed: {
     permission: 'plugin',
-    input: z.object({ resource }),
+    input: z.object({ resource, mayBeUnknown: z.boolean().optional() }),
     output: z.array(draftSchema.pick({ version: true, to: true, earliestMs: true })),
   },
   /** Stores committed specs without content, which stop managing a resource. */

@@ -115,7 +115,8 @@ export class Reconciler {
     }
     if (executor.isRunning || this.#active.has(executor)) return;
     if (desired !== undefined && desired.content === undefined) {
-      if (actual !== undefined) void executor.forget(desired);
+      const isConfigured = typeof this.#host.resource(executor.name) !== 'string';
+      if (actual !== undefined && isConfigured) void executor.forget(desired);
       return;
     }
     const spec = desired ?? actual;

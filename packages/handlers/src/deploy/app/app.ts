@@ -38,6 +38,8 @@ export interface RemoveOptions {
 export interface Removal {
   /** Where the app's data still is. */
   readonly keptData?: string | undefined;
+  /** Something other than tserf runs the app, so it was not stopped. */
+  readonly mayStillRun?: boolean | undefined;
 }
 
 /** The secrets of one app on this node. */

@@ -16,11 +16,15 @@ export const subcommands = [
   'cancel',
   'forget',
   'promote',
+  'remove',
   'restart',
   'rollback',
   'status',
   'unlock',
 ];
+
+/** As docs/service.md sets it up, this app is the agent itself. */
+export const agentApp = 'tserf';
 
 /** An app is a service, so its name appears in the tags `down` and `drain`. */
 export const appNameSchema = z

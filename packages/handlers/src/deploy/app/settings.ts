@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
@@ -53,7 +54,7 @@ export class AppSettings {
   constructor(context: AppContext, options: z.input<typeof startOptionsSchema>) {
     this.#context = context;
     this.#options = startOptionsSchema.parse(options);
-    this.#path = join(context.stateDir, `settings-${context.name}.json`);
+    this.#path = pathOf(context.stateDir, context.name);
   }
 
   /** The configured options and the current secrets. */
@@ -150,6 +151,11 @@ export class AppSettings {
   }
 }
 
+/** Whether an app has been started on this node, and not removed. */
+export function hasSettings(stateDir: string, app: string): boolean {
+  return existsSync(pathOf(stateDir, app));
+}
+
 /** The variables that an app and its commands get. A secret overrides `env`. */
 export function environmentOf(app: string, settings: Settings): Record<string, string> {
   return {
@@ -164,6 +170,10 @@ function isOutcomeUnknown(error: unknown): boolean {
   if (error instanceof ShellCommandError) return error.wasKilled;
   if (error instanceof ControlError) return error.status === undefined;
   return error instanceof InterruptedStepError;
+}
+
+function pathOf(stateDir: string, app: string): string {
+  return join(stateDir, `settings-${app}.json`);
 }
 
 function changedNames(before: Settings['env'], after: Settings['env']): string[] {

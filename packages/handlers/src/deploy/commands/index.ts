@@ -1,7 +1,8 @@
-import { bool, printLine, showText, text } from '@tserf/command';
+import { bool, commandTable, printLine, showText, text } from '@tserf/command';
 import { defineRolloutCommand } from '@tserf/rollout/commands';
 import type { Content } from '@tserf/rollout/protocol';
 import { subcommands } from '../app/options.js';
+import { imageContentSchema } from '../container/protocol.js';
 import { kind } from '../protocol.js';
 import { versionFromGit } from './git-version.js';
 import { readSource } from './read-source.js';
@@ -44,20 +45,23 @@ export const command = defineRolloutCommand(kind, {
   },
   exampleResource: 'shop',
   canRestart: true,
+  commands: commandTable({
+    remove: [
+      'Stops an app everywhere, and deletes its releases',
+      async () => (await import('../removal/command.js')).removeCommand,
+    ],
+  }),
   async update({ args, flags, io }, { limits, progress }) {
     const { version, source } = argumentsOf(args);
     const sha256 = hashIn(flags.checksum ?? '');
-    if (source === undefined) {
-      const content = sha256 === undefined ? {} : { digest: `sha256:${sha256}` };
-      // The user does not know the files of a kept release. The digest of an image is signed only if the user has given it.
-      const signedContent = ({ manifest }: Content) =>
-        manifest === undefined ? content : undefined;
-      return { content, signedContent };
-    }
     const tell = (note: string) => {
       progress.clear();
       printLine(io.stderr, showText(note));
     };
+    if (source === undefined) {
+      if (sha256 !== undefined) return { content: { digest: `sha256:${sha256}` } };
+      return { params: { to: flags.to }, signedContent: (offered) => signedImage(offered, tell) };
+    }
     const nameOf = version === undefined ? await versionFromGit(source) : () => version;
     const keepsTopDir = flags['keep-top-dir'];
     const files = await readSource(source, { sha256, keepsTopDir, limits, progress, tell });
@@ -66,6 +70,17 @@ export const command = defineRolloutCommand(kind, {
     return { version: nameOf(files.manifest), files };
   },
 });
+
+/**
+ * The user may sign a digest from the agent only if the targets will compare it with the tag. Anything else, such as the files of a kept
+ * release, needs an operator's earlier signature.
+ */
+function signedImage(offered: Content, tell: (note: string) => void): Content | undefined {
+  const image = imageContentSchema.safeParse(offered).data;
+  if (image !== undefined)
+    tell(`Image ${image.digest} (a version that nodes have kept stays pinned; see -checksum)`);
+  return image?.isFromTag ? image : undefined;
+}
 
 function argumentsOf([, second, third]: readonly string[]) {
   if (third !== undefined) return { version: second, source: third };

@@ -1,7 +1,5 @@
-import { join } from 'node:path';
-import { checkSchema, runCommand, withSignal, z } from '@tserf/agent/plugin';
+import { checkSchema, runCommand, withSignal } from '@tserf/agent/plugin';
 import {
-  type Content,
   healthOf,
   type ResourceHealth,
   type Spec,
@@ -9,29 +7,19 @@ import {
   StepError,
   type Version,
 } from '@tserf/rollout';
-import type { App, AppContext } from '../app/app.js';
-import { type ContainerOptions, versionProblem } from '../app/options.js';
-import { ReleaseList } from '../app/release-list.js';
-
-/** The same digest means the same files on all nodes. Without it, each node downloads what the tag VERSION leads to. */
-const contentSchema = z.strictObject({
-  digest: z
-    .string()
-    .regex(/^sha256:[0-9a-f]{64}$/)
-    .optional(),
-});
-
-/** Containers that a deploy has created have their image in this label. */
-const label = 'tserf.image';
+import type { App, AppContext, LogLine, LogOptions, Removal, RemoveOptions } from '../app/app.js';
+import { type ContainerOptions, defaultDrainMs, versionProblem } from '../app/options.js';
+import { AppSettings } from '../app/settings.js';
+import { appLabel } from './arguments.js';
+import { containerLogs } from './container-logs.js';
+import { createContainer, expandWords } from './create.js';
+import { Docker, noSignal } from './docker.js';
+import { Images } from './images.js';
+import { migrationName, runMigration } from './migrate.js';
+import { imageContentSchema } from './protocol.js';
 
 /** Without a check of its own, an app is fine when its container is. */
 const noCheck = checkSchema.parse('true');
-
-/** Images may have gigabytes. */
-const downloadLimitMs = 60 * 60_000;
-
-/** For commands that are stopped only by their time limit. */
-const noSignal = new AbortController().signal;
 
 /** Docker restarts a container that exits. One in a crash loop never gets this old. */
 const startedMs = 3_000;
@@ -42,102 +30,119 @@ const lookupEveryMs = 30_000;
 /** The agent does not join its cluster before it knows whether there is a container. */
 const lookupLimitMs = 5_000;
 
-/**
- * An app that runs in a container with the name of the app. Its versions are the tags of its image. Docker keeps the state, except for a list
- * of the images that were downloaded.
- */
-export class ContainerApp implements Omit<App, 'logs' | 'remove'> {
+/** An app that runs in a container with the name of the app. Its versions are the tags of its image, each pinned to a digest. */
+export class ContainerApp implements App {
   readonly service: string;
-  readonly #app: string;
+  readonly #context: AppContext;
   readonly #options: ContainerOptions;
-  readonly #list: ReleaseList;
+  readonly #docker: Docker;
+  readonly #images: Images;
+  readonly #settings: AppSettings;
   /** The name of the next container until it replaces the current one. */
   readonly #next: string;
+  /** Whether the first release has failed, so that none runs. */
   #isGone = false;
   #emptiness: { readonly atMs: number; readonly isEmpty: Promise<boolean> } | undefined;
 
-  constructor({ name: app, stateDir }: AppContext, options: ContainerOptions) {
-    this.service = app;
-    this.#app = app;
+  constructor(context: AppContext, options: ContainerOptions) {
+    this.service = context.name;
+    this.#context = context;
     this.#options = options;
-    this.#list = new ReleaseList({
-      path: join(stateDir, `images-${app}.json`),
-      keep: options.keep,
-      keyOf: (release) => this.#imageOf(release),
-      // Docker refuses to delete an image that another container uses.
-      remove: async (release) =>
-        void (await this.#run(`docker image rm ${this.#imageOf(release)} || true`, noSignal)),
-    });
-    this.#next = `${app}.tserf-next`;
+    this.#docker = new Docker(options.command_timeout);
+    this.#images = new Images(this.#docker, context, options);
+    this.#settings = new AppSettings(context, options);
+    this.#next = `${context.name}.tserf-next`;
   }
 
-  /** Finds out what the tag of a version leads to now, for the content of a spec. Downloads the image. */
-  async resolve(version: string, signal: AbortSignal): Promise<Content> {
-    const output = await this.#download({ version }, signal);
-    return contentSchema.parse({ digest: /^Digest: (\S+)$/m.exec(output)?.[1] });
+  /** Downloads what the tag of a version leads to now, and returns its digest. */
+  lookUp(version: string, signal: AbortSignal): Promise<string> {
+    return this.#images.lookUp(version, signal);
   }
 
   async refuses({ version, content }: Spec): Promise<string | undefined> {
-    if (!contentSchema.safeParse(content).success)
-      return `${this.#app} runs in a container, and the spec has files`;
-    return versionProblem(version);
+    if (!imageContentSchema.safeParse(content).success)
+      return `${this.service} runs in a container, so it takes the tag of an image, and no files`;
+    return versionProblem(version) ?? this.#context.secrets.missing();
   }
 
-  async prepare(spec: Spec, { enter, signal }: StepContext): Promise<void> {
-    const running = await this.#imageIn(this.#app, signal);
+  async prepare(spec: Spec, step: StepContext): Promise<void> {
+    const running = await this.#runningImage(step.signal);
     if (running === '') {
-      const remedy = `remove it (docker rm -f ${this.#app}), and try again`;
-      throw new StepError(`the container ${this.#app} is from no deploy: ${remedy}`);
+      const remedy = `remove it (docker rm -f ${this.service}), and try again`;
+      throw new StepError(`the container ${this.service} is from no deploy: ${remedy}`);
     }
-    if ((await this.#list.find(this.#imageOf(spec))) !== undefined) return;
-    enter('downloading the image');
-    await this.#download(spec, signal);
-    await this.#list.add(spec, running);
+    await this.#images.add(spec, running, step);
+  }
+
+  get migrate(): App['migrate'] {
+    const { migrate } = this.#options;
+    if (migrate === undefined) return undefined;
+    return async (spec, { enter, signal }) => {
+      enter("running 'migrate'");
+      const image = this.#images.referenceOf(spec);
+      const settings = await this.#settings.desired(spec.version);
+      const release = { app: this.service, image, settings };
+      await this.#settings.masked(runMigration(this.#docker, migrate, release, signal));
+    };
   }
 
   /** Creates the next container, so that wrong arguments are found while the current one still runs. */
-  async activate(spec: Spec | undefined, context: StepContext): Promise<void> {
-    const { signal } = context;
-    if (context.isRollingBack) await this.#list.markFailed(await this.#imageIn(this.#app, signal));
-    if ((await this.#imageIn(this.#next, signal)) !== undefined)
-      await this.#run(`docker rm -f ${this.#next}`, signal);
-    if (spec === undefined) return;
-    const image = this.#imageOf(spec);
-    if ((await this.#list.find(image))?.state === 'prepared') {
-      await this.#runHook('before', spec, context);
-      await this.#list.mark(image, 'tried');
+  async activate(spec: Spec | undefined, step: StepContext): Promise<void> {
+    const { signal } = step;
+    const docker = this.#docker;
+    const { list } = this.#images;
+    const running = await this.#runningImage(signal);
+    if (step.isRollingBack && running !== (spec && this.#images.referenceOf(spec)))
+      await list.markFailed(running);
+    await docker.discard(this.#next, signal);
+    if (spec === undefined) return this.#settings.clear();
+
+    const image = this.#images.referenceOf(spec);
+    await this.#images.ensure(spec, step);
+    const settings = await this.#settings.activate(spec.version, step);
+    if ((await list.find(image))?.state === 'prepared') {
+      await this.#runHook('before', spec, step);
+      await list.mark(image, 'tried');
     }
-    const { docker_options: run = '', command = '' } = this.#options;
-    const own = `--name ${this.#next} --label ${label}=${image}`;
-    const create = `docker create --restart unless-stopped ${run} ${own} ${image} ${command}`;
-    await this.#run(create, signal, spec, "'docker create'");
+    const release = { app: this.service, image, settings };
+    const given = await expandWords(docker, 'docker_options', release, signal);
+    const plan = {
+      ...release,
+      name: this.#next,
+      options: ['--restart=unless-stopped', ...given],
+      command: await expandWords(docker, 'command', release, signal),
+    };
+    await this.#settings.masked(createContainer(docker, plan, signal));
   }
 
-  async start(spec: Spec | undefined, context: StepContext): Promise<void> {
-    const { enter, signal } = context;
+  async start(spec: Spec | undefined, step: StepContext): Promise<void> {
+    const { enter, signal } = step;
     enter('replacing the container');
     this.#isGone = spec === undefined;
+    const hasNext = (await this.#docker.imageIn(this.#next, signal)) !== undefined;
     try {
-      await this.#replaceContainer(signal);
+      if (hasNext || this.#isGone) await this.#deleteContainer(signal);
+      if (hasNext) await this.#docker.run(['rename', this.#next, this.service], signal);
     } finally {
       this.#emptiness = undefined;
     }
     if (spec === undefined) return;
-    await this.#run(`docker start ${this.#app}`, signal);
-    await this.#runHook('after', spec, context);
+    await this.#docker.run(['start', this.service], signal);
+    await this.#runHook('after', spec, step);
   }
 
   /** The container must run, and pass the check of its image, if there is one, and that of the options. */
   get health(): ResourceHealth | undefined {
-    const { health = noCheck, log = `docker logs --tail 20 ${this.#app} 2>&1` } = this.#options;
+    const { health = noCheck, log = `docker logs --tail 20 ${this.service} 2>&1` } = this.#options;
     const service = healthOf({ ...this.#options, health, log });
     if (this.#isGone || service === undefined) return undefined;
     return {
       ...service,
       check: async (signal) => {
         await this.#checkContainer(signal);
-        return service.check(signal);
+        return this.#settings.masked(service.check(signal));
       },
+      output: async (signal) => (await this.#settings.masker())(await service.output(signal)),
     };
   }
 
@@ -150,91 +155,109 @@ export class ContainerApp implements Omit<App, 'logs' | 'remove'> {
   }
 
   get drainMs(): number | undefined {
-    return this.#options.drain;
+    return this.#options.drain ?? defaultDrainMs;
+  }
+
+  difference(): Promise<string | undefined> {
+    return this.#settings.pendingChange();
+  }
+
+  isStale(): Promise<boolean> {
+    return this.#context.secrets.wasMissed();
   }
 
   async prune(specs: readonly Spec[]): Promise<void> {
-    await this.#list.prune(await this.#imageIn(this.#app, noSignal), specs);
+    await this.#settings.confirm();
+    await this.#images.list.prune(await this.#runningImage(noSignal), specs);
+  }
+
+  /** A version that has been healthy here keeps its digest, even if its tag has moved. */
+  async find(version: string): Promise<Version['content']> {
+    const { list } = this.#images;
+    const good = (await list.read()).releases.filter(
+      (release) => release.version === version && release.state === 'good',
+    );
+    // With -checksum, a version can have had several images.
+    const running =
+      good.length > 1 ? await list.find(await this.#runningImage(noSignal)) : undefined;
+    return (running?.version === version ? running : good.at(-1))?.content;
   }
 
   async releases(): Promise<readonly Version[]> {
-    return (await this.#list.read()).releases;
+    return (await this.#images.list.read()).releases;
   }
 
-  /** Without a digest: what the tag leads to on each node. */
-  async find(): Promise<Version['content']> {
+  async *logs(options: LogOptions): AsyncGenerator<LogLine> {
+    for await (const batch of containerLogs(this.#docker, this.service, options)) {
+      const mask = await this.#settings.masker();
+      for (const { atMs, text } of batch) yield { atMs, text: mask(text) };
+    }
+  }
+
+  async remove({ deletesData, signal }: RemoveOptions): Promise<Removal> {
+    const docker = this.#docker;
+    try {
+      await this.#deleteContainer(signal);
+    } finally {
+      this.#emptiness = undefined;
+    }
+    await docker.discard(this.#next, signal);
+    await docker.discard(migrationName(this.service), signal);
+    await this.#images.clear();
+    await this.#settings.clear();
+    const list = ['volume', 'ls', `--filter=label=${appLabel}=${this.service}`];
+    const volumes = await docker.format(list, '{{.Name}}', signal);
+    if (volumes.length === 0) return {};
+    if (!deletesData) return { keptData: `the Docker volumes ${volumes.sort().join(', ')}` };
+    await docker.run(['volume', 'rm', ...volumes], signal);
     return {};
   }
 
-  async #replaceContainer(signal: AbortSignal): Promise<void> {
-    const hasNext = (await this.#imageIn(this.#next, signal)) !== undefined;
-    if ((hasNext || this.#isGone) && (await this.#imageIn(this.#app, signal))) {
-      await this.#run(`docker stop ${this.#app}`, signal);
-      await this.#run(`docker rm ${this.#app}`, signal);
-    }
-    if (hasNext) await this.#run(`docker rename ${this.#next} ${this.#app}`, signal);
+  /** Stops the app gracefully. A container that is from no deploy stays. */
+  async #deleteContainer(signal: AbortSignal): Promise<void> {
+    if (!(await this.#runningImage(signal))) return;
+    await this.#docker.run(['stop', this.service], signal);
+    await this.#docker.discard(this.service, signal);
+  }
+
+  #runningImage(signal: AbortSignal): Promise<string | undefined> {
+    return this.#docker.imageIn(this.service, signal);
   }
 
   async #lacksContainer(): Promise<boolean> {
     try {
-      const image = await withSignal([], lookupLimitMs, (signal) =>
-        this.#imageIn(this.#app, signal),
-      );
+      const image = await withSignal([], lookupLimitMs, (signal) => this.#runningImage(signal));
       return image === undefined;
     } catch {
       // Docker may start after the agent. Until it answers, the list tells whether a release has ever run here.
-      return !(await this.#list.read()).releases.some(({ state }) => state === 'good');
+      return !(await this.#images.list.read()).releases.some(({ state }) => state === 'good');
     }
   }
 
-  #imageOf({ version, content }: Version): string {
-    const digest = contentSchema.safeParse(content).data?.digest;
-    // Docker uses the digest, and shows the tag.
-    return `${this.#options.image}:${version}${digest === undefined ? '' : `@${digest}`}`;
-  }
-
-  #download(version: Version, signal: AbortSignal): Promise<string> {
-    const timeoutMs = downloadLimitMs;
-    return runCommand(`docker pull ${this.#imageOf(version)}`, { signal, timeoutMs });
-  }
-
   async #checkContainer(signal: AbortSignal): Promise<void> {
-    const format =
+    const template =
       '{{.State.StartedAt}} {{.State.Status}}{{with .State.Health}} {{.Status}}{{end}}';
-    const inspect = `docker container inspect --format '${format}' ${this.#app}`;
-    const [since = '', ...words] = (await this.#run(inspect, signal)).trim().split(' ');
+    const inspect = ['container', 'inspect', this.service];
+    const [state = ''] = await this.#docker.format(inspect, template, signal);
+    const [since = '', ...words] = state.split(' ');
     if (!/^running( healthy)?$/.test(words.join(' ')))
       throw new StepError(`the container is ${words.join(' and ')}`);
     if (Date.now() - Date.parse(since) < startedMs)
       throw new StepError('the container has just been started');
   }
 
-  /** The image of a container: undefined if there is no such container, and empty if it is from no deploy. */
-  async #imageIn(name: string, signal: AbortSignal): Promise<string | undefined> {
-    const filter = `name=^/${name.replaceAll('.', '[.]')}$`;
-    const list = `docker ps --all --filter '${filter}' --format '{{.Label "${label}"}}'`;
-    const output = await this.#run(list, signal);
-    return output === '' ? undefined : output.trim();
-  }
-
+  /** Hooks run on the node itself, so they get neither `env` nor the secrets, which are meant for the container. */
   async #runHook(hook: 'before' | 'after', spec: Spec, { enter, signal }: StepContext) {
     const command = this.#options[hook];
     if (command === undefined) return;
     enter(`running '${hook}'`);
-    await this.#run(command, signal, spec, `the hook '${hook}'`);
-  }
-
-  #run(command: string, signal: AbortSignal, spec?: Spec, name?: string): Promise<string> {
-    const ofSpec = spec && {
+    const environment = {
+      DEPLOY_APP: this.service,
       DEPLOY_VERSION: spec.version,
-      DEPLOY_IMAGE: this.#imageOf(spec),
+      DEPLOY_IMAGE: this.#images.referenceOf(spec),
     };
-    const environment = { DEPLOY_APP: this.#app, ...ofSpec };
-    return runCommand(command, {
-      name,
-      signal,
-      timeoutMs: this.#options.command_timeout,
-      environment,
-    });
+    const timeoutMs = this.#options.command_timeout;
+    const name = `the hook '${hook}'`;
+    await this.#settings.masked(runCommand(command, { name, signal, timeoutMs, environment }));
   }
 }

@@ -225,7 +225,8 @@ export class HooksApp implements App {
     if ((await this.#runningRelease()) !== undefined) await dirs.link(null);
     await this.#list.clear();
     if (deletesData) await dirs.removeShared();
-    return (await dirs.exists(dirs.sharedDir)) ? { keptData: dirs.sharedDir } : {};
+    const keptData = (await dirs.exists(dirs.sharedDir)) ? dirs.sharedDir : undefined;
+    return { keptData, mayStillRun: true };
   }
 
   async #install(spec: Spec, step: StepContext): Promise<void> {

@@ -1,0 +1,86 @@
+import { PassThrough } from 'node:stream';
+import { pause } from '@tserf/agent/plugin';
+import type { LogLine, LogOptions } from '../app/app.js';
+import type { Docker } from './docker.js';
+
+/** How often a stopped or missing container is checked while following. */
+const retryMs = 500;
+
+/** `docker logs` also fails while a container is being replaced. */
+const failuresLimit = 5;
+
+/** One `docker logs --follow` runs this long. The next one continues where it stopped. */
+const followLimitMs = 86_400_000;
+
+/** The rest of a longer line is dropped. In characters. */
+const lineLimit = 65_536;
+
+/** Docker's times have nine decimals, so they sort as text. */
+const linePattern = /^(\d{4}-[\d-]{5}T[\d:]{8}\.\d{9}Z) (.*)$/s;
+
+/** The output of the container with this name, in batches. Following continues with each container that replaces it. */
+export async function* containerLogs(
+  docker: Docker,
+  name: string,
+  { lines, follows, signal }: LogOptions,
+): AsyncGenerator<LogLine[]> {
+  const exists = async () => Boolean(await docker.imageIn(name, signal));
+  if (!follows && !(await exists())) return;
+  const beganAt = new Date().toISOString();
+  let range = `--tail=${lines}`;
+  let newest = '';
+  for (let failures = 0; !signal.aborted; await pause(retryMs, signal)) {
+    const seenUntil = newest;
+    const words = ['logs', '--timestamps', range, ...(follows ? ['--follow'] : []), name];
+    try {
+      for await (const batch of outputOf(docker, words, signal)) {
+        const unseen = batch.flatMap(parseLine).filter(({ time }) => time > seenUntil);
+        for (const { time } of unseen) if (time > newest) newest = time;
+        yield unseen.map(({ time, text }) => ({ atMs: Date.parse(time), text }));
+      }
+      failures = 0;
+    } catch (error) {
+      failures = follows && !(await exists()) ? 0 : failures + 1;
+      if (!follows || failures === failuresLimit) throw error;
+    }
+    if (!follows) return;
+    range = `--since=${newest || beganAt}`;
+  }
+}
+
+/** A line without a time is a message of the CLI. */
+function parseLine(line: string): { time: string; text: string }[] {
+  const [, time, text = ''] = linePattern.exec(line) ?? [];
+  return time === undefined ? [] : [{ time, text }];
+}
+
+/** The lines that a command prints, as they arrive. It waits while they are not read. */
+async function* outputOf(docker: Docker, words: readonly string[], signal: AbortSignal) {
+  const output = new PassThrough({ encoding: 'utf8' });
+  const closing = new AbortController();
+  const finished = docker
+    .run(words, AbortSignal.any([signal, closing.signal]), {
+      name: "'docker logs'",
+      timeoutMs: followLimitMs,
+      onOutput: (chunk) =>
+        new Promise((resolve) => output.write(Buffer.from(chunk), () => resolve())),
+    })
+    .then(
+      () => undefined,
+      (error: Error) => error,
+    )
+    .finally(() => output.end());
+  let rest = '';
+  try {
+    for await (const text of output) {
+      const lines = `${rest}${text}`.split('\n');
+      rest = lines.pop()?.slice(0, lineLimit) ?? '';
+      yield lines;
+    }
+    const error = await finished;
+    if (error !== undefined) throw error;
+    yield [rest];
+  } finally {
+    closing.abort();
+  }
+}

@@ -1,0 +1,96 @@
+import { runCommand, shellWord, z } from '@tserf/agent/plugin';
+import { environmentOf, type Settings } from '../app/settings.js';
+import { splitEnvironment, volumeOption } from './arguments.js';
+import { type Docker, imageLabel } from './docker.js';
+
+/** A container of an app. */
+export interface ContainerPlan {
+  readonly app: string;
+  readonly name: string;
+  readonly image: string;
+  readonly settings: Settings;
+  /** Options of `docker create`, apart from the name, the environment and the app's volumes. */
+  readonly options: readonly string[];
+  /** What follows the image. */
+  readonly command: readonly string[];
+}
+
+const mountsTemplate =
+  '[{{json .Mounts}},{{json .HostConfig.Mounts}},{{json .HostConfig.VolumesFrom}}]';
+
+const mountsSchema = z.tuple([
+  z.array(z.object({ Name: z.string().optional(), Destination: z.string() })),
+  z.array(z.object({ Target: z.string() })).nullable(),
+  z.array(z.string()).nullable(),
+]);
+
+/** Creates a container with the app's environment and volumes, and does not start it. It replaces a leftover of the same name. */
+export async function createContainer(docker: Docker, plan: ContainerPlan, signal: AbortSignal) {
+  const { shared } = plan.settings;
+  await create(docker, plan, shared, signal);
+  // Only Docker knows which VOLUMEs of the image the options have left without a mount.
+  const unnamed = await anonymousVolumes(docker, plan.name, signal);
+  if (unnamed.length > 0) await create(docker, plan, [...shared, ...unnamed], signal);
+}
+
+/** Splits and expands an option of the app as the shell does. Secrets are not among its variables, because the words become arguments. */
+export async function expandWords(
+  docker: Docker,
+  option: 'docker_options' | 'command',
+  { app, image, settings }: Pick<ContainerPlan, 'app' | 'image' | 'settings'>,
+  signal: AbortSignal,
+): Promise<string[]> {
+  const line = settings[option]?.trim();
+  if (line === undefined) return [];
+  const output = await runCommand(`printf '%s\\0' start ${line}`, {
+    name: `expanding '${option}'`,
+    environment: { DEPLOY_APP: app, DEPLOY_VERSION: settings.version, DEPLOY_IMAGE: image },
+    timeoutMs: docker.timeoutMs,
+    signal,
+  });
+  return output.split('\0').slice(1, -1);
+}
+
+async function create(
+  docker: Docker,
+  { app, name, image, settings, options, command }: ContainerPlan,
+  volumePaths: readonly string[],
+  signal: AbortSignal,
+): Promise<void> {
+  const { file, inherited } = splitEnvironment(environmentOf(app, settings));
+  const words = [
+    ...options,
+    `--name=${name}`,
+    `--label=${imageLabel}=${image}`,
+    '--pull=never',
+    '--env-file=/dev/stdin',
+    ...Object.keys(inherited).map((variable) => `--env=${variable}`),
+    ...volumePaths.map((path) => volumeOption(app, path)),
+    image,
+    ...command,
+  ];
+  await docker.discard(name, signal);
+  // The command's own standard input may be a socket, which /dev/stdin cannot open.
+  await runCommand(`cat | docker create ${words.map(shellWord).join(' ')}`, {
+    name: "'docker create'",
+    input: Buffer.from(file),
+    environment: inherited,
+    timeoutMs: docker.timeoutMs,
+    signal,
+  });
+}
+
+/** The directories for which Docker has made new, anonymous volumes, although no `--mount` has asked for that. */
+async function anonymousVolumes(docker: Docker, name: string, signal: AbortSignal) {
+  const inspect = (container: string) =>
+    docker.inspect(container, mountsTemplate, mountsSchema, signal);
+  const [mounts, requested, lenders] = await inspect(name);
+  const taken = new Set(requested?.map(({ Target }) => Target));
+  for (const lender of lenders ?? []) {
+    const [borrowed] = await inspect(lender.replace(/:r[ow]$/, ''));
+    for (const { Destination } of borrowed) taken.add(Destination);
+  }
+  return mounts
+    .filter(({ Name = '', Destination }) => /^[0-9a-f]{64}$/.test(Name) && !taken.has(Destination))
+    .map(({ Destination }) => Destination);
+}

@@ -1,0 +1,122 @@
+import { join } from 'node:path';
+import { oneAtATime } from '@tserf/agent/plugin';
+import { type Spec, type StepContext, StepError, type Version } from '@tserf/rollout';
+import type { AppContext } from '../app/app.js';
+import type { ContainerOptions } from '../app/options.js';
+import { ReleaseList } from '../app/release-list.js';
+import { type Docker, noSignal } from './docker.js';
+import { digestSchema, imageContentSchema } from './protocol.js';
+
+/** Images may have gigabytes. */
+export const downloadLimitMs = 60 * 60_000;
+
+/** The images of one app on this node. It deletes only those that it has downloaded. */
+export class Images {
+  /** The releases, identified by `referenceOf`. */
+  readonly list: ReleaseList;
+  /** The image of the last `lookUp`. Any member can ask for one, so only the last is kept. */
+  readonly #lookedUp: ReleaseList;
+  readonly #docker: Docker;
+  readonly #repository: string;
+  readonly #inTurn = oneAtATime();
+
+  constructor(docker: Docker, { name, stateDir }: AppContext, { image, keep }: ContainerOptions) {
+    const keyOf = (release: Version) => this.referenceOf(release);
+    this.#docker = docker;
+    this.#repository = image;
+    this.list = new ReleaseList({
+      path: join(stateDir, `images-${name}.json`),
+      keep,
+      keyOf,
+      remove: (release) => this.#deleteUnless(release, (other) => keyOf(other) !== keyOf(release)),
+    });
+    this.#lookedUp = new ReleaseList({
+      path: join(stateDir, `lookup-${name}.json`),
+      keep,
+      keyOf,
+      remove: (release) => this.#deleteUnless(release, () => true),
+    });
+  }
+
+  /** Docker uses the digest, and shows the tag. */
+  referenceOf(release: Version): string {
+    return `${this.#repository}:${release.version}@${digestOf(release)}`;
+  }
+
+  /** Downloads what the tag of a version leads to now, and returns its digest. */
+  lookUp(version: string, signal: AbortSignal): Promise<string> {
+    return this.#inTurn(async () => {
+      const output = await this.#pull(`${this.#repository}:${version}`, signal);
+      const digest = digestSchema.safeParse(/^Digest: (\S+)$/m.exec(output)?.[1]).data;
+      if (digest === undefined) throw new StepError("'docker pull' has printed no digest");
+      const release = { version, content: { digest } };
+      if ((await this.#lookedUp.find(this.referenceOf(release))) === undefined)
+        await this.#lookedUp.add(release, undefined);
+      return digest;
+    });
+  }
+
+  /** Downloads the image of a spec, and lists it. */
+  async add(spec: Spec, running: string | undefined, step: StepContext): Promise<void> {
+    const isListed = (await this.list.find(this.referenceOf(spec))) !== undefined;
+    // Later, the tag may have moved. The spec is known to be good then, because its targets have checked it.
+    const isNew = !isListed && !step.isReconciling && !spec.isKept;
+    if (isNew && spec.content?.['isFromTag']) await this.#checkTag(spec, step);
+    if (!isListed) await this.list.add(spec, running);
+    await this.ensure(spec, step);
+  }
+
+  /** Downloads an image unless it is here. `docker image prune` deletes kept ones. */
+  async ensure(release: Version, { enter, signal }: StepContext): Promise<void> {
+    const reference = this.referenceOf(release);
+    if ((await this.#digestsOf(reference, signal)) !== undefined) return;
+    enter('downloading the image');
+    await this.#pull(reference, signal);
+  }
+
+  /** Deletes all images. */
+  async clear(): Promise<void> {
+    const { releases } = await this.list.read();
+    for (const release of releases) await this.#delete(release);
+    await this.list.clear();
+    await this.#inTurn(() => this.#lookedUp.clear());
+  }
+
+  async #checkTag(spec: Spec, { enter, signal }: StepContext): Promise<void> {
+    enter('downloading the image');
+    const found = await this.lookUp(spec.version, signal);
+    if (found === digestOf(spec)) return;
+    throw new StepError(
+      `the tag ${spec.version} leads to ${found} here, and not to the deploy's ${digestOf(spec)}: choose the image with -checksum`,
+    );
+  }
+
+  /** Several versions can have the same image. */
+  async #deleteUnless(release: Version, counts: (other: Version) => boolean): Promise<void> {
+    const { releases } = await this.list.read();
+    if (!releases.some((other) => counts(other) && digestOf(other) === digestOf(release)))
+      await this.#delete(release);
+  }
+
+  async #delete(release: Version): Promise<void> {
+    const tag = `${this.#repository}:${release.version}`;
+    const isTagged = (await this.#digestsOf(tag, noSignal))?.includes(`@${digestOf(release)}`);
+    const references = [...(isTagged ? [tag] : []), this.referenceOf(release)];
+    // The image may be gone, or another container may use it.
+    await this.#docker.run(['image', 'rm', ...references], noSignal).catch(() => undefined);
+  }
+
+  /** Undefined if Docker does not have the image. */
+  async #digestsOf(reference: string, signal: AbortSignal): Promise<string | undefined> {
+    const inspect = ['image', 'inspect', reference];
+    return this.#docker.format(inspect, '{{.RepoDigests}}', signal).then(String, () => undefined);
+  }
+
+  #pull(reference: string, signal: AbortSignal): Promise<string> {
+    return this.#docker.run(['pull', reference], signal, { timeoutMs: downloadLimitMs });
+  }
+}
+
+function digestOf({ content }: Version): string | undefined {
+  return imageContentSchema.safeParse(content).data?.digest;
+}

@@ -1,0 +1,52 @@
+import { ShellCommandError } from '@tserf/agent/plugin';
+import { InterruptedStepError, StepError, stepError } from '@tserf/rollout';
+import { commandWords, oneOffOptions } from './arguments.js';
+import { type ContainerPlan, createContainer, expandWords } from './create.js';
+import { type Docker, noSignal } from './docker.js';
+
+/** The name of the container in which an app's `migrate` runs. */
+export function migrationName(app: string): string {
+  return `${app}.tserf-migrate`;
+}
+
+/**
+ * Runs `migrate` in a one-off container that is like the app's, but gets no traffic.
+ *
+ * @throws {InterruptedStepError} If it was killed, because of the time limit or the signal.
+ */
+export async function runMigration(
+  docker: Docker,
+  line: string,
+  release: Pick<ContainerPlan, 'app' | 'image' | 'settings'>,
+  signal: AbortSignal,
+): Promise<void> {
+  const name = migrationName(release.app);
+  if (await docker.isRunning(name, signal))
+    throw new StepError(
+      `an earlier migration is still running in the container ${name}: wait for it, or stop it`,
+    );
+  const [entrypoint, ...command] = commandWords(line);
+  const options = [
+    ...oneOffOptions(await expandWords(docker, 'docker_options', release, signal)),
+    '--restart=no',
+    `--entrypoint=${entrypoint}`,
+  ];
+  try {
+    await createContainer(docker, { ...release, name, options, command }, signal);
+    await startAndWait(docker, name, signal);
+  } finally {
+    // Killing the CLI does not stop the container. If Docker is gone, the next migration cleans up.
+    await docker.discard(name, noSignal).catch(() => undefined);
+  }
+}
+
+async function startAndWait(docker: Docker, name: string, signal: AbortSignal): Promise<void> {
+  try {
+    await docker.run(['start', '--attach', name], signal, { name: "the hook 'migrate'" });
+  } catch (error) {
+    const hasExited = error instanceof ShellCommandError && error.failure.startsWith('exit status');
+    if (hasExited && !(await docker.isRunning(name, noSignal).catch(() => true))) throw error;
+    const { message, output } = stepError(error);
+    throw new InterruptedStepError(message, output);
+  }
+}

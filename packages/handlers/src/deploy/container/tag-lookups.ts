@@ -1,0 +1,76 @@
+// A coordinator may have neither Docker nor the registry's login, so a target looks up the digest of a tag.
+
+import { randomUUID } from 'node:crypto';
+import { type HandlerContext, type InputOf, pause, reasonOf } from '@tserf/agent/plugin';
+import type { Content } from '@tserf/rollout';
+import { downloadLimitMs } from './images.js';
+import { containerProtocol, type LookupReply } from './protocol.js';
+
+type LookupRequest = InputOf<typeof containerProtocol.queries.lookUpTag>;
+
+/** How long a reply waits for a running lookup. */
+const replyWaitMs = 1_000;
+
+const queryTimeoutMs = 10_000;
+
+/** How many nodes are tried. */
+const nodesLimit = 3;
+
+/** This node's side of `lookUpTag`. It runs one lookup at a time for each app. */
+export class TagLookups {
+  readonly #last = new Map<string, { id: string; isDone: boolean; reply: Promise<LookupReply> }>();
+
+  /** @param lookUp Resolves to the digest. */
+  async answer({ id, app }: LookupRequest, lookUp: () => Promise<string>): Promise<LookupReply> {
+    let lookup = this.#last.get(app);
+    if (lookup === undefined || (lookup.isDone && lookup.id !== id)) {
+      const started = { id, isDone: false, reply: replyOf(lookUp()) };
+      void started.reply.then(() => {
+        started.isDone = true;
+      });
+      this.#last.set(app, started);
+      lookup = started;
+    }
+    const reply = await Promise.race([lookup.reply, pause(replyWaitMs)]);
+    return (lookup.id === id && reply) || { status: 'running' };
+  }
+}
+
+/**
+ * Has one of these nodes look up the tag of a version. Resolves to the content of the spec, or to undefined if the app is no container.
+ *
+ * @throws {Error} If no node can download the image.
+ */
+export async function lookUpTag(
+  context: HandlerContext,
+  nodes: readonly string[],
+  { app, version }: Omit<LookupRequest, 'id'>,
+): Promise<Content | undefined> {
+  let problem: string | undefined;
+  for (const node of nodes.slice(0, nodesLimit)) {
+    const reply = await awaitLookup(context, node, { id: randomUUID(), app, version });
+    if (reply.status === 'found') return { digest: reply.digest, isFromTag: true };
+    if (reply.status === 'failed') problem ??= `${node}: ${reply.reason}`;
+  }
+  if (problem !== undefined) throw new Error(`cannot look up ${app} ${version}: ${problem}`);
+  return undefined;
+}
+
+async function awaitLookup(context: HandlerContext, node: string, request: LookupRequest) {
+  const options = { nodes: [node], timeoutMs: queryTimeoutMs, signal: context.signal };
+  for (const untilMs = performance.now() + downloadLimitMs; performance.now() < untilMs; ) {
+    let answer: LookupReply = { status: 'failed', reason: 'no answer' };
+    for await (const reply of context.ask(containerProtocol.queries.lookUpTag, request, options))
+      answer = reply.status === 'ok' ? reply.output : { status: 'failed', reason: reply.message };
+    if (answer.status !== 'running') return answer;
+    await pause(100, context.signal);
+  }
+  return { status: 'failed', reason: 'the download takes too long' } as const;
+}
+
+function replyOf(digest: Promise<string>): Promise<LookupReply> {
+  return digest.then(
+    (found) => ({ status: 'found', digest: found }),
+    (error) => ({ status: 'failed', reason: reasonOf(error).slice(0, 1_000) }),
+  );
+}

@@ -1,0 +1,75 @@
+import {
+  bool,
+  CommandError,
+  defineAgentCommand,
+  integer,
+  memberAsker,
+  printLine,
+  showValue,
+  signerFlags,
+  toFlag,
+} from '@tserf/command';
+import { follow, interruptSignal, type SessionCommand } from '../../../shared/sessions/follow.js';
+import { findAppNodes } from '../../placement/find-nodes.js';
+import { findSessionSigner } from '../../placement/signer.js';
+import { type LogsTerms, linesLimit, logsProtocol, logsSubject } from '../protocol.js';
+import { MergedLines } from './merged-lines.js';
+
+export const command = defineAgentCommand({
+  usage: 'logs [options] app',
+  description: [
+    'Shows the output of an app on all its nodes, merged by time. Each line begins with the name of its node. With -format=json, each line is an object with node, time and text.',
+    'The agent needs the plugin "@tserf/handlers/deploy", and your SSH key needs the role logs.APP@tserf.',
+    'Exits with 1 if the output is incomplete: a node is down or refuses, or lines were dropped.',
+  ],
+  flags: {
+    f: bool('Follow: print new lines until Ctrl-C.', false),
+    lines: integer('N', `How many earlier lines to show of each node, up to ${linesLimit}.`, 100),
+    ...toFlag,
+    ...signerFlags,
+  },
+  examples: [
+    ['tserf logs shop', 'Show the last 100 lines of each node.'],
+    ['tserf logs shop -f -lines 0 -to name=web-1', 'Show what web-1 prints from now on.'],
+  ],
+  failure: 'Error reading the logs',
+  check: ({ flags }) =>
+    flags.lines >= 0 && flags.lines <= linesLimit
+      ? undefined
+      : `-lines must be from 0 to ${linesLimit}`,
+  async run(context, client) {
+    const { flags, io } = context;
+    const [app = ''] = context.args;
+    const { configured, orphaned, unreachable } = await findAppNodes(client, app, flags.to);
+    let isComplete = true;
+    const complain = (node: string, problem: string) => {
+      isComplete = false;
+      printLine(io.stderr, showValue(`${node}: ${problem}`));
+    };
+    for (const { name, reason, hasLeft } of unreachable) if (!hasLeft) complain(name, reason);
+    for (const name of orphaned) complain(name, `${app} is no longer in its option 'apps'`);
+    if (configured.length === 0)
+      throw new CommandError(`no selected node that answers has an app '${app}'`);
+
+    const terms: LogsTerms = { lines: flags.lines, follows: flags.f };
+    const sign = await findSessionSigner(context, client, logsSubject(app));
+    const ask = memberAsker(client, logsProtocol.queries.logs);
+    const output = new MergedLines(context, configured, terms);
+    const sessions: SessionCommand = {
+      ...(await sign(terms, flags.to)),
+      plugin: '@tserf/handlers/deploy',
+      ask: (node, poll) => ask(node, { ...poll, app }),
+      output,
+      signal: interruptSignal(io),
+    };
+    await Promise.all(
+      configured.map(async (node) => {
+        const { result, reason } = await follow(node, sessions);
+        if (result !== 'succeeded') complain(node, `${result}: ${reason}`);
+        else if (terms.follows && !sessions.signal?.aborted) complain(node, 'its log has ended');
+      }),
+    );
+    if (sessions.signal?.aborted && !terms.follows) return 130;
+    return isComplete && !output.hasDroppedLines ? 0 : 1;
+  },
+});

@@ -1,0 +1,119 @@
+import { after, byCodePoint, readJson, type Timer } from '@tserf/agent/plugin';
+import {
+  type FormatContext,
+  formatJsonLine,
+  isoTime,
+  printLine,
+  showText,
+  showValue,
+} from '@tserf/command';
+import type { SessionOutput } from '../../../shared/sessions/follow.js';
+import { type LogRecord, type LogsTerms, lineLimit, recordSchema } from '../protocol.js';
+
+/** How long a followed line waits for earlier ones of other nodes. Polls are at most half as far apart. */
+const holdMs = 1_000;
+
+/** With more followed lines waiting, they are printed at once. */
+const waitingLimit = 50_000;
+
+/** With more characters waiting for the reader, such as a pager, nodes are not asked for more. */
+const unwrittenLimit = 256 * 1_024;
+
+/** JSON needs up to six characters for one. */
+const recordLimit = 7 * lineLimit;
+
+interface Line {
+  readonly node: string;
+  readonly record: LogRecord;
+  /** Never decreases within a node, so that its lines keep their order. */
+  readonly sortMs: number;
+  /** By the monotonic clock. */
+  readonly arrivedMs: number;
+}
+
+interface NodeState {
+  /** The start of a record whose rest has not arrived. */
+  rest: string;
+  sortMs: number;
+  count: number;
+}
+
+/** Prints the log lines of many nodes in the order of their times. */
+export class MergedLines implements SessionOutput {
+  hasDroppedLines = false;
+  readonly #context: FormatContext;
+  readonly #terms: LogsTerms;
+  readonly #running: Map<string, NodeState>;
+  readonly #labelWidth: number;
+  #waiting: Line[] = [];
+  #timer: Timer | undefined;
+
+  constructor(context: FormatContext, nodes: readonly string[], terms: LogsTerms) {
+    this.#context = context;
+    this.#terms = terms;
+    this.#running = new Map(nodes.map((node) => [node, { rest: '', sortMs: 0, count: 0 }]));
+    this.#labelWidth = Math.max(...nodes.map((node) => showValue(node).length));
+  }
+
+  get isBlocked(): boolean {
+    return (this.#context.io.stdout.writableLength ?? 0) > unwrittenLimit;
+  }
+
+  add(node: string, text: string): void {
+    const state = this.#running.get(node);
+    if (state === undefined) return;
+    const lines = (state.rest + text).split('\n');
+    state.rest = lines.pop()?.slice(0, recordLimit) ?? '';
+    for (const line of lines) {
+      state.count += 1;
+      if (!this.#terms.follows && state.count > this.#terms.lines) break;
+      const record = readJson(recordSchema, line) ?? { dropped: 1 };
+      if ('text' in record) state.sortMs = Math.max(state.sortMs, record.atMs ?? 0);
+      this.#waiting.push({ node, record, sortMs: state.sortMs, arrivedMs: performance.now() });
+    }
+    if (!this.#terms.follows) return;
+    if (this.#waiting.length > waitingLimit) this.#flush(Number.POSITIVE_INFINITY);
+    else this.#schedule();
+  }
+
+  /** After the last node, everything has been printed. */
+  end(node: string): void {
+    this.#running.delete(node);
+    if (this.#running.size === 0) this.#flush(Number.POSITIVE_INFINITY);
+  }
+
+  #schedule(): void {
+    if (this.#waiting.length > 0)
+      this.#timer ??= after(holdMs / 4, () => this.#flush(performance.now() - holdMs));
+  }
+
+  /** Prints the lines that have arrived by this time, and all that come before them. */
+  #flush(arrivedByMs: number): void {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    this.#waiting.sort(
+      (one, other) => one.sortMs - other.sortMs || byCodePoint(one.node, other.node),
+    );
+    const last = this.#waiting.findLastIndex(({ arrivedMs }) => arrivedMs <= arrivedByMs);
+    for (const line of this.#waiting.splice(0, last + 1)) this.#print(line);
+    this.#schedule();
+  }
+
+  #print({ node, record }: Line): void {
+    const { flags, io } = this.#context;
+    if ('dropped' in record) {
+      this.hasDroppedLines = true;
+      printLine(io.stderr, `${showValue(node)}: ${record.dropped} lines were dropped`);
+      return;
+    }
+    const time = isoTime(record.atMs);
+    if (flags.format === 'json') {
+      printLine(io.stdout, formatJsonLine({ node, time: time ?? null, text: record.text }));
+      return;
+    }
+    // Each line has a label, so that a node cannot print in the name of another.
+    const label = showValue(node).padEnd(this.#labelWidth);
+    for (const text of record.text.replace(/\r$/, '').split(/\r?\n/))
+      printLine(io.stdout, `${label} | ${showText(text)}`);
+  }
+}

@@ -1,0 +1,49 @@
+import type { SessionIo } from '../../shared/sessions/session.js';
+import type { SessionTask } from '../../shared/sessions/sessions.js';
+import type { App } from '../app/app.js';
+import { type LogRecord, type LogsTerms, lineLimit, logsSubject, termsSchema } from './protocol.js';
+
+type LogSource = Pick<App, 'logs'>;
+
+/** Sends an app's output to `tserf logs`. */
+export function logsTask(name: string, app: LogSource | undefined): SessionTask<LogsTerms> {
+  return {
+    subject: logsSubject(name),
+    termsSchema,
+    async run(terms, io) {
+      if (app === undefined) throw new Error(`this node has no app ${name} in its option 'apps'`);
+      await sendLines(app, terms, io).catch((error) => {
+        // Stopping is the normal way to finish.
+        if (!io.signal.aborted) throw error;
+      });
+    },
+  };
+}
+
+/** The earlier lines wait for the reader. Later ones cannot, so they are dropped and counted while the buffer is full. */
+async function sendLines(app: LogSource, terms: LogsTerms, io: SessionIo): Promise<void> {
+  const send = (record: LogRecord) => io.write(Buffer.from(`${JSON.stringify(record)}\n`));
+  let count = 0;
+  let dropped = 0;
+  let caughtUp: Promise<void> | undefined;
+  const reportDropped = () => {
+    if (dropped === 0 || io.isFull) return;
+    void send({ dropped });
+    dropped = 0;
+  };
+  for await (const { atMs, text } of app.logs({ ...terms, signal: io.signal })) {
+    count += 1;
+    if (dropped > 0 || io.isFull) {
+      // The app may print nothing more, so the report does not wait for its next line.
+      if (dropped === 0) void caughtUp?.then(reportDropped);
+      dropped += 1;
+      continue;
+    }
+    caughtUp = send({
+      atMs,
+      text: text.length > lineLimit ? `${text.slice(0, lineLimit)}…` : text,
+    });
+    if (count <= terms.lines) await caughtUp;
+  }
+  if (dropped > 0) await caughtUp;
+}

@@ -1,0 +1,72 @@
+import { type CallFunctions, defineProtocol } from '@tserf/agent/plugin';
+import type { RolloutContext, Rollouts } from '@tserf/rollout';
+import { Sessions } from '../shared/sessions/sessions.js';
+import type { App } from './app/app.js';
+import { hasSettings } from './app/settings.js';
+import { ContainerApp } from './container/container-app.js';
+import { containerProtocol } from './container/protocol.js';
+import { TagLookups } from './container/tag-lookups.js';
+import { logsProtocol } from './logs/protocol.js';
+import { logsTask } from './logs/task.js';
+import { type Placement, placementProtocol } from './placement/protocol.js';
+import { removalProtocol } from './removal/protocol.js';
+import { removalTask } from './removal/task.js';
+
+/** The queries about apps that are no part of a rollout. */
+export const operationsProtocol = defineProtocol({
+  plugin: 'deploy',
+  queries: {
+    ...placementProtocol.queries,
+    ...logsProtocol.queries,
+    ...removalProtocol.queries,
+    ...containerProtocol.queries,
+  },
+});
+
+/** The roles that these queries check, besides that of a deploy. */
+export const operationsRoles = ['logs.*', 'delete-data.*'];
+
+interface Operations {
+  readonly queries: CallFunctions<typeof operationsProtocol.queries>;
+  stop(): Promise<void>;
+}
+
+/** Answers `operationsProtocol`. */
+export function startOperations(
+  context: RolloutContext,
+  rollouts: Rollouts,
+  appOf: (name: string) => App | undefined,
+): Operations {
+  const isUnsigned = () => context.options.unsigned;
+  const logs = new Sessions(context, isUnsigned);
+  const removals = new Sessions(context, isUnsigned);
+  const lookups = new TagLookups();
+  return {
+    queries: {
+      placement: ({ app }) => placementOf(context, app, appOf(app)),
+      logs: (poll, call) => logs.answer(poll, call, logsTask(poll.app, appOf(poll.app))),
+      remove: (poll, call) =>
+        removals.answer(poll, call, removalTask(poll, appOf(poll.app), rollouts)),
+      lookUpTag(request) {
+        const app = appOf(request.app);
+        if (!(app instanceof ContainerApp)) return { status: 'not-a-container' };
+        return lookups.answer(request, () => app.lookUp(request.version, context.signal));
+      },
+    },
+    async stop() {
+      await Promise.all([logs.stop(), removals.stop()]);
+    },
+  };
+}
+
+function placementOf(
+  { dir, leases }: RolloutContext,
+  name: string,
+  app: App | undefined,
+): Placement {
+  if (app === undefined) return { status: hasSettings(dir, name) ? 'orphaned' : 'absent' };
+  const peers = leases?.peersOf(name);
+  // A node that has never taken part in a deploy knows no peers.
+  const isInformed = peers?.length !== 0 || hasSettings(dir, name);
+  return { status: 'configured', peers: isInformed ? peers : undefined };
+}

@@ -1,0 +1,29 @@
+import type { Patterns, RpcClient, SignerContext } from '@tserf/command';
+import { findSigner } from '@tserf/command/signing';
+import { newTickets, type Subject } from '@tserf/signing';
+import { kind } from '../protocol.js';
+
+/** Signs the command for the sessions on an app's nodes. */
+type SessionSigner = (
+  terms: Readonly<Record<string, unknown>>,
+  to: Patterns,
+) => Promise<{ readonly signedCommand: string; ticketFor(node: string): string }>;
+
+/**
+ * Finds the user's key for a subject. With `unsigned: true` on the connected agent, commands are plain JSON instead.
+ *
+ * @throws {CommandError} If no key has the role, or the agent lacks the plugin.
+ */
+export async function findSessionSigner(
+  context: SignerContext,
+  client: RpcClient,
+  subject: Subject,
+): Promise<SessionSigner> {
+  const rule = await client.call(kind.protocol.requests.signing, { resource: subject.resource });
+  const sign = rule === null ? undefined : await findSigner(context, client, subject);
+  return async (terms, to) => {
+    const { ticketKey, ticketFor } = newTickets();
+    const fields = { ...terms, ...subject, to, ticketKey };
+    return { signedCommand: (await sign?.(fields)) ?? JSON.stringify(fields), ticketFor };
+  };
+}

@@ -1,0 +1,176 @@
+import { readJson } from '@tserf/agent/plugin';
+import {
+  bool,
+  CommandError,
+  countNodes,
+  defineAgentCommand,
+  groupNodes,
+  isConfirmed,
+  memberAsker,
+  type Result,
+  type RpcClient,
+  showValue,
+  signerFlags,
+  yesFlag,
+} from '@tserf/command';
+import { prepareForget } from '@tserf/rollout/commands';
+import { readStatus } from '@tserf/rollout/protocol';
+import { follow, type SessionCommand } from '../../shared/sessions/follow.js';
+import type { Removal } from '../app/app.js';
+import { agentApp } from '../app/options.js';
+import { type AppNodes, findAppNodes } from '../placement/find-nodes.js';
+import { findSessionSigner } from '../placement/signer.js';
+import { kind } from '../protocol.js';
+import {
+  type RemovalRequest,
+  type RemovalTerms,
+  removalProtocol,
+  removalSchema,
+  removalSubject,
+} from './protocol.js';
+
+type NodeOutcome =
+  | ({ readonly isRemoved: true } & Removal)
+  | { readonly isRemoved: false; readonly reason: string };
+
+/** More output of one node is ignored. In characters. */
+const outputLimit = 16_384;
+
+export const removeCommand = defineAgentCommand({
+  usage: 'deploy remove [options] app',
+  description: [
+    "Takes an app out of its load balancers, stops it on all nodes for good, and deletes its releases. Its data in 'shared' stays, and the command says where. Afterwards, you can delete the app's entry from the nodes' configuration, or deploy it again.",
+    'Your SSH key needs the role deploy.APP@tserf, and with -delete-data also delete-data.APP@tserf.',
+    'Exits with 1 if the app may still be on a node, such as one that is down. Repeating the command is harmless.',
+  ],
+  flags: {
+    'delete-data': bool("Also delete the data in 'shared', or the container's volumes.", false),
+    ...yesFlag,
+    ...signerFlags,
+  },
+  examples: [
+    ['tserf deploy remove shop', 'Remove the app, and keep its data.'],
+    ['tserf deploy remove shop -delete-data', 'Also delete its data, after a confirmation.'],
+  ],
+  failure: 'Error removing',
+  check: ({ args }) =>
+    args[0] === agentApp
+      ? `the app ${agentApp} is the agent itself (to stop managing it, run "tserf deploy forget ${agentApp}")`
+      : undefined,
+  async run(context, client) {
+    const { flags, io } = context;
+    const [app = ''] = context.args;
+    const request: RemovalRequest = { app, deletesData: flags['delete-data'] };
+    const nodes = await findAppNodes(client, app, {});
+    if (nodes.configured.length === 0) throw new CommandError(absenceText(app, nodes));
+    if (request.deletesData && !flags.yes && io.onKey === undefined)
+      throw new CommandError(
+        '-delete-data needs a confirmation, and there is no terminal: add -yes',
+      );
+    // A missing role must show before anything has changed.
+    const sign = await findSessionSigner(context, client, removalSubject(request));
+    const forget = await prepareForget(context, client, kind, app);
+    const question = `Delete ${app} and all its data on ${countNodes(nodes.configured.length)}? This cannot be undone.`;
+    if (request.deletesData && !(await isConfirmed(io, question, flags.yes))) return 1;
+
+    await refuseDuringRollout(client, app);
+    await forget();
+    const signed = await sign({ verb: 'remove' } satisfies RemovalTerms, {});
+    const outcomes = skippedNodes(app, nodes);
+    const ask = memberAsker(client, removalProtocol.queries.remove);
+    await Promise.all(
+      nodes.configured.map(async (node) => {
+        const outcome = await removeFrom(node, {
+          ...signed,
+          ask: (name, poll) => ask(name, { ...poll, ...request }),
+        });
+        outcomes.set(node, outcome);
+      }),
+    );
+    return resultOf(request, outcomes);
+  },
+});
+
+async function removeFrom(
+  node: string,
+  session: Omit<SessionCommand, 'output' | 'plugin'>,
+): Promise<NodeOutcome> {
+  let json = '';
+  const { result, reason } = await follow(node, {
+    ...session,
+    plugin: '@tserf/handlers/deploy',
+    output: {
+      isBlocked: false,
+      add(_node, text) {
+        json = (json + text).slice(0, outputLimit);
+      },
+      end() {},
+    },
+  });
+  if (result !== 'succeeded') return { isRemoved: false, reason: `${result}: ${reason}` };
+  return { isRemoved: true, ...readJson(removalSchema, json) };
+}
+
+async function refuseDuringRollout(client: RpcClient, app: string): Promise<void> {
+  const status = await readStatus(
+    (input) => client.call(kind.protocol.requests.status, input),
+    app,
+  );
+  const rollout = status.flatMap(({ nodes }) => nodes).find(({ leasedTo }) => leasedTo)?.leasedTo;
+  if (rollout !== undefined)
+    throw new CommandError(
+      `a rollout of ${app} is running, coordinated by ${rollout.coordinator}: wait for it, or run "tserf deploy cancel ${app}"`,
+    );
+}
+
+function skippedNodes(app: string, { orphaned, unreachable }: AppNodes): Map<string, NodeOutcome> {
+  const outcomes = new Map<string, NodeOutcome>();
+  for (const name of orphaned) outcomes.set(name, { isRemoved: false, reason: orphanText(app) });
+  for (const { name, reason } of unreachable) {
+    const remedy = 'it keeps the app if it has it; repeat this command when it is back';
+    outcomes.set(name, { isRemoved: false, reason: `${reason} (${remedy})` });
+  }
+  return outcomes;
+}
+
+function absenceText(app: string, { orphaned, unreachable }: AppNodes): string {
+  if (orphaned.length > 0) return `${orphaned.join(', ')}: ${orphanText(app)}`;
+  const silent = unreachable.map(({ name }) => name).join(', ');
+  return `no node has an app '${app}'${silent && ` (no answer from ${silent})`}`;
+}
+
+/** Without its entry, a node neither knows where the app is, nor lets operators act on it. */
+function orphanText(app: string): string {
+  return `${app} is still installed, but no longer in the option 'apps': put its entry back, run "tserf reload" there, and repeat this command`;
+}
+
+function resultOf({ app }: RemovalRequest, outcomes: ReadonlyMap<string, NodeOutcome>): Result {
+  const groups = groupNodes(outcomes);
+  const removed = [...outcomes.values()].filter(({ isRemoved }) => isRemoved).length;
+  const isComplete = removed === outcomes.size;
+  const lines = [
+    `${app} was removed from ${isComplete ? '' : `${removed} of `}${countNodes(outcomes.size)}`,
+    ...groups.map(({ nodes, value }) => `  ${nodes.join(', ')}: ${outcomeText(value)}`),
+  ];
+  const nodes = groups.flatMap(({ nodes: names, value }) =>
+    names.map((name) => ({
+      name,
+      removed: value.isRemoved,
+      kept_data: (value.isRemoved && value.keptData) || null,
+      may_still_run: !value.isRemoved || (value.mayStillRun ?? false),
+      reason: value.isRemoved ? null : value.reason,
+    })),
+  );
+  return {
+    text: lines.map(showValue).join('\n'),
+    json: { ok: isComplete, resource: app, nodes },
+    exitCode: isComplete ? 0 : 1,
+  };
+}
+
+function outcomeText(outcome: NodeOutcome): string {
+  if (!outcome.isRemoved) return outcome.reason;
+  const data =
+    outcome.keptData === undefined ? 'no data is left' : `its data stays in ${outcome.keptData}`;
+  return outcome.mayStillRun ? `${data}. tserf does not run this app, so stop it yourself` : data;
+}

@@ -1,0 +1,24 @@
+import type { Rollouts } from '@tserf/rollout';
+import type { SessionTask } from '../../shared/sessions/sessions.js';
+import type { App } from '../app/app.js';
+import { type RemovalRequest, type RemovalTerms, removalSubject, termsSchema } from './protocol.js';
+
+/** Removes an app from this node. Once it has begun, it continues without the CLI. */
+export function removalTask(
+  request: RemovalRequest,
+  app: App | undefined,
+  rollouts: Pick<Rollouts, 'uninstall'>,
+): SessionTask<RemovalTerms> {
+  const { app: name, deletesData } = request;
+  return {
+    subject: removalSubject(request),
+    termsSchema,
+    async run(_terms, io) {
+      if (app === undefined) throw new Error(`this node has no app ${name} in its option 'apps'`);
+      await rollouts.uninstall(name, async (signal) => {
+        const removal = await app.remove({ deletesData, signal });
+        await io.write(Buffer.from(JSON.stringify(removal)));
+      });
+    },
+  };
+}

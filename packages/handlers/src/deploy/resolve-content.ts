@@ -1,0 +1,43 @@
+import { type HandlerContext, memberSelector, z } from '@tserf/agent/plugin';
+import type { SerfMember } from '@tserf/core';
+import type { Content, ProposedUpdate, Rollouts } from '@tserf/rollout';
+import { lookUpTag } from './container/tag-lookups.js';
+import { placementProtocol } from './placement/protocol.js';
+
+/** `to` selects the targets of the deploy. Other nodes may have another registry. */
+const paramsSchema = z.object({ to: z.record(z.string(), z.string()).default({}) });
+
+/** A release is a set of uploaded files, a version that some node has kept, or the image to which a tag leads. */
+export async function resolveContent(
+  { resource: app, version, content, params }: ProposedUpdate,
+  context: HandlerContext,
+  rollouts: Rollouts,
+): Promise<Content> {
+  if (Object.keys(content).length > 0) return content;
+  const kept = await rollouts.find(app, version);
+  if (kept !== undefined) return kept;
+
+  const { to } = paramsSchema.parse(params);
+  const selected = context.members().filter(await memberSelector(to));
+  const nodes = await nodesWith(context, app, selected);
+  const image = await lookUpTag(context, nodes, { app, version });
+  if (image !== undefined) return image;
+  if (nodes.length > 0)
+    throw new Error(
+      `no node has kept ${app} ${version}: name its directory, archive or URL (write a directory with a slash, as in ./build)`,
+    );
+  const known = (await rollouts.status()).map(({ resource }) => resource);
+  if (known.includes(app)) throw new Error(`no node that -to selects has the app '${app}'`);
+  throw new Error(`no node has an app '${app}' (there are: ${known.join(', ') || 'none'})`);
+}
+
+/** The status does not list an app that was forgotten or removed, so the members are asked. */
+async function nodesWith(context: HandlerContext, app: string, members: readonly SerfMember[]) {
+  const nodes = members.flatMap(({ name, status }) => (status === 'alive' ? name : []));
+  if (nodes.length === 0) throw new Error('-to selects no live member');
+  const options = { nodes, timeoutMs: 3_000, signal: context.signal };
+  const found: string[] = [];
+  for await (const reply of context.ask(placementProtocol.queries.placement, { app }, options))
+    if (reply.status === 'ok' && reply.output.status === 'configured') found.push(reply.from);
+  return found;
+}

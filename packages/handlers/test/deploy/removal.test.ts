@@ -1,0 +1,135 @@
+// @module-tag slow
+import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { TestCluster, TestOperator } from '@tserf/agent/testing';
+import { newTickets } from '@tserf/signing';
+import { expect, test, vi } from 'vitest';
+import deploy from '../../src/deploy/index.js';
+import { removalProtocol } from '../../src/deploy/removal/protocol.js';
+import { run } from '../rollout-commands/run.js';
+import { testDir } from '../shared/files.js';
+
+const ada = new TestOperator('ada');
+const ci = new TestOperator('ci', { roles: ['deploy.shop@tserf'] });
+const patience = { timeout: 60_000 };
+
+/** A cluster where `shop` 1 is deployed, and has an upload. Commands go through `lb`, which has no apps. */
+async function deployed(names: readonly string[], app: object = {}) {
+  const root = testDir();
+  const source = testDir();
+  writeFileSync(join(source, 'index.html'), 'shop');
+  const pathIn = (node: string, path: string) => join(root, node, path);
+  const optionsOf = (node: string) => {
+    const health = { command: `test -e ${pathIn(node, 'current')}`, every: '100ms', failures: 1 };
+    const shop = { dir: join(root, node), shared: ['uploads'], health, healthy_for: '1ms', ...app };
+    return { apps: { shop } };
+  };
+  const cluster = await TestCluster.start(deploy, {
+    nodes: [
+      { name: 'lb', options: {} },
+      ...names.map((name) => ({ name, options: optionsOf(name) })),
+    ],
+    operators: [ada, ci],
+  });
+  async function command(signer: TestOperator, ...args: string[]) {
+    const env = cluster.node('lb').env(signer);
+    const { code, stdout, stderr } = await run(['deploy', ...args], { env });
+    return { code, output: stdout + stderr, stdout };
+  }
+  const deployShop = (...flags: string[]) => command(ci, 'shop', '1', source, ...flags);
+  expect(await deployShop()).toMatchObject({ code: 0 });
+  for (const name of names) writeFileSync(pathIn(name, 'current/uploads/photo'), '');
+  return {
+    cluster,
+    command,
+    deployShop,
+    pathIn,
+    optionsOf,
+    [Symbol.asyncDispose]: () => cluster.stop(),
+  };
+}
+
+const failure = (text: string) => ({ code: 1, output: expect.stringContaining(text) });
+
+test('removing an app keeps its data, is no outage, and allows a later deploy', async () => {
+  await using site = await deployed(['a'], { drain: '200ms' });
+  const { cluster, command, pathIn } = site;
+  const node = cluster.node('a');
+
+  const removed = await command(ci, 'remove', 'shop');
+
+  expect(removed).toMatchObject({ code: 0 });
+  expect(removed.stdout).toBe(
+    `shop was removed from 1 node\n  a: its data stays in ${pathIn('a', 'shared')}. tserf does not run this app, so stop it yourself\n`,
+  );
+  expect(readdirSync(pathIn('a', 'releases'))).toEqual([]);
+  expect(await node.services()).toEqual([]);
+  expect(node.members.find(({ name }) => name === 'a')?.tags).toEqual({ drain: 'shop' });
+  expect(node.auditLog.at(-1)).toMatchObject({
+    signer: 'ci',
+    result: 'succeeded',
+    command: expect.stringContaining('"verb":"remove"'),
+  });
+  expect(await command(ci, 'remove', 'shop')).toMatchObject({ code: 0 });
+
+  expect(await site.deployShop()).toMatchObject({ code: 0 });
+  expect(existsSync(pathIn('a', 'current/uploads/photo'))).toBe(true);
+}, 120_000);
+
+test("deleting an app's data needs a confirmation and a role of its own", async () => {
+  await using site = await deployed(['a']);
+  const { cluster, command, pathIn } = site;
+  const { ticketKey, ticketFor } = newTickets();
+  const signedCommand = ci.sign({ action: 'deploy', resource: 'shop', verb: 'remove', ticketKey });
+  const poll = { app: 'shop', deletesData: true, ticket: ticketFor('a'), offset: 0, signedCommand };
+
+  const replies = await cluster
+    .node('lb')
+    .ask(removalProtocol.queries.remove, { ...poll, action: 'read' }, { nodes: ['a'] });
+
+  expect(replies).toMatchObject([{ output: { end: { result: 'refused' } } }]);
+  expect(await command(ci, 'remove', 'shop', '-delete-data', '-yes')).toMatchObject(
+    failure('does not have the role delete-data.shop@tserf'),
+  );
+  expect(await command(ada, 'remove', 'shop', '-delete-data')).toMatchObject(failure('-yes'));
+  expect(await command(ci, 'status', 'shop')).toMatchObject({ code: 0 });
+
+  const { stdout } = await command(ada, 'remove', 'shop', '-delete-data', '-yes', '-format=json');
+
+  expect(JSON.parse(stdout)).toMatchObject({ ok: true, nodes: [{ name: 'a', kept_data: null }] });
+  expect(existsSync(pathIn('a', 'shared'))).toBe(false);
+}, 120_000);
+
+test('names a node that is away or has lost the entry, and finishes when it is repeated', async () => {
+  await using site = await deployed(['a', 'b', 'c']);
+  const { cluster, command, pathIn } = site;
+  await cluster.node('b').leave();
+  await cluster.node('c').reconfigure({});
+
+  const partial = await command(ci, 'remove', 'shop');
+
+  expect(partial).toMatchObject(failure('shop was removed from 1 of 3 nodes'));
+  expect(partial.stdout).toMatch(/b: .*repeat this command when it is back/);
+  expect(partial.stdout).toMatch(/c: .*put its entry back/);
+
+  await cluster.node('b').start();
+  await cluster.node('c').reconfigure(site.optionsOf('c'));
+  expect(await command(ci, 'remove', 'shop')).toMatchObject({ code: 0 });
+  for (const name of ['a', 'b', 'c']) expect(readdirSync(pathIn(name, 'releases'))).toEqual([]);
+}, 120_000);
+
+test('refuses while a rollout of the app is running', async () => {
+  const hold = join(testDir(), 'hold');
+  const after = `while test -e ${hold}; do touch ${hold}-seen; sleep 0.05; done`;
+  await using site = await deployed(['a'], { after });
+  writeFileSync(hold, '');
+  rmSync(site.pathIn('a', 'current/index.html'));
+  const repair = site.deployShop();
+  await vi.waitFor(() => expect(existsSync(`${hold}-seen`)).toBe(true), patience);
+
+  const refused = await site.command(ci, 'remove', 'shop');
+  rmSync(hold);
+
+  expect(refused).toMatchObject(failure('a rollout of shop is running'));
+  expect(await repair).toMatchObject({ code: 0 });
+}, 120_000);

@@ -1,0 +1,41 @@
+import type { AntiEntropy } from '../desired-state/anti-entropy.js';
+import type { Executor } from '../executor/executor.js';
+import type { Executors } from '../executor/executors.js';
+import type { RolloutHost } from '../host/host.js';
+import { scopeOf } from '../leases/keys.js';
+
+/** How long an uninstall waits for other work on the service. */
+const waitLimitMs = 60_000;
+const pollMs = 250;
+
+interface UninstallParts {
+  readonly host: RolloutHost;
+  readonly executors: Executors;
+  readonly antiEntropy: AntiEntropy;
+}
+
+/** See `Rollouts.uninstall`. */
+export async function uninstall(
+  { host, executors, antiEntropy }: UninstallParts,
+  name: string,
+  work: (signal: AbortSignal) => Promise<void>,
+): Promise<void> {
+  const resource = host.resource(name);
+  if (typeof resource === 'string') throw new Error(resource);
+  const executor = executors.open(name);
+  const { keys } = scopeOf(host, name, resource.service === undefined ? [] : [resource.service]);
+  // This node may have missed the `forget`, or a later rollout.
+  await antiEntropy.sync();
+  for (const untilMs = host.nowMs() + waitLimitMs; ; await host.pause(pollMs)) {
+    const { desired } = executor;
+    if (desired?.content !== undefined)
+      throw new Error(`${name} ${desired.version} is still the desired state here`);
+    const obstacle = host.leases.holderOf(keys)?.description ?? ownObstacle(executor);
+    if (obstacle === undefined) return executor.uninstall(work);
+    if (host.nowMs() > untilMs) throw new Error(`${obstacle} is still in progress`);
+  }
+}
+
+function ownObstacle({ name, isRunning, admission }: Executor): string | undefined {
+  return isRunning || admission?.isFinished === false ? `a change of ${name}` : undefined;
+}
