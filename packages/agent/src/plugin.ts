@@ -92,6 +92,7 @@ export {
   type LeaseHolder,
   leaseHolderSchema,
   leaseProtocol,
+  leasesQuery,
   serviceReportSchema,
 } from './leases/protocol.js';
 

@@ -3,12 +3,15 @@ import { defineProtocol, type HandlerRecord } from '@tserf/client';
 import { checkReplaceable } from '@tserf/core/internal';
 import { serviceLimit, servicesQuery, warningsQuery } from '../health/protocol.js';
 import type { LeaseTable } from '../leases/lease-table.js';
-import { leaseProtocol } from '../leases/protocol.js';
+import { leaseProtocol, leasesQuery } from '../leases/protocol.js';
 import type { Agent } from '../node/agent.js';
 import { agentPlugin } from '../node/declared-queries.js';
 import { keyringQuery } from '../node/keyring-protocol.js';
 import { timelineQuery } from '../node/timeline-protocol.js';
 import { builtInTarget, type QueryTarget } from '../plugins/answer-query.js';
+import { inventoryQueries } from '../status/inventory/inventory.js';
+import { inventoryProtocol } from '../status/inventory/protocol.js';
+import type { NodeStatus } from '../status/node-status.js';
 import { dataDirOf } from '../system/data-dir.js';
 import { UsageSampler } from '../system/usage-sampler.js';
 import type { Handlers } from './handlers.js';
@@ -30,7 +33,9 @@ const agentProtocol = defineProtocol({
     handlers: handlerSummariesQuery,
     log: logQuery,
     keyring: keyringQuery,
+    leases: leasesQuery,
     ...leaseProtocol.queries,
+    ...inventoryProtocol.queries,
   },
 });
 
@@ -42,6 +47,7 @@ export function agentTarget(
   agent: Agent,
   handlers: Handlers,
   leases: LeaseTable,
+  status: NodeStatus,
   startedAtMs: number,
 ): QueryTarget {
   const cores = cpus().length;
@@ -49,6 +55,8 @@ export function agentTarget(
   return builtInTarget(agentProtocol, {
     queries: {
       ...leases.queries,
+      ...inventoryQueries(() => status.inventory()),
+      leases: () => leases.list(),
       services: () => handlers.plugins.services().slice(0, serviceLimit),
       warnings: () => handlers.plugins.warnings().slice(0, serviceLimit),
       timeline: ({ sinceMs }: { sinceMs: number }) =>

@@ -21,6 +21,7 @@ import { answerQuery, type QueryTarget } from '../plugins/answer-query.js';
 import { NodeStatus } from '../status/node-status.js';
 import type { StatusConfig } from '../status/settings.js';
 import { dataDirOf } from '../system/data-dir.js';
+import { isPlugin } from './handler-config.js';
 import { Handlers } from './handlers.js';
 import { progressRequest } from './schedule/schedules.js';
 import type { HandlersConfig } from './settings.js';
@@ -36,6 +37,7 @@ export async function startHandlers(
   const services = new NodeServices({
     setTag: (owner, name, value) => agent.setPluginTag(owner, name, value),
     flushTags: () => agent.flushTags(),
+    changed: () => status.servicesChanged(),
     log: agent.log,
   });
   agent.onTags((announced, operatorTags) => services.tagsAnnounced(announced, operatorTags));
@@ -43,11 +45,15 @@ export async function startHandlers(
     ...openPeerFile(join(dir, '.service-peers'), agent.log),
     recordOf: (node) => records.effectOn(node),
   });
-  const status = new NodeStatus(agent, { records: () => records.table.inEffect(Date.now()) });
+  const status: NodeStatus = new NodeStatus(agent, {
+    records: () => records.table.inEffect(Date.now()),
+    services: () => services.list(),
+    arePluginsRunning: () => handlers.plugins.areRunning(),
+  });
   const maintenance = new MaintenanceService(agent, {
     store: records,
     services,
-    knownNodes: async () => (await status.read()).nodes.map(({ name }) => name),
+    knownNodes: () => status.knownNodes(),
     operators() {
       if (!agent.config.operators) return undefined;
       // Undefined would mean that commands need no signature.
@@ -86,7 +92,7 @@ export async function startHandlers(
   // Loaded by the first query, because its schemas need zod.
   const ownTarget = () => {
     own ??= import('./agent-queries.js').then(({ agentTarget }) =>
-      agentTarget(agent, handlers, leases, startedAtMs),
+      agentTarget(agent, handlers, leases, status, startedAtMs),
     );
     return own;
   };
@@ -105,14 +111,24 @@ export async function startHandlers(
       operators ??= await openOperators(agent, dir, () => handlers.plugins.roles());
     }
     await handlers.configure(config);
+    if (config.handlers.some(({ runs }) => isPlugin(runs))) void status.inventory();
+    status.servicesChanged();
   };
+  const { startupGraceMs } = agent.config;
+  services.beginStartup(startupGraceMs);
   await configure(agent.config);
+  void handlers.started(startupGraceMs).then(() => services.endStartup());
   agent.onQuery(handlersQuery, () => JSON.stringify(handlers.states()));
   return {
-    stop: () => handlers.stop(),
+    async stop() {
+      await Promise.all([handlers.stop(), status.stop()]);
+    },
+    shuttingDown: () => status.shuttingDown(),
+    removing: (node) => status.remove(node),
     async prepared(limitMs) {
       await handlers.started(limitMs);
       if (agent.leaving.aborted) return;
+      await services.drainStarting();
       for (const { name } of handlers.states().filter(({ state }) => state === 'starting'))
         agent.log('WARN', `agent: Going online although the setup of plugin '${name}' still runs`);
     },

@@ -84,6 +84,11 @@ export class RunningPlugins {
     return this.#runners().flatMap(({ services }) => services.list());
   }
 
+  /** Whether every plugin has finished its `setup`, and none has crashed since. */
+  areRunning(): boolean {
+    return this.#runners().every(({ trouble }) => trouble === undefined || trouble === 'problem');
+  }
+
   warnings(): Warning[] {
     return this.#runners().flatMap(({ services }) => services.warnings());
   }

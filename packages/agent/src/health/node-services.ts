@@ -1,5 +1,5 @@
 import type { LogLevel, Tags } from '@tserf/core';
-import { byCodePoint, errorText } from '@tserf/core/internal';
+import { byCodePoint, errorText, within } from '@tserf/core/internal';
 import { downServices } from '../node/tags/down-tag.js';
 import { drainAll, drainTag, isDrained } from '../node/tags/drain-tag.js';
 import { TagsSizeError } from '../node/tags/local-tags.js';
@@ -7,6 +7,7 @@ import type { CheckResult } from './check.js';
 import { FreshChecks } from './fresh-checks.js';
 import {
   type FreshCheck,
+  type LocalService,
   propagationMs,
   type ServiceDeclaration,
   type ServiceFacts,
@@ -19,6 +20,10 @@ import type { ServiceState } from './service-state.js';
 export interface ServiceChecks {
   /** The services that the plugin watches or reports. */
   names(): readonly string[];
+  /** Whether no check has passed since the agent started, and the grace period is not over. */
+  isStarting(name: string): boolean;
+  /** Resolves when the services that are starting have been checked once. */
+  firstChecks(): Promise<void>;
   /** Undefined if the plugin neither watches nor reports the service. */
   stateOf(name: string): ServiceState | undefined;
   /** Runs the check now, without recording its result. Undefined if there is none, or it cannot tell. Never rejects. */
@@ -35,7 +40,12 @@ export interface NodeServicesHost {
   /** Sends a change of the `down` tag that is waiting for its pause to end. */
   flushTags(): Promise<void>;
   log(level: LogLevel, text: string): void;
+  /** Called when the result of `list` may have changed. */
+  changed?(): void;
 }
+
+/** How long the first checks may keep the node offline. A service with a slower check is drained until it passes. */
+const firstChecksLimitMs = 2_000;
 
 /**
  * The services of this node across all plugins. It derives the `drain` tag from their declarations, and gathers the facts that decide a
@@ -49,6 +59,8 @@ export class NodeServices {
   readonly #fresh = new FreshChecks((name) => this.#checkForLease(name));
   #reloads = 0;
   #isInMaintenance = false;
+  #startupGraceEndMs: number | undefined;
+  #drainsStarting = false;
   /** The names for the `drain` tag. Undefined after a failure, so that the next declaration tries again. */
   #drained: string | undefined = '';
   #drainSent: Promise<void> = Promise.resolve();
@@ -60,6 +72,52 @@ export class NodeServices {
 
   constructor(host: NodeServicesHost) {
     this.#host = host;
+  }
+
+  /** While the agent's plugins start: when the grace period of their services ends, by `performance.now()`. */
+  get startupGraceEndMs(): number | undefined {
+    return this.#startupGraceEndMs;
+  }
+
+  /** Gives a grace period to the services that are watched from now on, until `endStartup`. */
+  beginStartup(graceMs: number): void {
+    if (graceMs > 0) this.#startupGraceEndMs = performance.now() + graceMs;
+  }
+
+  endStartup(): void {
+    this.#startupGraceEndMs = undefined;
+  }
+
+  /** Call it before the node goes online. It waits briefly for the first checks, so that a restart of the agent drains no healthy service. */
+  async drainStarting(): Promise<void> {
+    const checks = [...this.#plugins].map((plugin) => plugin.firstChecks());
+    await within(firstChecksLimitMs, Promise.all(checks), undefined);
+    this.#drainsStarting = true;
+    await this.#updateDrain();
+  }
+
+  /** A plugin watches other services than before, or one of them is no longer starting. */
+  checksChanged(): void {
+    if (this.#drainsStarting) void this.#updateDrain();
+    this.#host.changed?.();
+  }
+
+  /** The services of `names`, as the other members get to know them. */
+  list(): LocalService[] {
+    const declared = this.#allDeclarations();
+    const versions = new Map(
+      declared.flatMap(({ name, version }) => (version ? [[name, version]] : [])),
+    );
+    const starting = new Set(this.#startingNames());
+    return this.names().map((name) => {
+      const running = starting.has(name) ? 'starting' : 'ready';
+      const version = versions.get(name);
+      return {
+        name,
+        condition: this.#isEmpty(name) ? 'empty' : running,
+        ...(version && { version }),
+      };
+    });
   }
 
   add(plugin: ServiceChecks): void {
@@ -92,15 +150,8 @@ export class NodeServices {
     for (const [name, { condition }] of before ?? [])
       if (condition === 'changing' && !this.isChanging(name))
         for (const each of this.#plugins) each.changed(name);
-
-    const all = [...this.#declarations.values()].flatMap((each) => [...each.values()]);
-    const names = new Set(all.filter(({ isDrained }) => isDrained).map(({ name }) => name));
-    const drained = [...names].sort(byCodePoint).join(',');
-    if (drained !== this.#drained) {
-      this.#drained = drained;
-      this.#drainSent = this.#sendDrain(drained);
-    }
-    return this.#drainSent;
+    this.#host.changed?.();
+    return this.#updateDrain();
   }
 
   /** For a plugin that has crashed: it no longer changes anything, but an empty service stays empty. */
@@ -165,12 +216,12 @@ export class NodeServices {
     return this.#report(name, await this.#fresh.get(name));
   }
 
-  /** Results count only for a service that is down: a lease may speed up its recovery, but must not raise alerts. */
+  /** Results count only for a service that is down or starting: a lease may speed up its recovery, but must not raise alerts. */
   async #checkForLease(name: string): Promise<CheckResult | undefined> {
     const checking = [...this.#plugins].map(async (plugin) => {
       const result = await plugin.checkNow(name);
-      if (result && plugin.stateOf(name)?.isDown && !this.isChanging(name))
-        plugin.record(name, result, 1);
+      const isOut = plugin.stateOf(name)?.isDown || plugin.isStarting(name);
+      if (result && isOut && !this.isChanging(name)) plugin.record(name, result, 1);
       return result;
     });
     const results = await Promise.all(checking);
@@ -211,6 +262,33 @@ export class NodeServices {
     if (declared.includes('changing')) return 'changing';
     if (declared.includes('empty')) return 'empty';
     return declared.includes('ready') || this.#statesOf(name).length > 0 ? 'ready' : undefined;
+  }
+
+  #isEmpty(name: string): boolean {
+    return [...this.#declarations.values()].some((each) => each.get(name)?.condition === 'empty');
+  }
+
+  #allDeclarations(): ServiceDeclaration[] {
+    return [...this.#declarations.values()].flatMap((each) => [...each.values()]);
+  }
+
+  #startingNames(): string[] {
+    return [...this.#plugins].flatMap((each) =>
+      each.names().filter((name) => each.isStarting(name)),
+    );
+  }
+
+  #updateDrain(): Promise<void> {
+    const declared = this.#allDeclarations().flatMap(({ name, isDrained }) =>
+      isDrained ? name : [],
+    );
+    const names = new Set([...declared, ...(this.#drainsStarting ? this.#startingNames() : [])]);
+    const drained = [...names].sort(byCodePoint).join(',');
+    if (drained !== this.#drained) {
+      this.#drained = drained;
+      this.#drainSent = this.#sendDrain(drained);
+    }
+    return this.#drainSent;
   }
 
   #statesOf(name: string): ServiceState[] {

@@ -13,8 +13,8 @@ const share = z.number().min(0).max(1).optional();
 /** The state and availability of a service, as its node reports them. */
 export const serviceStatusSchema = z.object({
   name: z.string().regex(serviceNamePattern),
-  /** `unknown` until the first result. */
-  state: z.enum(['up', 'down', 'unknown']),
+  /** `unknown` until the first result. `starting` after a start of the agent, until a check passes or `startup_grace` is over. */
+  state: z.enum(['up', 'down', 'starting', 'unknown']),
   /** Whether results alternate so often that the service is unreliable. It may be up or down. */
   isFlapping: z.boolean(),
   /** Reason for the most recent failure, even if the service has recovered since. */

@@ -30,7 +30,7 @@ export interface WatchOptions {
   readonly failures?: number;
   /** Consecutive successes after which it is up again. Default: 2. */
   readonly recoveries?: number;
-  /** By default, the first result decides at once. Set this if the service is known to be healthy, so that `failures` applies to it, too. */
+  /** By default, the first result decides at once, except during the agent's `startup_grace`. Set this if the service is known to be healthy, so that `failures` applies to it, too. */
   readonly assumeUp?: boolean;
 }
 
@@ -47,7 +47,8 @@ export interface WatchOptions {
  */
 export interface Services {
   /**
-   * Runs `check` periodically, never overlapping. Calling it again replaces the check and keeps the state.
+   * Runs `check` periodically, never overlapping. Calling it again replaces the check and keeps the state. A service that is watched from
+   * the start of the agent is drained until a check passes, and is not down before the agent's `startup_grace` is over.
    *
    * @throws {TypeError} For an invalid name or option.
    */
@@ -131,7 +132,7 @@ export class ServiceTracker implements Services {
     this.#add(
       name,
       { every: everyMs, failures, recoveries, check: run },
-      options.assumeUp === true,
+      options.assumeUp === true ? 'up' : 'starting',
     );
   };
 
@@ -142,7 +143,7 @@ export class ServiceTracker implements Services {
     this.#add(
       name,
       { every: everyMs, failures: 1, recoveries: 1, check: async () => result },
-      false,
+      'unknown',
     );
     this.#watcher.record(name, result, 1);
   };
@@ -166,7 +167,8 @@ export class ServiceTracker implements Services {
       const { isDown, isFlapping, reason, responseMs } =
         this.#watcher.states.get(name) ?? newService;
       const summary = this.#availability.summary(name);
-      const state = summary === undefined ? 'unknown' : isDown ? 'down' : 'up';
+      const checked = summary === undefined ? 'unknown' : isDown ? 'down' : 'up';
+      const state = this.#watcher.isStarting(name) ? 'starting' : checked;
       const lastHour = this.#availability.lastHour(name);
       return { name, state, isFlapping, reason, responseMs, ...summary, lastHour };
     });
@@ -200,7 +202,8 @@ export class ServiceTracker implements Services {
     return this.#availability.save();
   }
 
-  #add(name: string, service: Service, assumeUp: boolean): void {
+  /** @param assumed The state of a new service before its first result. */
+  #add(name: string, service: Service, assumed: 'up' | 'starting' | 'unknown'): void {
     if (this.#isStopped) return;
     if (!this.#services.has(name)) {
       if (this.#services.size >= serviceLimit)
@@ -209,7 +212,11 @@ export class ServiceTracker implements Services {
       this.#isRestored = true;
       const saved = this.#availability.services.get(name);
       const { states } = this.#watcher;
-      if (assumeUp) states.set(name, { ...newService, wasBad: false });
+      const graceEndMs = this.#node.startupGraceEndMs;
+      // A restart of the agent gives no grace to a service that was down before.
+      if (assumed === 'starting' && graceEndMs !== undefined && !saved?.isDown)
+        this.#watcher.expectStart(name, graceEndMs);
+      if (assumed === 'up') states.set(name, { ...newService, wasBad: false });
       else if (saved) {
         const { isDown, reason, warning } = saved;
         states.set(name, { ...newService, isDown, reason, warning });

@@ -17,11 +17,15 @@ export interface WatcherHost {
   setTag(name: string, value: string | undefined): Promise<void>;
   /** Whether the scheduled checks of a service are skipped at present. */
   isPaused?(name: string): boolean;
+  /** Called when the set of services has changed, or one is no longer starting. */
+  changed?(): void;
 }
 
 interface Watched {
   service: Service;
   readonly ending: AbortController;
+  /** The first check of a service that is starting. */
+  first?: Promise<void>;
   /** The most recent check, which may still be running. */
   latest?: Promise<CheckResult | undefined>;
   /** The check that starts after it. All who ask meanwhile share it. */
@@ -30,6 +34,9 @@ interface Watched {
 
 /** The first checks are spread over this time at most. */
 const firstCheckMs = 5_000;
+
+/** A service that is starting is checked at least this often. */
+const startingCheckMs = 2_000;
 
 /** Checks are due at multiples of this time, or of a fifth of a short interval. Several in a row need half the CPU time of as many for which the agent wakes up. */
 const slotMs = 1_000;
@@ -41,6 +48,8 @@ export class Watcher {
   readonly #host: WatcherHost;
   readonly #onResult: (name: string, result: CheckResult, everyMs: number) => void;
   readonly #watched = new Map<string, Watched>();
+  /** The services that are starting, and when their grace period ends by `performance.now()`. */
+  readonly #starting = new Map<string, number>();
   #tag = '';
 
   /** Calls `onResult` after each check, when `states` is up to date. */
@@ -65,6 +74,7 @@ export class Watcher {
       this.#host.gauge('service_up', undefined, { service: name });
       this.#host.gauge('service_response_seconds', undefined, { service: name });
     }
+    for (const name of this.#starting.keys()) if (!services.has(name)) this.#starting.delete(name);
     for (const [name, service] of services) {
       const watched = this.#watched.get(name) ?? { service, ending: new AbortController() };
       watched.service = service;
@@ -73,6 +83,21 @@ export class Watcher {
       void this.#run(name, watched);
     }
     this.#updateTag();
+    this.#host.changed?.();
+  }
+
+  /** Ignores the failures of a service until a check passes, or until `untilMs`. Call it before the service is watched. */
+  expectStart(name: string, untilMs: number): void {
+    this.#starting.set(name, untilMs);
+  }
+
+  isStarting(name: string): boolean {
+    return this.#starting.has(name);
+  }
+
+  /** Resolves when the services that are starting have been checked once. */
+  async firstChecks(): Promise<void> {
+    await Promise.all([...this.#watched.values()].map(({ first }) => first));
   }
 
   stop(): void {
@@ -116,6 +141,14 @@ export class Watcher {
   async #run(name: string, watched: Watched): Promise<void> {
     const { signal } = watched.ending;
     const { every } = watched.service;
+    if (this.isStarting(name)) {
+      watched.first = this.#checkStart(name, watched);
+      await watched.first;
+    }
+    while (this.isStarting(name) && !signal.aborted) {
+      await pause(Math.min(every, startingCheckMs), signal);
+      await this.#checkStart(name, watched);
+    }
     const stepMs = Math.min(slotMs, every / 5);
     const randomMs = performance.now() + Math.random() * Math.min(every, firstCheckMs);
     let dueMs = stepMs * Math.floor(randomMs / stepMs);
@@ -132,11 +165,29 @@ export class Watcher {
     }
   }
 
+  async #checkStart(name: string, { ending, service }: Watched): Promise<void> {
+    if (ending.signal.aborted || this.#host.isPaused?.(name)) return;
+    const result = await this.checkNow(name);
+    if (ending.signal.aborted || this.#host.isPaused?.(name)) return;
+    // A check that cannot tell must not keep the service out of its pool.
+    if (result === undefined) this.#endStart(name);
+    else this.record(name, result, Math.min(service.every, startingCheckMs));
+  }
+
+  #endStart(name: string): void {
+    if (this.#starting.delete(name)) this.#host.changed?.();
+  }
+
   /** Records a result of a watched service, which stands for the next `forMs`. */
   record(name: string, result: CheckResult, forMs: number): void {
     const service = this.#watched.get(name)?.service;
     if (service === undefined) return;
     const before = this.states.get(name) ?? newService;
+    const startsUntilMs = this.#starting.get(name) ?? Number.NEGATIVE_INFINITY;
+    if (result.problem !== undefined && performance.now() < startsUntilMs) {
+      this.states.set(name, { ...before, reason: result.problem });
+      return;
+    }
     const state = afterCheck(before, result, service);
     this.states.set(name, state);
     const { gauge, log } = this.#host;
@@ -150,6 +201,8 @@ export class Watcher {
       log.warn(`${name} is flapping: checks fail and succeed in turn (${state.reason})`);
     this.#onResult(name, result, forMs);
     if (state.isDown !== before.isDown) this.#updateTag();
+    // After the `down` tag, so that a service that never came up is in one of the two tags at all times.
+    this.#endStart(name);
   }
 
   #updateTag(): void {

@@ -1,6 +1,8 @@
 import type { Metric } from '@tserf/core/internal';
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
 import type { Agent } from '../node/agent.js';
+import { type ClusterStatus, statusProtocol } from '../status/protocol.js';
+import { nodeStates, serviceStates } from '../status/states.js';
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -70,6 +72,7 @@ export async function metricsText(agent: Agent): Promise<string> {
     const { length } = agent.members().filter(({ status }) => status === state);
     page.set('members', 'Members by state.', length, { state });
   }
+  addStatus(page, await agent.call(statusProtocol.requests.status, {}));
   for (const metric of await agent.telemetry.read()) addMetric(page, metric);
   for (const handler of agent.handlers()) {
     const labels = { handler: handler.name };
@@ -92,6 +95,25 @@ export async function metricsText(agent: Agent): Promise<string> {
   for (const { name, value, labels } of gauges)
     page.set(name, 'Reported by a plugin.', value, labels, labelNames);
   return Registry.merge([page.registry, runtime]).metrics();
+}
+
+function addStatus(page: Page, { services, nodes }: ClusterStatus): void {
+  for (const { name: service, state: current, serving, total } of services) {
+    for (const state of serviceStates) {
+      const help = 'Whether a service is in this state, across the cluster.';
+      page.set('cluster_service_state', help, Number(state === current), { service, state });
+    }
+    page.set('cluster_service_serving', 'Nodes that serve a service.', serving, { service });
+    page.set('cluster_service_nodes', 'Nodes that should serve a service.', total, { service });
+  }
+  for (const state of nodeStates) {
+    const { length } = nodes.filter((node) => node.state === state);
+    page.set('cluster_nodes', 'Nodes by state, without those that were removed.', length, {
+      state,
+    });
+  }
+  const overdue = nodes.filter(({ isOverdue }) => isOverdue).length;
+  page.set('cluster_nodes_overdue', 'Nodes that have shut down and are not back in time.', overdue);
 }
 
 function addMetric(page: Page, metric: Metric): void {

@@ -15,9 +15,6 @@ const waiterTtlMs = 15_000;
 /** Beyond this, the oldest offer is dropped. */
 const offerLimit = 4_096;
 
-/** Maximum number of leases, and of waiters. Further ones are refused with `BUSY`. */
-const claimLimit = 256;
-
 /** The leases on this node, as its plugins see them. See docs/protocol/rollouts.md, "Leases". */
 export interface LocalLeases {
   /** The holder of the live lease with this fencing token, if the lease covers `key`. */
@@ -122,6 +119,12 @@ export class LeaseTable implements LocalLeases {
   };
 
   readonly recordOf: LocalLeases['recordOf'] = (node) => this.#host.recordOf?.(node);
+
+  /** The holders of all live leases, with the services that they cover. */
+  list(): { readonly holder: LeaseHolder; readonly services: readonly string[] }[] {
+    this.#expire();
+    return Array.from(this.#leases.values(), ({ holder, services }) => ({ holder, services }));
+  }
 
   #survey({ keys, services }: Input<'survey'>): Output<'survey'> {
     const holder = this.holderOf(keys);
@@ -248,6 +251,9 @@ function byArrival(a: LeaseHolder, b: LeaseHolder): number {
 }
 
 function refuseIfFull(claims: ReadonlyMap<string, Claim>, what: 'leases' | 'waiters'): void {
-  if (claims.size < claimLimit) return;
-  throw new CallError('BUSY', `this node already has ${claimLimit} ${what}: try again later`);
+  if (claims.size < leaseLimits.claims) return;
+  throw new CallError(
+    'BUSY',
+    `this node already has ${leaseLimits.claims} ${what}: try again later`,
+  );
 }

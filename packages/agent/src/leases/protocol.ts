@@ -120,3 +120,15 @@ export const leaseProtocol = defineProtocol({
     },
   },
 });
+
+/** Asks agents who holds leases on them, which tells what is being rolled out by any plugin. */
+export const leasesQuery = defineProtocol({
+  plugin: agentPlugin,
+  queries: {
+    leases: {
+      permission: 'read',
+      input: z.object({}),
+      output: z.array(z.object({ holder: leaseHolderSchema, services })).max(leaseLimits.claims),
+    },
+  },
+}).queries.leases;

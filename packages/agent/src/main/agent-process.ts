@@ -290,7 +290,7 @@ export class AgentProcess {
 
     this.#stopRetrying.abort();
     this.#console.output('Gracefully shutting down agent...');
-    const left = agent.leave().then(
+    const left = agent.leave({ isTemporary: true }).then(
       () => ({ code: 0 }),
       (error: Error) => ({ code: 1, error }),
     );

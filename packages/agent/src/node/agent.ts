@@ -134,11 +134,25 @@ export class Agent<Config = unknown> extends ClusterOperations {
     })();
   }
 
-  /** Leaves the cluster. Resolves when the others know, after about a second. The agent still answers until `shutdown`. */
-  leave(): Promise<void> {
+  /**
+   * Leaves the cluster. Resolves when the others know, after about a second. The agent still answers until `shutdown`.
+   *
+   * @param options.isTemporary The node is expected back, as after a reboot. Otherwise, nobody misses it or its services.
+   */
+  async leave({ isTemporary = false } = {}): Promise<void> {
     this.log('INFO', 'agent: requesting graceful leave from Serf');
     this.#leaving.abort();
-    return this.#cluster.leave();
+    const { node } = this.#config;
+    await Promise.all(
+      this.#services.map((each) => (isTemporary ? each.shuttingDown?.() : each.removing?.(node))),
+    );
+    await this.#cluster.leave();
+  }
+
+  override async forceLeave(node: string, options: { readonly prune: boolean }): Promise<void> {
+    if (node !== this.#config.node)
+      await Promise.all(this.#services.map((service) => service.removing?.(node)));
+    await super.forceLeave(node, options);
   }
 
   /** Changes this node's tags, first in the tags file. Resolves when the change was sent to the cluster. */

@@ -16,6 +16,10 @@ export interface Service {
   stop(): void | Promise<void>;
   /** Resolves when the service has set the tags that peers must see from the start, or after `limitMs`. */
   prepared?(limitMs: number): Promise<void>;
+  /** Called before this node leaves for a shutdown, after which it is expected back. */
+  shuttingDown?(): Promise<void>;
+  /** Called before a member, which may be this node, is removed from the cluster for good. */
+  removing?(node: string): Promise<void>;
   /** Called when the agent has reloaded its configuration. */
   reload?(): Promise<void>;
   /** Hands a declared request to its plugin, and resolves to the encoded reply. */

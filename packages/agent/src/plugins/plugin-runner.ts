@@ -143,6 +143,7 @@ export class PluginRunner {
         log,
         gauge: this.#serviceGauges.set,
         setTag: (tag, value) => host.setTag(this.services, tag, value),
+        changed: () => host.services.checksChanged(),
         isPaused: (service) => host.services.isChanging(service),
         problem: (text) => this.#report('services', text),
         get dir() {

@@ -8,6 +8,7 @@ import { warningNames } from '../node/tags/warn-tag.js';
 import { type Absence, absenceOf, type StatusFacts } from './facts.js';
 import { headlineOf } from './headline.js';
 import type { ClusterStatus, NodeSummary, ServiceInstance, ServiceSummary } from './protocol.js';
+import { instanceStates, nodeStates, serviceStates } from './states.js';
 
 /**
  * Decides the state of every service and node. The CLI, the dashboard, the metrics and alerts all show its result. It is pure; to get the
@@ -18,11 +19,11 @@ export function clusterStatus(facts: StatusFacts): ClusterStatus {
   const nodes = all
     .filter(({ isExempt }) => !isExempt)
     .map((node) => summarizeNode(node, facts))
-    .sort(worstFirst(nodeOrder, ({ name }) => name));
+    .sort(worstFirst(nodeStates, ({ name }) => name));
   const previous = new Map(facts.previous?.services.map((service) => [service.name, service]));
   const services = [...placementsOf(all)]
     .map(([name, placements]) => summarizeService(name, placements, previous.get(name), facts))
-    .sort(worstFirst(serviceOrder, ({ name }) => name));
+    .sort(worstFirst(serviceStates, ({ name }) => name));
   return {
     atMs: facts.nowMs,
     graceMs: facts.graceMs,
@@ -32,10 +33,6 @@ export function clusterStatus(facts: StatusFacts): ClusterStatus {
     nodes,
   };
 }
-
-const nodeOrder = ['failed', 'stopped', 'maintenance', 'alive'];
-const serviceOrder = ['outage', 'degraded', 'starting', 'maintenance', 'undeployed', 'ok'];
-const instanceOrder = ['down', 'offline', 'starting', 'drained', 'maintenance', 'empty', 'serving'];
 
 /** The facts about one node, from all sources. */
 interface Node {
@@ -154,7 +151,7 @@ function summarizeService(
   const before = new Map(previous?.nodes.map((instance) => [instance.node, instance]));
   const nodes = placements
     .map((placement) => instanceOf(placement, before.get(placement.node.name), facts))
-    .sort(worstFirst(instanceOrder, ({ node }) => node));
+    .sort(worstFirst(instanceStates, ({ node }) => node));
   const state = serviceState(nodes);
   return {
     name,

@@ -1,39 +1,113 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import type { MemberEvent } from '@tserf/core';
 import type { Agent } from '../node/agent.js';
-import type { NodeRecord } from '../node/node-record.js';
+import { askerOf } from '../node/declared-queries.js';
+import { dataDirOf } from '../system/data-dir.js';
 import { clusterStatus } from './cluster-status.js';
+import type { Inventory, InventoryHost } from './inventory/inventory.js';
 import type { ClusterStatus } from './protocol.js';
 import type { StatusConfig } from './settings.js';
 
 /** What the status needs from the other parts of an agent. */
-export interface StatusSources {
-  /** The maintenance windows and retirements that are in effect. */
-  records(): readonly NodeRecord[];
-}
+export type StatusSources = Pick<InventoryHost, 'records' | 'services' | 'arePluginsRunning'>;
 
-/** How long an agent that has met no other member may still be joining. */
-const settleMs = 15_000;
-
-/** Gathers the facts for `clusterStatus` on a running agent. */
+/**
+ * Gathers the facts for `clusterStatus` on a running agent. The inventory is opened only on an agent that has a plugin, or that hears from
+ * one. So a cluster without plugins has the traffic of a Serf cluster, and its agents write no file.
+ */
 export class NodeStatus {
   readonly #agent: Agent<StatusConfig>;
   readonly #sources: StatusSources;
-  readonly #startedMs = performance.now();
+  readonly #path: string;
+  readonly #stopping = new AbortController();
+  #opening: Promise<Inventory> | undefined;
+  #inventory: Inventory | undefined;
   #previous: ClusterStatus | undefined;
 
   constructor(agent: Agent<StatusConfig>, sources: StatusSources) {
     this.#agent = agent;
     this.#sources = sources;
+    this.#path = join(dataDirOf(agent.config), '.inventory');
+    agent.subscribe((event) => {
+      if ('members' in event) this.#membersChanged(event);
+    });
   }
 
   async read(): Promise<ClusterStatus> {
-    const members = this.#agent.members();
+    await this.#inventoryIfAny();
+    return this.#compute();
+  }
+
+  /** The nodes in the status, including ephemeral ones that are listed only for a service. */
+  async knownNodes(): Promise<string[]> {
+    const { nodes, services } = await this.read();
+    const ofServices = services.flatMap((service) => service.nodes.map(({ node }) => node));
+    return [...new Set([...nodes.map(({ name }) => name), ...ofServices])];
+  }
+
+  /** Opens the inventory, and keeps it open. */
+  inventory(): Promise<Inventory> {
+    this.#opening ??= this.#open();
+    return this.#opening;
+  }
+
+  /** Call it when this node's services may have changed. */
+  servicesChanged(): void {
+    this.#inventory?.changed();
+  }
+
+  /** This node is about to leave, and is expected back. The others must know its entry in order to miss it. */
+  async shuttingDown(): Promise<void> {
+    await (await this.#opening)?.replicator.flush();
+  }
+
+  /** A node, which may be this one, is gone for good. */
+  async remove(node: string): Promise<void> {
+    await (await this.#inventoryIfAny())?.remove(node);
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await (await this.#opening)?.stop();
+  }
+
+  /** An agent without plugins opens the inventory of its last run only when it is needed. */
+  #inventoryIfAny(): Promise<Inventory> | undefined {
+    return this.#opening ?? (existsSync(this.#path) ? this.inventory() : undefined);
+  }
+
+  async #open(): Promise<Inventory> {
+    const agent = this.#agent;
+    // Loaded on demand, because its schemas need zod.
+    const { Inventory } = await import('./inventory/inventory.js');
+    this.#inventory = await Inventory.open(this.#path, {
+      ...this.#sources,
+      ...askerOf((name, payload, options) => agent.query(name, payload, options)),
+      self: agent.config.node,
+      log: agent.log,
+      signal: this.#stopping.signal,
+      leaving: agent.leaving,
+      config: () => agent.config,
+      members: () => agent.members(),
+    });
+    return this.#inventory;
+  }
+
+  #membersChanged({ type, members }: MemberEvent): void {
+    if (type === 'member-join') this.#inventory?.replicator.greet(members.map(({ name }) => name));
+    // This notes when each state began.
+    if (this.#inventory !== undefined || this.#previous !== undefined) this.#compute();
+  }
+
+  #compute(): ClusterStatus {
     this.#previous = clusterStatus({
       nowMs: Date.now(),
       graceMs: this.#agent.config.shutdownGraceMs,
-      members,
-      inventory: [],
+      members: this.#agent.members(),
+      inventory: this.#inventory?.nodes() ?? [],
       records: this.#sources.records(),
-      isSettled: members.length > 1 || performance.now() - this.#startedMs > settleMs,
+      isSettled: this.#inventory?.isSettled ?? true,
       previous: this.#previous,
     });
     return this.#previous;

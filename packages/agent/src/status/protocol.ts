@@ -1,6 +1,7 @@
 import { defineProtocol } from '@tserf/client';
 import { z } from 'zod';
 import { agentPlugin } from '../node/declared-queries.js';
+import { instanceStates, nodeStates, serviceStates } from './states.js';
 
 /** Milliseconds since the epoch, by the clock of the agent that was asked. */
 const time = z.number();
@@ -18,7 +19,7 @@ const serviceInstanceSchema = z.object({
    * - `offline`: the node has failed or shut down.
    * - `maintenance`: the node is in maintenance, whether or not it is running.
    */
-  state: z.enum(['serving', 'starting', 'drained', 'empty', 'down', 'offline', 'maintenance']),
+  state: z.enum(instanceStates),
   version: z.string().optional(),
   /** When this agent first saw this state. For `offline`, when the node went away. */
   sinceMs: time,
@@ -36,7 +37,7 @@ const serviceSummarySchema = z.object({
    * - `undeployed`: no node has a release.
    * - `ok`: it is served, and not `down` or `offline` anywhere.
    */
-  state: z.enum(['outage', 'degraded', 'starting', 'maintenance', 'undeployed', 'ok']),
+  state: z.enum(serviceStates),
   /** When this agent first saw this state. */
   sinceMs: time,
   /** Whether the state may be a reboot or a rollout in progress. An alert should then be neither raised nor resolved. */
@@ -52,7 +53,7 @@ const serviceSummarySchema = z.object({
 const nodeSummarySchema = z.object({
   name: z.string(),
   /** `stopped`: it has shut down, and was not removed. `maintenance` takes precedence over all others. */
-  state: z.enum(['failed', 'stopped', 'maintenance', 'alive']),
+  state: z.enum(nodeStates),
   /** When it went away, when its maintenance began, or when this agent first saw it alive. */
   sinceMs: time,
   /** Whether it is a live member, which a node in maintenance may or may not be. */
@@ -73,7 +74,7 @@ export const clusterStatusSchema = z.object({
   atMs: time,
   /** The agent's `shutdown_grace`. */
   graceMs: z.number(),
-  /** False while an agent that has just started has met no other member, so that all of them look absent. Don't alert then. */
+  /** False for up to 15 s after the agent has started, while nodes may look absent only because it has not joined them yet. Don't alert then. */
   isSettled: z.boolean(),
   /** The worst thing that users can notice. */
   headline: z.object({

@@ -1,5 +1,4 @@
 import type { Client } from '@tserf/client';
-import { errorCode } from '@tserf/core/internal';
 import { clusterStatus } from './cluster-status.js';
 import { type ClusterStatus, statusProtocol } from './protocol.js';
 
@@ -8,14 +7,13 @@ import { type ClusterStatus, statusProtocol } from './protocol.js';
  * status has only what the member list says, and every `sinceMs` is the present.
  */
 export async function readStatus(
-  client: Pick<Client, 'call' | 'members'>,
+  client: Pick<Client, 'call' | 'members' | 'stats'>,
 ): Promise<{ readonly status: ClusterStatus; readonly isSerfAgent: boolean }> {
-  try {
-    return { status: await client.call(statusProtocol.requests.status, {}), isSerfAgent: false };
-  } catch (error) {
-    if (errorCode(error) !== 'UNSUPPORTED') throw error;
-  }
+  // A Serf agent closes the connection at a request that it doesn't know.
+  const isSerfAgent = (await client.stats())['runtime']?.['version']?.startsWith('go') === true;
+  if (!isSerfAgent)
+    return { status: await client.call(statusProtocol.requests.status, {}), isSerfAgent };
   const members = await client.members();
   const facts = { nowMs: Date.now(), graceMs: 0, members, inventory: [], records: [] };
-  return { status: clusterStatus(facts), isSerfAgent: true };
+  return { status: clusterStatus(facts), isSerfAgent };
 }

@@ -5,10 +5,11 @@ export const statusSettings = {
     field: 'isEphemeral',
     type: 'boolean',
     flag: 'ephemeral',
+    defaultText: '`false`, unless `$TSERF_EPHEMERAL` is `true`',
     isOwn: true,
     isReloadable: true,
     about: 'This node is not expected back after it shuts down, so it is not reported as missing.',
-    more: 'The default in the container image, and on the instances of `tserf aws`.',
+    more: 'The container image and the instances of `tserf aws` set the variable.',
   },
   shutdown_grace: {
     field: 'shutdownGraceMs',

@@ -97,6 +97,8 @@ export class TestCluster<Input = unknown> {
     this.#allowExit = forbidExit();
     this.#settings = {
       profile: 'local',
+      // A test that starts with a failing service should not have to wait for it to be down.
+      startup_grace: '0s',
       // The key and the token keep out other tests and other users of the machine.
       encrypt_key: randomBytes(32).toString('base64'),
       rpc_auth: randomBytes(16).toString('hex'),

@@ -65,6 +65,8 @@ cd "$(npm root --global)/tserf/systemd"
 cp ./*.service ./*.socket /etc/systemd/system/
 install -D tserf-control /usr/local/sbin/tserf-control
 install -d -m 755 /etc/tserf-control
+install -d /etc/systemd/system/tserf.service.d
+${writeFile('/etc/systemd/system/tserf.service.d/ephemeral.conf', '[Service]\nEnvironment=TSERF_EPHEMERAL=true')}
 systemctl enable --now tserf
 `;
 }

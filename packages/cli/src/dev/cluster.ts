@@ -164,6 +164,9 @@ export function startInProcess(use: string | undefined): StartDevAgent {
         tags,
         profile,
         handlers: handlers(loaded),
+        // The next run may have fewer agents, and must not miss those of this one.
+        isEphemeral: true,
+        startupGraceMs: 0,
         bind: { host: HOST, port: gossipPort },
         rpcAddr: `${HOST}:${rpcPort}`,
         httpAddr: httpPort === undefined ? '' : `${HOST}:${httpPort}`,

@@ -56,6 +56,8 @@ export class Condition {
       name: resource.service,
       condition: this.activity === 'idle' ? idle : 'changing',
       isDrained: this.isEmpty || isSwitching || isBroken,
+      // Files that a service only reads have versions of their own.
+      version: resource.isEmpty && !this.isEmpty ? this.#changer.actual?.version : undefined,
       checks: health?.watch === undefined ? [] : [health],
     };
   }
@@ -139,6 +141,7 @@ export function mergeServices(parts: readonly LocalService[]): LocalService[] {
       condition:
         (['changing', 'empty'] as const).find((each) => conditions.includes(each)) ?? 'ready',
       isDrained: known.isDrained || part.isDrained,
+      version: known.version ?? part.version,
       checks: [...known.checks, ...part.checks.filter(isNew)],
     });
   }

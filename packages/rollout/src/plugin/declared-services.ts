@@ -34,7 +34,12 @@ export class DeclaredServices {
     this.#watched = watched;
     this.#assumesUp = true;
     return this.#services.declare(
-      services.map(({ name, condition, isDrained }) => ({ name, condition, isDrained })),
+      services.map(({ name, condition, isDrained, version }) => ({
+        name,
+        condition,
+        isDrained,
+        version,
+      })),
     );
   }
 }

@@ -46,7 +46,7 @@ export interface Resource<C extends Content = Content> {
   readonly drainMs?: number | undefined;
   /** Deletes old versions. `specs` must stay: the current, the previous and the desired one. One without content means `forget`. */
   prune?(specs: readonly Spec[]): MaybePromise<void>;
-  /** Whether there is nothing to serve yet. The `service` is drained for as long as that holds. */
+  /** Whether there is nothing to serve yet. The `service` is drained for as long as that holds. Otherwise, `tserf status` shows this resource's version as that of the service. */
   isEmpty?(): MaybePromise<boolean>;
   /** The content of a version that is kept here, so that the operator need not send it again. See `Rollouts.find`. */
   find?(version: string): MaybePromise<Content | undefined>;

@@ -37,6 +37,9 @@ export function configOf(
     mdnsInterface: settings['mdns.interface'] || settings.interface || undefined,
     retryIntervalMs: Math.max(1_000, config.retryIntervalMs),
     broadcastTimeoutMs: Math.max(1_000, config.broadcastTimeoutMs),
+    // The container image and the instances of `tserf aws` set this variable.
+    isEphemeral: settings.ephemeral ?? process.env['TSERF_EPHEMERAL'] === 'true',
+    startupGraceMs: settings.startup_grace ?? config.startupGraceMs,
     // Only the flag has an effect, as in Serf (protocol/agent §4, rule C).
     compression: layers.at(-1)?.settings.enable_compression !== false,
   };

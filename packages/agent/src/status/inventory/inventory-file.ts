@@ -1,0 +1,80 @@
+import { mkdir, readFile, rm } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { errorCode, oneAtATime, readJson, replaceFile } from '@tserf/core/internal';
+import { z } from 'zod';
+import type { Log } from '../../system/log/log-record.js';
+import { reasonOf } from '../../system/reason-of.js';
+import { sharedEntrySchema } from './protocol.js';
+import { type InventoryTable, tombstoneMs } from './table.js';
+
+const fileSchema = z.object({ savedMs: z.number(), entries: z.array(sharedEntrySchema) });
+
+/** An unchanged table is saved again after this time, so that the file tells how long the agent was away. */
+const refreshMs = 3_600_000;
+
+/** Keeps an inventory across restarts. Nothing here rejects: without the file, an agent learns the inventory from its peers. */
+export class InventoryFile {
+  readonly #path: string;
+  readonly #table: InventoryTable;
+  readonly #log: Log;
+  readonly #inTurn = oneAtATime();
+  #saved = { changes: 0, atMs: Number.NEGATIVE_INFINITY };
+  #problem: string | undefined;
+  #isSaveQueued = false;
+  #isDeleted = false;
+
+  constructor(path: string, table: InventoryTable, log: Log) {
+    this.#path = path;
+    this.#table = table;
+    this.#log = log;
+  }
+
+  async restore(): Promise<void> {
+    try {
+      const saved = readJson(fileSchema, await readFile(this.#path));
+      if (saved === undefined) throw new Error('the file is damaged');
+      const nowMs = Date.now();
+      // The others have forgotten which nodes were removed meanwhile, so this agent would bring them back.
+      if (nowMs - saved.savedMs > tombstoneMs) return;
+      for (const entry of saved.entries) this.#table.merge(entry, Math.min(saved.savedMs, nowMs));
+    } catch (error) {
+      if (errorCode(error) !== 'ENOENT') this.#warn('read', error);
+    }
+  }
+
+  /** Writes the table if it has changed. On a disk that hangs, one write waits at most. */
+  async save(): Promise<void> {
+    if (this.#isSaveQueued) return;
+    this.#isSaveQueued = true;
+    await this.#inTurn(async () => {
+      this.#isSaveQueued = false;
+      await this.#write().catch((error) => this.#warn('save', error));
+    });
+  }
+
+  /** For a node that has left its cluster for good, and may join another. */
+  async delete(): Promise<void> {
+    this.#isDeleted = true;
+    await this.#inTurn(() => rm(this.#path, { force: true })).catch((error) =>
+      this.#warn('delete', error),
+    );
+  }
+
+  async #write(): Promise<void> {
+    const savedMs = Date.now();
+    const { changes } = this.#table;
+    const isCurrent = changes === this.#saved.changes && savedMs - this.#saved.atMs < refreshMs;
+    if (isCurrent || this.#isDeleted) return;
+    const text = JSON.stringify({ savedMs, entries: this.#table.share(savedMs) });
+    await mkdir(dirname(this.#path), { recursive: true, mode: 0o700 });
+    await replaceFile(this.#path, text, 0o600);
+    this.#saved = { changes, atMs: savedMs };
+    this.#problem = undefined;
+  }
+
+  #warn(verb: string, error: unknown): void {
+    const problem = `agent: Cannot ${verb} the inventory in ${this.#path}: ${reasonOf(error)}`;
+    if (problem !== this.#problem) this.#log('WARN', problem);
+    this.#problem = problem;
+  }
+}

@@ -1,0 +1,175 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { InputOf } from '@tserf/client';
+import { after, pause, type Timer } from '@tserf/core/internal';
+import { serviceLimit } from '../../health/protocol.js';
+import type { LocalService } from '../../health/service-report.js';
+import type { NodeRecord } from '../../node/node-record.js';
+import type { KnownNode } from '../facts.js';
+import type { StatusConfig } from '../settings.js';
+import { InventoryFile } from './inventory-file.js';
+import type { inventoryProtocol } from './protocol.js';
+import { Replicator, type ReplicatorHost } from './replicator.js';
+import { InventoryTable, releasesOf } from './table.js';
+
+export interface InventoryHost extends Omit<ReplicatorHost, 'merged'> {
+  /** Aborted when this node begins to leave. Its plugins stop then, which removes no service. */
+  readonly leaving: AbortSignal;
+  config(): StatusConfig;
+  records(): readonly NodeRecord[];
+  services(): readonly LocalService[];
+  /** Whether every plugin is running. Otherwise, a service that none of them lists may belong to one that is starting or has crashed. */
+  arePluginsRunning(): boolean;
+}
+
+/** Time between two rounds of anti-entropy. */
+const roundMs = 30_000;
+
+/** Changes that arrive within this time are handled together. */
+const batchMs = 100;
+
+/** How often the plugins are looked at while one of them is not running. */
+const pluginPollMs = 1_000;
+
+/** How long an agent that has heard from no peer may still be joining. */
+const settleMs = 15_000;
+
+/** The file is written at most this often. */
+const saveMs = 2_000;
+
+/** For how long after it has dropped a service this agent waits for the other live nodes to do the same. */
+const removalMs = 3_600_000;
+
+type Input<Name extends 'announce' | 'sync'> = InputOf<(typeof inventoryProtocol.queries)[Name]>;
+
+/** The answers to `inventoryProtocol`. The first query opens the inventory of an agent that has no plugin. */
+export function inventoryQueries(open: () => Promise<Inventory>) {
+  return {
+    announce: async (input: Input<'announce'>, { from }: { readonly from: string }) =>
+      (await open()).replicator.onAnnounce(input, from),
+    sync: async (input: Input<'sync'>, { from }: { readonly from: string }) =>
+      (await open()).replicator.onSync(input, from),
+  };
+}
+
+/** The inventory of a running agent: it keeps this node's entry current, and replicates and saves the table. */
+export class Inventory {
+  readonly replicator: Replicator;
+  readonly #host: InventoryHost;
+  readonly #table: InventoryTable;
+  readonly #file: InventoryFile;
+  /** When this node stopped running these services. */
+  readonly #dropped = new Map<string, number>();
+  readonly #openedMs = performance.now();
+  #isAnnounced = false;
+  #updateTimer: Timer | undefined;
+  #saveTimer: Timer | undefined;
+
+  /** Restores the table from the file at `path`, and starts to replicate it. Never rejects. */
+  static async open(path: string, host: InventoryHost): Promise<Inventory> {
+    const inventory = new Inventory(path, host);
+    await inventory.#file.restore();
+    inventory.#update();
+    void inventory.#runRounds();
+    return inventory;
+  }
+
+  private constructor(path: string, host: InventoryHost) {
+    this.#host = host;
+    this.#table = new InventoryTable(host.self);
+    this.#file = new InventoryFile(path, this.#table, host.log);
+    this.replicator = new Replicator(this.#table, { ...host, merged: () => this.changed() });
+  }
+
+  /** False while nodes may look absent only because this agent has not joined them yet. */
+  get isSettled(): boolean {
+    if (this.replicator.hasSynced || performance.now() - this.#openedMs > settleMs) return true;
+    return this.#table.missing().length === 0;
+  }
+
+  /** All nodes, as of now. */
+  nodes(): KnownNode[] {
+    this.#update();
+    return this.#table.nodes;
+  }
+
+  /** Call it when the members or this node's services may have changed. */
+  changed(delayMs = batchMs): void {
+    if (this.#host.signal.aborted) return;
+    this.#updateTimer ??= after(delayMs, () => {
+      this.#updateTimer = undefined;
+      this.#update();
+    });
+  }
+
+  /** Tells all agents that a node, which may be this one, is gone for good. A node that is alive refutes it. Never rejects. */
+  async remove(node: string): Promise<void> {
+    if (this.#table.remove(node)) this.replicator.announce([node]);
+    // Not awaited: a disk that hangs must not hold up the leave. `stop` waits for it.
+    void (node === this.#host.self ? this.#file.delete() : this.#file.save());
+    await this.replicator.flush();
+  }
+
+  /** Call it after the host's `signal` was aborted. */
+  async stop(): Promise<void> {
+    this.#updateTimer?.cancel();
+    this.#saveTimer?.cancel();
+    await this.#file.save();
+  }
+
+  #update(): void {
+    const host = this.#host;
+    if (host.leaving.aborted) return;
+    const nowMs = Date.now();
+    this.#updateOwnEntry(nowMs);
+    this.#table.observe(host.members(), nowMs);
+    if (this.isSettled) this.#removeWhatIsGone(nowMs);
+    this.#saveTimer ??= after(saveMs, () => {
+      this.#saveTimer = undefined;
+      void this.#file.save();
+    });
+  }
+
+  #removeWhatIsGone(nowMs: number): void {
+    const host = this.#host;
+    const table = this.#table;
+    const records = new Map(host.records().map(({ node, type }) => [node, type]));
+    // Every agent has these facts and makes the same tombstones, so they need no announcement.
+    for (const { node } of table.missing()) if (records.get(node) === 'retired') table.remove(node);
+    table.removeEphemeral(nowMs - host.config().shutdownGraceMs, (node) => records.has(node));
+    for (const [service, droppedMs] of this.#dropped)
+      if (nowMs - droppedMs > removalMs) this.#dropped.delete(service);
+      else this.replicator.announce(table.removeService(service, droppedMs));
+  }
+
+  #updateOwnEntry(nowMs: number): void {
+    const host = this.#host;
+    const before = this.#table.entryOf(host.self);
+    const isComplete = host.arePluginsRunning();
+    if (!isComplete) this.changed(pluginPollMs);
+    const all = [...(isComplete ? [] : (before?.services ?? [])), ...host.services()];
+    const services = [...new Map(all.map((service) => [service.name, service])).values()]
+      .sort((a, b) => (a.name < b.name ? -1 : 1))
+      .slice(0, serviceLimit);
+    const content = { isEphemeral: host.config().isEphemeral, isRemoved: false, services };
+    // Each start has a revision of its own, which tells agents that were away that this node has been back.
+    if (this.#isAnnounced && isDeepStrictEqual({ ...before, ...content }, before)) return;
+    this.#isAnnounced = true;
+    this.#table.setOwn(content);
+    this.replicator.announce([host.self]);
+
+    const releases = new Set(releasesOf(content));
+    for (const service of before === undefined ? [] : releasesOf(before))
+      if (!releases.has(service) && this.#dropped.size < serviceLimit)
+        this.#dropped.set(service, nowMs);
+    for (const service of releases) this.#dropped.delete(service);
+  }
+
+  async #runRounds(): Promise<void> {
+    const { signal, leaving } = this.#host;
+    while (!leaving.aborted && !signal.aborted) {
+      this.replicator.round();
+      await pause(roundMs * (0.5 + Math.random()), signal);
+      this.#update();
+    }
+  }
+}

@@ -1,0 +1,176 @@
+import type { Asker, InputOf, OutputOf } from '@tserf/client';
+import { pause } from '@tserf/core/internal';
+import type { Log } from '../../system/log/log-record.js';
+import { reasonOf } from '../../system/reason-of.js';
+import type { StatusMember } from '../facts.js';
+import { bucketCount, inventoryProtocol, type SharedEntry } from './protocol.js';
+import type { InventoryTable } from './table.js';
+
+export interface ReplicatorHost extends Asker {
+  readonly self: string;
+  readonly log: Log;
+  /** Aborted when the agent stops. */
+  readonly signal: AbortSignal;
+  members(): readonly StatusMember[];
+  /** Called after entries of peers were merged. */
+  merged(): void;
+}
+
+const { announce, sync } = inventoryProtocol.queries;
+
+/** On average, this many agents sync with a member that joins, and it syncs with as many. */
+const greeterCount = 4;
+
+/** Maximum number of syncs that this agent has started and not finished. The next round makes up for those that are skipped. */
+const syncLimit = 16;
+
+/** Maximum size of the entries in one reply, as JSON. */
+const replyLimitBytes = 500_000;
+
+/** What all members may do at the same time is spread over this time per member, up to `spreadLimitMs`. */
+const spreadPerMemberMs = 10;
+const spreadLimitMs = 30_000;
+
+/** Exchanges the entries of an inventory with other agents: changes by gossip, and what gossip has missed by anti-entropy. */
+export class Replicator {
+  readonly #table: InventoryTable;
+  readonly #host: ReplicatorHost;
+  /** The nodes whose entries this agent has changed and not announced yet. */
+  readonly #unannounced = new Set<string>();
+  /** The peers with which a sync is about to start. */
+  readonly #waiting = new Set<string>();
+  #syncCount = 0;
+  #hasSynced = false;
+  #isAnnounceScheduled = false;
+
+  constructor(table: InventoryTable, host: ReplicatorHost) {
+    this.#table = table;
+    this.#host = host;
+  }
+
+  /** Whether a peer has answered a sync since this agent started. */
+  get hasSynced(): boolean {
+    return this.#hasSynced;
+  }
+
+  /** Announces the entries of these nodes soon, or when there is a peer to hear it. */
+  announce(nodes: readonly string[]): void {
+    for (const node of nodes) this.#unannounced.add(node);
+    if (this.#isAnnounceScheduled || this.#unannounced.size === 0) return;
+    this.#isAnnounceScheduled = true;
+    void this.#spread().then(() => {
+      this.#isAnnounceScheduled = false;
+      return this.flush();
+    });
+  }
+
+  /** Sends the announcements that are waiting. Never rejects. */
+  async flush(): Promise<void> {
+    if (this.#host.signal.aborted || this.#peers().length === 0) return;
+    const entries = this.#table.share(Date.now(), this.#unannounced);
+    this.#unannounced.clear();
+    const [only] = entries;
+    if (only === undefined) return;
+    const { tell } = this.#host;
+    const tellToSync = () => tell(announce, {});
+    const sending =
+      entries.length === 1 ? tell(announce, { changed: only }).catch(tellToSync) : tellToSync();
+    await sending.catch((error) => this.#logFailure(error));
+  }
+
+  /** Syncs with some of the members that have joined. */
+  greet(joined: readonly string[]): void {
+    this.announce([]);
+    const chance = greeterCount / this.#peers().length;
+    for (const peer of joined)
+      if (peer !== this.#host.self && Math.random() < chance) void this.#syncWith(peer, false);
+  }
+
+  /** One round of anti-entropy, with a peer that has an entry and one that has none: that may be an agent that has heard nothing yet. */
+  round(): void {
+    this.announce([]);
+    const peers = this.#peers();
+    for (const hasEntry of [true, false]) {
+      const group = peers.filter((peer) => (this.#table.entryOf(peer) !== undefined) === hasEntry);
+      const peer = group[Math.floor(Math.random() * group.length)];
+      if (peer !== undefined) void this.#syncWith(peer, false);
+    }
+  }
+
+  onAnnounce({ changed }: { readonly changed?: SharedEntry | undefined }, from: string): void {
+    if (from === this.#host.self) return;
+    if (changed === undefined) void this.#syncWith(from, true);
+    else this.#merge([changed]);
+  }
+
+  onSync(input: InputOf<typeof sync>, from: string): OutputOf<typeof sync> {
+    const table = this.#table;
+    const isSame = table.digest.every((hash, bucket) => hash === input.digest[bucket]);
+    if (!isSame && !input.isFollowUp) void this.#syncWith(from, true);
+    // A random start keeps a truncated reply from repeating the same buckets.
+    const nodes = table.differing(input.digest, Math.floor(Math.random() * bucketCount));
+    const missing = input.wantsMissing ? table.missing().map(({ node }) => node) : [];
+    const entries: SharedEntry[] = [];
+    let sizeBytes = 0;
+    for (const entry of table.share(Date.now(), new Set([...nodes, ...missing]))) {
+      sizeBytes += Buffer.byteLength(JSON.stringify(entry));
+      if (sizeBytes > replyLimitBytes) return { entries, isTruncated: true };
+      entries.push(entry);
+    }
+    return { entries, isTruncated: false };
+  }
+
+  /** Never rejects. */
+  async #syncWith(peer: string, isFollowUp: boolean): Promise<void> {
+    if (this.#waiting.has(peer) || this.#syncCount >= syncLimit) return;
+    this.#syncCount += 1;
+    this.#waiting.add(peer);
+    await this.#spread();
+    this.#waiting.delete(peer);
+    let hasMore = true;
+    try {
+      while (hasMore && !this.#host.signal.aborted) hasMore = await this.#pull(peer, isFollowUp);
+    } catch (error) {
+      this.#logFailure(error);
+    }
+    this.#syncCount -= 1;
+  }
+
+  /** Resolves to whether the peer has more to tell. */
+  async #pull(peer: string, isFollowUp: boolean): Promise<boolean> {
+    const { ask, signal } = this.#host;
+    const input = { digest: this.#table.digest, wantsMissing: !this.#hasSynced, isFollowUp };
+    for await (const reply of ask(sync, input, { nodes: [peer], signal })) {
+      if (reply.status !== 'ok') continue;
+      this.#hasSynced = true;
+      return this.#merge(reply.output.entries) && reply.output.isTruncated;
+    }
+    return false;
+  }
+
+  /** Returns whether any entry was new. */
+  #merge(entries: readonly SharedEntry[]): boolean {
+    const nowMs = Date.now();
+    const outcomes = entries.map((entry) => this.#table.merge(entry, nowMs));
+    if (outcomes.includes('refuted')) this.announce([this.#host.self]);
+    this.#host.merged();
+    return outcomes.includes('applied');
+  }
+
+  #peers(): string[] {
+    const { self, members } = this.#host;
+    return members().flatMap(({ name, status }) =>
+      status === 'alive' && name !== self ? name : [],
+    );
+  }
+
+  #spread(): Promise<void> {
+    const spreadMs = Math.min(spreadLimitMs, spreadPerMemberMs * this.#host.members().length);
+    return pause(Math.random() * spreadMs, this.#host.signal);
+  }
+
+  #logFailure(error: unknown): void {
+    if (this.#host.signal.aborted) return;
+    this.#host.log('DEBUG', `agent: Cannot share the inventory: ${reasonOf(error)}`);
+  }
+}

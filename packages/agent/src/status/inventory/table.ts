@@ -1,0 +1,212 @@
+import { createHash } from 'node:crypto';
+import { type Absence, absenceOf, type KnownNode, type StatusMember } from '../facts.js';
+import { bucketCount, type Entry, inventoryLimits, type SharedEntry } from './protocol.js';
+
+/** How long a removed node is remembered, so that an agent that was away doesn't bring it back. */
+export const tombstoneMs = 7 * 24 * 3_600_000;
+
+/** A tombstone skips this many revisions, to win against changes that its author has not seen yet. */
+const removalLeap = 1_000;
+
+interface Row {
+  readonly entry: Entry;
+  readonly bucket: number;
+  readonly hash: number;
+  absence: Absence | undefined;
+}
+
+/**
+ * Which services each agent runs, and since when it is away. It has no I/O or clock of its own; times are milliseconds since the epoch.
+ * See docs/protocol/inventory.md.
+ */
+export class InventoryTable {
+  /** Counts the changes, so that the owner can tell when to save. */
+  changes = 0;
+  readonly #self: string;
+  readonly #rows = new Map<string, Row>();
+  readonly #digest = new Int32Array(bucketCount);
+  #serviceCount = 0;
+
+  constructor(self: string) {
+    this.#self = self;
+  }
+
+  get digest(): number[] {
+    return [...this.#digest];
+  }
+
+  get nodes(): KnownNode[] {
+    return Array.from(this.#rows.values(), ({ entry, absence }) => ({ ...entry, absence }));
+  }
+
+  entryOf(node: string): Entry | undefined {
+    return this.#rows.get(node)?.entry;
+  }
+
+  /** Replaces this node's entry. */
+  setOwn(content: Omit<Entry, 'node' | 'revision'>): void {
+    const revision = (this.entryOf(this.#self)?.revision ?? 0) + 1;
+    this.#put({ node: this.#self, revision, ...content }, undefined);
+  }
+
+  /** Applies a peer's entry. `refuted`: it was about this node, which has given its own entry a higher revision and must announce it. */
+  merge({ entry, absence }: SharedEntry, nowMs: number): 'applied' | 'refuted' | 'ignored' {
+    // No counter gets that far, and a node must always be able to go one higher.
+    if (entry.revision > Math.max(nowMs, 2 ** 32)) return 'ignored';
+    const row = this.#rows.get(entry.node);
+    const order = row === undefined ? 1 : compare(entry, row);
+    if (order < 0) return 'ignored';
+    if (entry.node === this.#self && row !== undefined) {
+      if (order === 0) return 'ignored';
+      this.#put({ ...row.entry, revision: entry.revision + 1 }, undefined);
+      return 'refuted';
+    }
+    const told = absence && { cause: absence.cause, sinceMs: nowMs - absence.forMs };
+    if (order > 0) return this.#hasRoomFor(entry) ? this.#put(entry, told) : 'ignored';
+    // The agent that has missed the node for longer saw it go.
+    if (row?.absence && told && told.sinceMs < row.absence.sinceMs) this.#setAbsence(row, told);
+    return 'ignored';
+  }
+
+  /** The entries of these nodes, or of all, for a peer or a file. */
+  share(nowMs: number, nodes: Iterable<string> = this.#rows.keys()): SharedEntry[] {
+    return [...nodes].flatMap((node) => {
+      const row = this.#rows.get(node);
+      if (row === undefined) return [];
+      const { entry, absence } = row;
+      if (absence === undefined) return { entry };
+      const forMs = Math.max(0, Math.round(nowMs - absence.sinceMs));
+      return { entry, absence: { cause: absence.cause, forMs } };
+    });
+  }
+
+  /** The nodes in the buckets where a peer's digest differs, bucket by bucket from `firstBucket`. */
+  differing(digest: readonly number[], firstBucket: number): string[] {
+    const turnOf = ({ bucket }: Row) => (bucket + bucketCount - firstBucket) % bucketCount;
+    return [...this.#rows.values()]
+      .filter(({ bucket }) => digest[bucket] !== this.#digest[bucket])
+      .sort((a, b) => turnOf(a) - turnOf(b))
+      .map(({ entry }) => entry.node);
+  }
+
+  /** The nodes that are away, and were not removed. */
+  missing(): KnownNode[] {
+    return this.nodes.filter(({ absence, isRemoved }) => absence !== undefined && !isRemoved);
+  }
+
+  /** Notes which nodes have gone or returned, and drops old tombstones. */
+  observe(members: readonly StatusMember[], nowMs: number): void {
+    const statuses = new Map(members.map(({ name, status }) => [name, status]));
+    statuses.set(this.#self, 'alive');
+    for (const [node, row] of this.#rows) {
+      const absence = absenceOf(statuses.get(node), row.absence, nowMs);
+      if (absence?.cause !== row.absence?.cause) this.#setAbsence(row, absence);
+      if (row.entry.isRemoved && absence && nowMs - absence.sinceMs > tombstoneMs)
+        this.#delete(node);
+    }
+  }
+
+  /** Replaces a node's entry with a tombstone. Returns whether there was one to replace. */
+  remove(node: string): boolean {
+    const row = this.#rows.get(node);
+    if (row === undefined || row.entry.isRemoved) return false;
+    const revision = row.entry.revision + removalLeap;
+    this.#put({ ...row.entry, revision, isRemoved: true, services: [] }, row.absence);
+    return true;
+  }
+
+  /**
+   * Finishes the removal of a service, once no live node has a release of it: nodes that were already away at `removedMs` couldn't take
+   * part, and would keep it in an outage. Returns the nodes whose entries have changed.
+   */
+  removeService(service: string, removedMs: number): string[] {
+    const rows = [...this.#rows.values()].filter(({ entry }) =>
+      releasesOf(entry).includes(service),
+    );
+    if (!rows.every(({ absence }) => absence !== undefined && absence.sinceMs <= removedMs))
+      return [];
+    for (const { entry, absence } of rows) {
+      const services = entry.services.filter(({ name }) => name !== service);
+      this.#put({ ...entry, revision: entry.revision + 1, services }, absence);
+    }
+    return rows.map(({ entry }) => entry.node);
+  }
+
+  /**
+   * Removes the ephemeral nodes that went away by `goneMs`, but leaves one node for each service, which is in an outage if that one is gone,
+   * too. It is the first by name, so that all agents keep the same.
+   */
+  removeEphemeral(goneMs: number, isSpared: (node: string) => boolean): void {
+    const isGone = ({ entry, absence }: Row) => entry.isEphemeral && absence !== undefined;
+    const rows = [...this.#rows.values()].filter(({ entry }) => !entry.isRemoved);
+    const gone = rows.filter(isGone).sort((a, b) => (a.entry.node < b.entry.node ? -1 : 1));
+    if (gone.length === 0) return;
+    const kept = new Set(rows.flatMap((row) => (isGone(row) ? [] : releasesOf(row.entry))));
+    for (const { entry, absence } of gone) {
+      const services = releasesOf(entry);
+      const isNeeded = services.some((service) => !kept.has(service)) || isSpared(entry.node);
+      if (!isNeeded && absence !== undefined && absence.sinceMs <= goneMs) this.remove(entry.node);
+      for (const service of services) kept.add(service);
+    }
+  }
+
+  /** A full table gives up a tombstone for a new node, and otherwise refuses. */
+  #hasRoomFor({ node, services }: Entry): boolean {
+    const known = this.entryOf(node);
+    const added = services.length - (known?.services.length ?? 0);
+    if (added > 0 && this.#serviceCount + added > inventoryLimits.services) return false;
+    if (known !== undefined || this.#rows.size < inventoryLimits.nodes) return true;
+    for (const [other, { entry }] of this.#rows)
+      if (entry.isRemoved) {
+        this.#delete(other);
+        return true;
+      }
+    return false;
+  }
+
+  #put(entry: Entry, absence: Absence | undefined): 'applied' {
+    this.#delete(entry.node);
+    const bucket = hashOf(entry.node) & (bucketCount - 1);
+    const row = { entry, bucket, hash: hashOfEntry(entry), absence };
+    this.#rows.set(entry.node, row);
+    this.#count(row, 1);
+    return 'applied';
+  }
+
+  #delete(node: string): void {
+    const row = this.#rows.get(node);
+    if (row === undefined) return;
+    this.#rows.delete(node);
+    this.#count(row, -1);
+  }
+
+  #count({ entry, bucket, hash }: Row, sign: 1 | -1): void {
+    this.#digest[bucket] = (this.#digest[bucket] ?? 0) ^ hash;
+    this.#serviceCount += sign * entry.services.length;
+    this.changes += 1;
+  }
+
+  #setAbsence(row: Row, absence: Absence | undefined): void {
+    row.absence = absence;
+    this.changes += 1;
+  }
+}
+
+/** The services of which a node has something to serve. */
+export function releasesOf({ services }: Pick<Entry, 'services'>): string[] {
+  return services.filter(({ condition }) => condition !== 'empty').map(({ name }) => name);
+}
+
+/** Positive if `entry` wins. The hash settles a tie in the same way on all agents. */
+function compare(entry: Entry, row: Row): number {
+  return entry.revision - row.entry.revision || hashOfEntry(entry) - row.hash;
+}
+
+function hashOfEntry({ node, revision, isEphemeral, isRemoved, services }: Entry): number {
+  const fields = services.map(({ name, condition, version }) => [name, condition, version]);
+  return hashOf(JSON.stringify([node, revision, isEphemeral, isRemoved, fields]));
+}
+
+function hashOf(text: string): number {
+  return createHash('sha256').update(text).digest().readInt32BE();
+}
