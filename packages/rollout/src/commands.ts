@@ -9,8 +9,11 @@ export type {
   UpdateSession,
 } from './commands/definition.js';
 export { restartFlags } from './commands/flags.js';
+export { rolloutResult, watchRollout } from './commands/follow.js';
 export { prepareForget } from './commands/forget.js';
-export { type RestartOptions, restartProblem, runRestart } from './commands/restart.js';
+export { resultText } from './commands/progress-text.js';
+export { restartPlan, restartProblem } from './commands/restart.js';
+export { Submitter } from './commands/submit.js';
 export {
   chunkBytes,
   type Entry,

@@ -20,6 +20,7 @@ export { manifestOf, type Spec, signedText, type Version } from './protocol/spec
 export type { FetchOptions, Files, InstallOptions, RepairOptions } from './resource/files.js';
 export {
   type AcceptedSpec,
+  ContentUnavailableError,
   InterruptedStepError,
   type Preview,
   type Resource,

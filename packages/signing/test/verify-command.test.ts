@@ -183,6 +183,7 @@ const mistakesIn = (roles: string) =>
   roleMistakes(parseTrust({ operators: `ada namespaces="${roles}" ${ada.line}` }).signers, [
     'deploy.*',
     'push.*',
+    'secret.*/*',
     'exec',
   ]);
 
@@ -192,6 +193,7 @@ test.for([
   ['push./etc/a.conf@serf', 'push./etc/a.conf@tserf'],
   ['deploy@tserf', 'deploy.*@tserf'],
   ['exec.*@tserf', 'exec@tserf'],
+  ['secret.shop@tserf', 'secret.shop/*@tserf'],
   ['admin', 'admin@tserf'],
   ['backup.db', 'backup.db@tserf'],
   ['!deplyo.db@tserf', '!deploy.db@tserf'],
@@ -202,7 +204,8 @@ test.for([
 });
 
 test('wildcards, actions of plugins and namespaces of other programs are no mistakes', () => {
-  const own = '*,*@tserf,deploy.*,deploy.sh?p@*,!exec@tserf,push./a@b.service@tserf';
+  const own =
+    '*,*@tserf,deploy.*,deploy.sh?p@*,!exec@tserf,secret.*@tserf,secret.a/B@tserf,secret.a*@tserf,push./a@b.service@tserf';
 
   expect(mistakesIn(`${own},backup.db@tserf,git,file,deploy@example.com`)).toEqual([]);
 });

@@ -6,8 +6,8 @@ import { systemErrorText } from '@tserf/core/internal';
 import { readKeyLine } from '@tserf/signing';
 
 const heading = `# Who may sign commands for this node: NAME namespaces="ROLE,ROLE" KEY. A change needs no restart.
-# Roles: deploy.APP@tserf, logs.APP@tserf, delete-data.APP@tserf, push.PATH@tserf, event.NAME@tserf,
-# query.NAME@tserf, exec@tserf, maintenance.NODE@tserf, retire.NODE@tserf, admin@tserf
+# Roles: deploy.APP@tserf, secret.APP/*@tserf, logs.APP@tserf, delete-data.APP@tserf, push.PATH@tserf,
+# event.NAME@tserf, query.NAME@tserf, exec@tserf, maintenance.NODE@tserf, retire.NODE@tserf, admin@tserf
 `;
 
 const noKey = `commands such as deploys are signed with an SSH key, and neither ssh-agent nor ~/.ssh has one. Either:

@@ -34,12 +34,14 @@ export class NoKeyError extends CommandError {}
  * Finds an SSH key of the user for commands about a subject. The returned function signs one, and resolves to its text. The agent only helps
  * to find the key and the trust domain.
  *
+ * @param options With `checksRole`, a key that `-identity` names must have the role, too. Otherwise, only the nodes decide that.
  * @throws {CommandError}
  */
 export async function findSigner(
   { flags, io }: SignerContext,
   client: RpcClient,
   subject: Subject,
+  { checksRole = false } = {},
 ): Promise<(fields: Unsigned) => Promise<string>> {
   const report = await askOperators(client);
   const trustDomain = flags['trust-domain'] || io.env['TSERF_TRUST_DOMAIN'] || report?.trustDomain;
@@ -50,9 +52,15 @@ export async function findSigner(
   const role = roleFor(subject);
   const path = flags.identity || io.env['TSERF_IDENTITY'];
   const address = rpcAddress(flags['rpc-addr'], io.env);
-  const candidates = path
-    ? [keyOrCertificate(await identitiesIn(path, io, address), role, report)]
-    : await withRole(await findIdentities(io, address), role, trustOf(report));
+  const keys: Keys = path
+    ? {
+        identities: [keyOrCertificate(await identitiesIn(path, io, address), role, report)],
+        locked: [],
+        problems: [],
+      }
+    : await findIdentities(io, address);
+  const candidates =
+    path && !checksRole ? keys.identities : await withRole(keys, role, trustOf(report));
   return async (fields) => {
     printLine(io.stderr, `Signing ${showValue(role)} for the cluster '${showValue(trustDomain)}'`);
     const { atMs = Date.now() } = fields;

@@ -1,6 +1,6 @@
-import { z } from '@tserf/agent/plugin';
+import { defineProtocol, z } from '@tserf/agent/plugin';
 import { defineRolloutPlugin, manifestOf, type RolloutContext } from '@tserf/rollout';
-import type { App, AppSecrets } from './app/app.js';
+import type { App } from './app/app.js';
 import { agentApp, appNameSchema, nameSchema, optionsSchema } from './app/options.js';
 import { reviewApps } from './app/review.js';
 import { ContainerApp } from './container/container-app.js';
@@ -8,6 +8,9 @@ import { HooksApp } from './hooks/hooks-app.js';
 import { operationsProtocol, operationsRoles, startOperations } from './operations.js';
 import { kind } from './protocol.js';
 import { resolveContent } from './resolve-content.js';
+import { appOf } from './secrets/names.js';
+import { secretsProtocol } from './secrets/protocol.js';
+import { Secrets } from './secrets/secrets.js';
 import { SupervisedApp } from './supervised/supervised-app.js';
 
 /** Installs releases of apps on this node, and coordinates the deploys that `tserf deploy` starts on this agent. */
@@ -22,18 +25,28 @@ export default defineRolloutPlugin({
     maxBytes: limits.max_mib * 1_024 ** 2,
     hint: "see the option 'limits' of the deploy plugin",
   }),
-  protocol: operationsProtocol,
+  protocol: defineProtocol({
+    plugin: kind.plugin,
+    requests: secretsProtocol.requests,
+    queries: { ...operationsProtocol.queries, ...secretsProtocol.queries },
+  }),
   otherRoles: operationsRoles,
-  setup(context, rollouts) {
-    let apps = appsOf(context);
+  async setup(context, rollouts) {
+    const secrets = await Secrets.open(context, rollouts);
+    let apps = appsOf(context, secrets);
     const operations = startOperations(context, rollouts, (name) => apps.get(name));
     return {
-      queries: operations.queries,
-      resource: (name) => apps.get(name) ?? `this node has no app ${name} in its option 'apps'`,
+      requests: secrets.requests,
+      queries: { ...operations.queries, ...secrets.queries },
+      resource: (name) =>
+        apps.get(name) ??
+        secrets.resource(name) ??
+        `this node has no app ${name} in its option 'apps'`,
       resourceNames: () => [...apps.keys()],
-      isSensitive: ({ resource }) => resource === agentApp,
+      isSensitive: ({ resource }) => appOf(resource) === agentApp,
       admit({ resource, version }) {
-        const [issue] = updateSchema.safeParse({ app: resource, version }).error?.issues ?? [];
+        const [issue] =
+          updateSchema.safeParse({ app: appOf(resource), version }).error?.issues ?? [];
         if (issue !== undefined) throw new Error(`${issue.path.join('.')} ${issue.message}`);
       },
       resolveContent: (update) => resolveContent(update, context, rollouts),
@@ -42,8 +55,10 @@ export default defineRolloutPlugin({
         return releases.flat().flatMap((release) => manifestOf(release) ?? []);
       },
       reconfigure() {
-        apps = appsOf(context);
+        apps = appsOf(context, secrets);
       },
+      // The agent may have stopped after it stored a secret that it had missed, and before it restarted the app.
+      start: () => rollouts.refresh(),
       stop: () => operations.stop(),
     };
   },
@@ -51,22 +66,14 @@ export default defineRolloutPlugin({
 
 const updateSchema = z.object({ app: appNameSchema, version: nameSchema });
 
-const noSecrets: AppSecrets = {
-  missing: async () => undefined,
-  values: async () => ({}),
-  wasMissed: async () => false,
-  markApplied: async () => {},
-};
-
 /** The apps that may be deployed to this node, by name. */
-function appsOf({
-  options,
-  dir: stateDir,
-  log,
-}: RolloutContext<z.output<typeof optionsSchema>>): ReadonlyMap<string, App> {
+function appsOf(
+  { options, dir: stateDir, log }: RolloutContext<z.output<typeof optionsSchema>>,
+  secrets: Secrets,
+): ReadonlyMap<string, App> {
   const apps = new Map<string, App>();
   for (const [name, app] of Object.entries(options.apps)) {
-    const context = { name, stateDir, log, secrets: noSecrets };
+    const context = { name, stateDir, log, secrets: secrets.of(name) };
     const { run, dir, image } = app;
     if (run !== undefined) apps.set(name, new SupervisedApp(context, { ...app, run }));
     else if (dir !== undefined) apps.set(name, new HooksApp(context, { ...app, dir }));

@@ -1,3 +1,8 @@
 import { defineRolloutKind } from '@tserf/rollout/protocol';
+import { secretAuxiliaries } from './secrets/names.js';
 
-export const kind = defineRolloutKind({ plugin: 'deploy', noun: 'app' });
+export const kind = defineRolloutKind({
+  plugin: 'deploy',
+  noun: 'app',
+  auxiliaries: secretAuxiliaries,
+});

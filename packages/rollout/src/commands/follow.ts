@@ -5,6 +5,7 @@ import {
   failureText,
   type Outcome,
   printLine,
+  type Result,
   type RpcClient,
   rpcTarget,
   showValue,
@@ -20,23 +21,41 @@ import { requestsVia } from './submit.js';
 /** Many rollouts are short, so the interval between polls starts small and doubles. It is longer for large rollouts. */
 const pollMs = { first: 30, longest: 250, perNode: 0.5 };
 
-interface FollowOptions {
+interface WatchOptions {
+  /** It stays open, unless the connection fails. */
   readonly client: RpcClient;
   readonly kind: RolloutKind;
   readonly resource: string;
-  readonly review: ((progress: Progress, client: RpcClient) => Promise<Progress>) | undefined;
+  readonly review?: ((progress: Progress, client: RpcClient) => Promise<Progress>) | undefined;
+  /** Shows no progress. */
+  readonly isQuiet?: boolean;
   /** The user wants the rollout undone, so that is what counts as success. */
   readonly isCanceling?: boolean;
 }
 
-/** Shows the progress of a rollout until it finishes. The rollout continues if the command exits early. */
+/** Shows the progress of a rollout, and resolves to what the command prints at its end. */
 export async function followRollout(
+  context: AgentContext<Record<never, never>>,
+  rollout: RolloutRef,
+  options: WatchOptions,
+): Promise<Outcome> {
+  const progress = await watchRollout(context, rollout, options);
+  return progress === undefined ? 1 : rolloutResult(progress, options.isCanceling);
+}
+
+/**
+ * Shows the progress of a rollout until it finishes. The rollout continues if the command exits early.
+ *
+ * @returns The finished rollout, or undefined after Ctrl-C.
+ * @throws {CommandError} If its result cannot be found out.
+ */
+export async function watchRollout(
   { flags, io, connect }: AgentContext<Record<never, never>>,
   rollout: RolloutRef,
-  { client, kind, resource, review, isCanceling = false }: FollowOptions,
-): Promise<Outcome> {
+  { client, kind, resource, review, isQuiet = false, isCanceling = false }: WatchOptions,
+): Promise<Progress | undefined> {
   const commandFor = (verb: string) => `tserf ${kind.command} ${verb} ${showValue(resource)}`;
-  const show = flags.format === 'text' ? openRolloutView(io) : undefined;
+  const show = flags.format === 'text' && !isQuiet ? openRolloutView(io) : undefined;
   const stopping = new AbortController();
   const ignoreSignal = io.onSignal('SIGINT', () => stopping.abort());
   let agent = client;
@@ -76,20 +95,20 @@ export async function followRollout(
       if (progress !== undefined) show?.(progress, hint);
       if (show === undefined && hint !== undefined && !wasPaused) printLine(io.stderr, hint);
       wasPaused ||= hint !== undefined;
-      if (progress?.end !== undefined)
-        return outcomeOf((await review?.(progress, agent)) ?? progress, isCanceling);
+      if (progress?.end !== undefined) return (await review?.(progress, agent)) ?? progress;
       await pause(waitMs + pollMs.perNode * (progress?.nodeCount ?? 0), stopping.signal);
     }
     const choices = `see "${commandFor('status')}", or undo it with "${commandFor('cancel')}"`;
-    printLine(io.stderr, `The rollout continues in the background: ${choices}`);
-    return 1;
+    if (!isQuiet) printLine(io.stderr, `The rollout continues in the background: ${choices}`);
+    return undefined;
   } finally {
     ignoreSignal();
-    await agent.close();
+    if (agent !== client) await agent.close();
   }
 }
 
-function outcomeOf(progress: Progress, isCanceling: boolean): Outcome {
+/** The text, JSON and exit code for a finished rollout. */
+export function rolloutResult(progress: Progress, isCanceling = false): Result {
   const ok = isCanceling ? isUndone(progress) : isComplete(progress);
   const note = unknownNote(progress);
   return {

@@ -10,7 +10,7 @@ import {
   showValue,
   withAgent,
 } from '@tserf/command';
-import { briefReason, type HistoryEntry } from '../protocol/history.js';
+import { briefReason, commandOf, type HistoryEntry } from '../protocol/history.js';
 import { rolloutProtocol, rolloutTrait } from '../protocol/kind.js';
 import { verifyFlags } from './audit/verify-flags.js';
 import { historyJson } from './json.js';
@@ -66,7 +66,9 @@ async function show(client: RpcClient, sinceMs: number): Promise<Result> {
   const histories = await Promise.all(requests);
   const omitted = histories.reduce((sum, history) => sum + history.omitted, 0);
   const entries = histories
-    .flatMap(({ kind, entries }) => entries.map((entry) => ({ ...entry, command: kind.command })))
+    .flatMap(({ kind, entries }) =>
+      entries.map((entry) => ({ ...entry, command: commandOf(entry, kind) })),
+    )
     .sort((one, other) => one.endedMs - other.endedMs);
   const text = alignColumns(entries.map(lineOf)) || 'Nothing was changed in this time';
   const json = entries.map((entry) => historyJson(entry, entry.command));
@@ -84,12 +86,14 @@ function lineOf(entry: Entry): readonly string[] {
   const reason = briefReason(entry);
   const isReconcile = action === 'reconcile';
   const target = [resource, version].filter((part) => part !== '');
-  const what = {
-    update: `${command} ${target.join(' ')}`,
-    rollback: `rollback ${target.join(' → ')}`,
-    restart: `restart ${resource}`,
-    reconcile: target.join(' '),
-  }[action];
+  const what =
+    entry.title ??
+    {
+      update: `${command} ${target.join(' ')}`,
+      rollback: `rollback ${target.join(' → ')}`,
+      restart: `restart ${resource}`,
+      reconcile: target.join(' '),
+    }[action];
   const where = nodes.count === 1 ? nodes.names[0] : countNodes(nodes.count);
   const outcome = nodes.count === 0 ? result : `${result} on ${where}`;
   const why = reason === undefined ? '' : `: ${reason}`;

@@ -5,8 +5,9 @@ import { planProblem, type restartFlags } from './flags.js';
 import { followRollout } from './follow.js';
 import { Submitter } from './submit.js';
 
-export interface RestartOptions {
-  /** It is closed when the restart has been followed to its end. */
+type PlanFlags = Pick<FlagValues<typeof restartFlags>, 'canary' | 'batch' | 'allow-downtime'>;
+
+interface RestartOptions {
   readonly client: RpcClient;
   readonly kind: RolloutKind;
   readonly resource: string;
@@ -28,18 +29,19 @@ export async function runRestart(
   const { flags } = context;
   const submitter = await Submitter.open({ context, client, kind, resource, otherActions });
   const rollout = await submitter.restart(flags.to, {
-    plan: planOf(flags),
+    plan: restartPlan(flags),
     waits: !flags['no-wait'],
   });
-  return followRollout(context, rollout, { client, kind, resource, review: undefined });
+  return followRollout(context, rollout, { client, kind, resource });
 }
 
 /** What is wrong with the `restartFlags`, for the `check` of a command. */
-export function restartProblem(flags: FlagValues<typeof restartFlags>): string | undefined {
-  return planProblem(planOf(flags));
+export function restartProblem(flags: PlanFlags): string | undefined {
+  return planProblem(restartPlan(flags));
 }
 
-function planOf(flags: FlagValues<typeof restartFlags>): Plan {
+/** The plan that the `restartFlags` ask for. */
+export function restartPlan(flags: PlanFlags): Plan {
   const { canary, batch } = flags;
   return { canary, batch, maxFailures: 0, allowDowntime: flags['allow-downtime'] };
 }

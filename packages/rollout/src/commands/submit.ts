@@ -33,6 +33,8 @@ interface SubmitterOptions {
   readonly kind: RolloutKind;
   readonly otherActions: readonly string[];
   readonly resource: string;
+  /** Fails at once if a key that `-identity` names lacks the role. For a command with several changes, so that it does not stop halfway. */
+  readonly checksRole?: boolean;
 }
 
 interface Signer {
@@ -64,12 +66,12 @@ export class Submitter {
 
   /** Finds the signing key first, because preparing an update may take long. */
   static async open(options: SubmitterOptions): Promise<Submitter> {
-    const { context, client, kind, otherActions, resource } = options;
+    const { context, client, kind, otherActions, resource, checksRole = false } = options;
     const rule = await client.call(kind.protocol.requests.signing, { resource });
     if (rule === null) return new Submitter(options, undefined);
     const action = otherActions.includes(rule.action) ? rule.action : kind.action;
     try {
-      const sign = await findSigner(context, client, { action, resource });
+      const sign = await findSigner(context, client, { action, resource }, { checksRole });
       return new Submitter(options, { action, sign: (fields) => sign({ action, ...fields }) });
     } catch (error) {
       if (!(error instanceof NoKeyError) || rule.signatures !== 'log') throw error;
@@ -86,14 +88,18 @@ export class Submitter {
   }
 
   /** Uploads the files of a version, and has the agent check and complete its content. */
-  async stage(update: Update, { version, to }: Pick<Spec, 'version' | 'to'>): Promise<Staged> {
+  async stage(
+    update: Update,
+    { version, to }: Pick<Spec, 'version' | 'to'>,
+    { isQuiet = false } = {},
+  ): Promise<Staged> {
     const { context, client, kind, resource } = this.#options;
     const { files, params, signedContent } = update;
     const sentBytes = files && (await upload(client, kind, files, progressBar(context.io.stderr)));
     const content = { ...update.content, ...(files && { manifest: files.manifest }) };
     const request = { resource, version, content, params };
     const { content: offered, changes } = await client.call(kind.protocol.requests.stage, request);
-    if (files !== undefined) this.#tell(uploadSummary(files, changes, sentBytes ?? 0));
+    if (files !== undefined && !isQuiet) this.#tell(uploadSummary(files, changes, sentBytes ?? 0));
     // The agent's offer is not trusted, so the user signs only what the command knows.
     const known = signedContent === undefined ? content : signedContent(offered);
     const signed = this.signedAction === undefined ? offered : known;

@@ -4,6 +4,7 @@ import type { RolloutHost } from '../host/host.js';
 import { Wakeup } from '../host/wakeup.js';
 import { scopeOf } from '../leases/keys.js';
 import { rejected } from '../protocol/authorize.js';
+import { auxiliaryTitle } from '../protocol/auxiliary.js';
 import type { HistoryEntry } from '../protocol/history.js';
 import { type Acknowledgment, sourcesLimit } from '../protocol/messages.js';
 import type { Outcome, Progress } from '../protocol/progress.js';
@@ -340,7 +341,8 @@ export class Rollout {
 
   #entryOf(outcome: Outcome): HistoryEntry {
     const { follows } = this.#state;
-    return entryOf(this.progress, outcome, { endedMs: this.#host.clockMs(), follows });
+    const entry = entryOf(this.progress, outcome, { endedMs: this.#host.clockMs(), follows });
+    return { ...entry, title: auxiliaryTitle(this.#host.kind, entry) };
   }
 
   #enter(stage: SavedRollout['stage']): Promise<void> {

@@ -17,7 +17,7 @@ import { Originals } from './originals.js';
 import { Presence } from './presence.js';
 import type { Verifier } from './verifier.js';
 
-/** Far more than a cluster needs. Further resources are rejected, except for those that need a role of their own. */
+/** Far more than a cluster needs. Further resources with the same action are rejected. */
 const resourcesLimit = 10_000;
 
 /** How many rejected specs are remembered, so that each is written to the audit log only once. */
@@ -173,8 +173,10 @@ export class SpecStore {
 
   #hasRoomFor(resource: string): boolean {
     if (this.#specs.has(resource) || this.#specs.size < resourcesLimit) return true;
-    // A stolen key could otherwise fill the store, and so keep its own revocation from nodes that are away.
-    return this.#host.action(resource) !== this.#host.kind.action;
+    // With one limit for all actions, a stolen key could fill the store, and so keep its own revocation from nodes that are away.
+    const action = this.#host.action(resource);
+    const alike = this.resources.filter((name) => this.#host.action(name) === action);
+    return alike.length < resourcesLimit;
   }
 
   async #rejectExpired(spec: Spec, resources: readonly string[]): Promise<Rejection | undefined> {

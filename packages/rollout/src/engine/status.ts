@@ -1,5 +1,12 @@
 import { byCodePoint } from '@tserf/agent/plugin';
-import { type Answer, isInMaintenance, liveNames, type Member } from '../host/host.js';
+import {
+  type Answer,
+  isInMaintenance,
+  liveNames,
+  type Member,
+  type RolloutHost,
+} from '../host/host.js';
+import { ownerOf } from '../protocol/auxiliary.js';
 import { clipReason, fitting } from '../protocol/limits.js';
 import { type MessageInput, type MessageReply, pageSizes } from '../protocol/messages.js';
 import { outputsLimit } from '../protocol/progress.js';
@@ -14,16 +21,18 @@ type NodeStatus = Status[number]['nodes'][number];
 
 interface Selection {
   readonly resource?: string | undefined;
+  readonly owner?: string | undefined;
   readonly after?: string | undefined;
 }
 
 /** This node's part of `status`. */
 export async function localStatus(
-  { executors, store }: EngineParts,
+  { host, executors, store }: EngineParts,
   { limit, ...selection }: MessageInput<'status'>,
 ): Promise<MessageReply<'status'>> {
   executors.openExpected();
   const names = selected(
+    host,
     executors.all.map(({ name }) => name),
     selection,
   );
@@ -60,7 +69,7 @@ export async function clusterStatus(
 
   const mentioned = replies.flatMap(({ states }) => states.map(({ resource }) => resource));
   const managed = store.resources.filter((name) => store.newest(name)?.content !== undefined);
-  const known = selected([...new Set([...mentioned, ...managed])], selection);
+  const known = selected(host, [...new Set([...mentioned, ...managed])], selection);
   // Beyond the end of a member's page, nothing is known about that member.
   const ends = replies.flatMap(({ states, hasMore }) => (hasMore && states.at(-1)?.resource) || []);
   const [end] = ends.sort(byCodePoint);
@@ -153,8 +162,13 @@ async function withRemovedSigners(
   });
 }
 
-function selected(names: readonly string[], { resource, after }: Selection): string[] {
+function selected(
+  { kind }: RolloutHost,
+  names: readonly string[],
+  { resource, owner, after }: Selection,
+): string[] {
   const isSelected = (name: string) =>
-    name === (resource ?? name) && (after === undefined || byCodePoint(name, after) > 0);
+    (resource === undefined ? ownerOf(kind, name) === owner : name === resource) &&
+    (after === undefined || byCodePoint(name, after) > 0);
   return names.filter(isSelected).sort(byCodePoint);
 }

@@ -3,6 +3,7 @@ import type { ExpiredSpec, SpecStore } from '../desired-state/spec-store.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import type { RolloutHost } from '../host/host.js';
 import { resourceKey } from '../leases/keys.js';
+import { ownerOf } from '../protocol/auxiliary.js';
 import { clipOutput, clipReason } from '../protocol/limits.js';
 import { actionOf, type Spec } from '../protocol/spec.js';
 import type { ResourceState } from '../protocol/status.js';
@@ -86,10 +87,13 @@ export class Executors {
     const missed = expired && !executor.has(expired.spec) ? expired : undefined;
     if (isForgotten && holder === undefined && missed === undefined) return undefined;
     const isCurrent = missed === undefined && (desired === undefined || executor.has(desired));
-    const problem = missed ? expiredText(missed) : await this.#problemOf(executor, isCurrent);
+    const auxiliary = await this.#auxiliaryState(executor);
+    const own = missed ? expiredText(missed) : await this.#problemOf(executor, isCurrent);
+    const problem = own ?? auxiliary.problem;
     const warnings = await Promise.all([
       isCurrent ? this.#signatureWarning(desired) : undefined,
       resource.warning?.().catch(() => undefined),
+      auxiliary.warning,
     ]);
     const warning = warnings.filter((each) => each !== undefined).join('; ') || undefined;
     const isRollout = holder !== undefined && !holder.isPreemptible;
@@ -107,6 +111,18 @@ export class Executors {
       output: clipOutput(executor.failure?.error.output ?? ''),
       peers: resource.service === undefined ? undefined : host.leases.peersOf(resource.service),
     };
+  }
+
+  /** The first problem and the first warning among the auxiliary resources of an owner. */
+  async #auxiliaryState(owner: Executor): Promise<Pick<ResourceState, 'problem' | 'warning'>> {
+    const { kind } = this.#host;
+    const names = [...this.#byName.keys()].filter((name) => ownerOf(kind, name) === owner.name);
+    const states = await Promise.all(names.sort().map((name) => this.stateOf(name)));
+    const first = (field: 'problem' | 'warning') => {
+      const state = states.find((each) => each?.[field] !== undefined);
+      return state && `${kind.auxiliaries?.command} ${state.resource}: ${state[field]}`;
+    };
+    return { problem: first('problem'), warning: first('warning') };
   }
 
   /** This node keeps what it has, but a new one would refuse it. */

@@ -9,6 +9,7 @@ import {
 } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import type { Operators } from '@tserf/signing';
+import type { Auxiliaries } from '../protocol/auxiliary.js';
 import type { HistoryEntry } from '../protocol/history.js';
 import type { MessageInput, MessageName, MessageReply } from '../protocol/messages.js';
 import type { Spec, Version } from '../protocol/spec.js';
@@ -34,7 +35,12 @@ export interface LocalService extends ServiceDeclaration {
 
 /** All I/O of the engine, so that whole clusters of it can run in virtual time. */
 export interface RolloutHost {
-  readonly kind: { readonly plugin: string; readonly command: string; readonly action: string };
+  readonly kind: {
+    readonly plugin: string;
+    readonly command: string;
+    readonly action: string;
+    readonly auxiliaries?: Auxiliaries | undefined;
+  };
   readonly log: HandlerLog;
   readonly self: Member;
   /** Undefined if commands need no signature. */

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { type HandlerContext, problemText, reasonOf, writingTo } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
-import { briefReason, type HistoryEntry } from '../protocol/history.js';
+import { briefReason, commandOf, type HistoryEntry } from '../protocol/history.js';
 import type { RolloutKind } from '../protocol/kind.js';
 import { DeclaredServices } from './declared-services.js';
 import type { RolloutContext } from './definition.js';
@@ -69,16 +69,18 @@ export async function openHost(
 }
 
 /** Logs the result of a rollout or reconciliation, and sends the event `COMMAND-succeeded` or `COMMAND-failed`. */
-function announceResult(context: HandlerContext, { command }: RolloutKind, entry: HistoryEntry) {
+function announceResult(context: HandlerContext, kind: RolloutKind, entry: HistoryEntry) {
   const { log } = context;
   const { action, resource, version, result, nodes, by } = entry;
   const reason = briefReason(entry);
-  const what = {
-    update: `${resource} ${version}`,
-    rollback: `rollback of ${resource} to ${version}`,
-    restart: `restart of ${resource}`,
-    reconcile: `reconciliation of ${resource} ${version}`,
-  }[action];
+  const what =
+    entry.title ??
+    {
+      update: `${resource} ${version}`,
+      rollback: `rollback of ${resource} to ${version}`,
+      restart: `restart of ${resource}`,
+      reconcile: `reconciliation of ${resource} ${version}`,
+    }[action];
   const count = nodes.count === 1 ? nodes.names[0] : `${nodes.count} nodes`;
   const where = nodes.count === 0 ? '' : ` on ${count}`;
   const text = `${what} ${result}${where} (${by})${reason === undefined ? '' : `: ${reason}`}`;
@@ -88,7 +90,7 @@ function announceResult(context: HandlerContext, { command }: RolloutKind, entry
   const isInMaintenance = context.leases?.recordOf(context.self.name)?.type === 'maintenance';
   // The event would become an alert.
   if (action === 'reconcile' && outcome === 'failed' && isInMaintenance) return;
-  const event = `${command}-${outcome}`;
+  const event = `${commandOf(entry, kind)}-${outcome}`;
   context
     .event(event, text.slice(0, eventTextLimit))
     .catch((error) => log.warn(`cannot send the event ${event}: ${reasonOf(error)}`));

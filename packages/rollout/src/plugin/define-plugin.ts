@@ -13,7 +13,8 @@ import { readStatus } from '../client/requests.js';
 import { ContentStore } from '../content/content-store.js';
 import { StoreJobs } from '../content/store-jobs.js';
 import { Engine } from '../engine/engine.js';
-import type { Content, RolloutKind } from '../protocol/kind.js';
+import { ownerOf } from '../protocol/auxiliary.js';
+import { actionFor, type Content, type RolloutKind } from '../protocol/kind.js';
 import { manifestOf, type Spec } from '../protocol/spec.js';
 import { uninstall } from '../reconciliation/uninstall.js';
 import { openHost } from './agent-host.js';
@@ -93,12 +94,13 @@ export function defineRolloutPlugin<
   // The types guide the author. The engine validates content at run time, and treats all kinds alike.
   const untyped = definition as unknown as RolloutPluginDefinition<object, Content, Protocol>;
   const { kind, options = z.strictObject({}) } = untyped;
+  const auxiliaryRoles = kind.auxiliaries ? [`${kind.auxiliaries.command}.*/*`] : [];
   return defineHandler({
     name: kind.plugin,
     platforms: untyped.platforms,
     privileged: true,
     takesSignedCommands: {
-      roles: [`${kind.action}.*`, ...(untyped.otherRoles ?? [])],
+      roles: [`${kind.action}.*`, ...auxiliaryRoles, ...(untyped.otherRoles ?? [])],
       unless: 'unsigned',
     },
     options: withUnsigned(options),
@@ -126,7 +128,7 @@ async function start(
       }
     },
     resources: () => functions.resourceNames?.(context) ?? [],
-    action: (name) => functions.action?.(name) ?? kind.action,
+    action: (name) => functions.action?.(name) ?? actionFor(kind, name),
     isSensitive(spec) {
       try {
         return functions.isSensitive?.(spec) ?? false;
@@ -135,7 +137,9 @@ async function start(
         return true;
       }
     },
-    overlaps: (one, other) => one === other || (functions.overlaps?.(one, other) ?? false),
+    overlaps: (one, other) =>
+      (ownerOf(kind, one) ?? one) === (ownerOf(kind, other) ?? other) ||
+      (functions.overlaps?.(one, other) ?? false),
     async locate(version) {
       const manifest = manifestOf(version);
       return manifest === undefined ? undefined : content.transfer.locate(manifest);
@@ -164,6 +168,10 @@ async function start(
   const rollouts: Rollouts = {
     files: (manifest) => content.files(manifest),
     specs: () => engine.specs,
+    desired: () =>
+      engine.parts.store.resources.flatMap(
+        (resource) => engine.parts.store.desiredFor(context.self, resource) ?? [],
+      ),
     find: (resource, version) => findContent(host, resource, version),
     status: () => readStatus(engine.requests.status),
     refresh: () => engine.refresh(),
@@ -172,6 +180,7 @@ async function start(
   const functions: RolloutFunctions & { readonly requests?: object; readonly queries?: object } =
     definition.setup === undefined ? definition : await definition.setup(context, rollouts);
   await engine.start();
+  functions.start?.();
 
   return {
     requests: {

@@ -31,6 +31,8 @@ export interface Rollouts {
   files(manifest: string): Files;
   /** All specs that this node knows: those that have succeeded, and those that it is applying or coordinating. */
   specs(): readonly Spec[];
+  /** For each resource, the newest committed spec that selects this node. Its signer may have expired or been removed since. */
+  desired(): readonly Spec[];
   /** Asks all members for the content of a version that they have kept. See `Resource.find`. */
   find(resource: string, version: string): Promise<Content | undefined>;
   /** Asks all members for the state of their resources. */
@@ -76,6 +78,8 @@ export interface RolloutFunctions<Options = unknown, C extends Content = Content
   resolveContent?(update: ProposedUpdate): MaybePromise<Content>;
   /** The manifests whose files are kept, besides those that specs need. If it rejects, no file is deleted. */
   keptManifests?(): Promise<readonly string[]>;
+  /** Runs once, when `Rollouts` can be used. */
+  start?(): void;
   /** Members joined, left, failed or changed their tags. */
   onMembers?(event: MemberEvent): void;
   /** A reload has changed `context.options`. The plugin is not restarted, so that running rollouts continue. */

@@ -1,5 +1,6 @@
 import type { Engine } from '../engine/engine.js';
 import type { Executor } from '../executor/executor.js';
+import { ownerOf } from '../protocol/auxiliary.js';
 import { fitting } from '../protocol/limits.js';
 import type { NodeProgress, NodeState, Progress } from '../protocol/progress.js';
 import { batchSize, type Spec } from '../protocol/spec.js';
@@ -13,9 +14,11 @@ const ordinaryStates: ReadonlySet<NodeState> = new Set(['queued', 'waiting', 'do
 
 /** What this node contributes to the dashboard of any agent. */
 export async function viewOf(engine: Engine, kind: View['kind']): Promise<View> {
-  const { store, executors, coordinator, history } = engine.parts;
+  const { host, store, executors, coordinator, history } = engine.parts;
   const rollouts = coordinator.rollouts;
-  const names = engine.resources.slice(0, viewedResourcesLimit);
+  const names = engine.resources
+    .filter((name) => ownerOf(host.kind, name) === undefined)
+    .slice(0, viewedResourcesLimit);
   const resources = names.map(async (name): Promise<ResourceView[]> => {
     const newest = store.newest(name);
     const progress = rollouts.findLast(({ resource }) => resource === name);

@@ -12,6 +12,9 @@ export const rolloutActionSchema = z.enum(['update', 'rollback', 'restart']);
 
 export type RolloutAction = z.output<typeof rolloutActionSchema>;
 
+/** Maximum length of an entry's `title`. */
+export const titleLimit = 200;
+
 /** A finished rollout or reconciliation, for `tserf history`. Times are milliseconds since the epoch. */
 export const historyEntrySchema = z.object({
   id: idSchema,
@@ -19,6 +22,8 @@ export const historyEntrySchema = z.object({
   action: z.enum([...rolloutActionSchema.options, 'reconcile']),
   /** `current` for a restart. */
   version: versionNameSchema,
+  /** For an auxiliary resource: the command that has changed it, such as `secret set shop TOKEN`. */
+  title: z.string().max(titleLimit).optional(),
   by: nameSchema,
   /** For a reconciliation, the node itself. */
   coordinator: nameSchema,
@@ -46,6 +51,11 @@ export type HistoryDigests = Readonly<z.output<typeof historyDigestsSchema>>;
 
 export function logOf({ action }: HistoryEntry): HistoryLog {
   return action === 'reconcile' ? 'reconciliations' : 'rollouts';
+}
+
+/** The command that manages the entry's resource. The events that announce the entry are named after it. */
+export function commandOf({ title }: HistoryEntry, kind: { readonly command: string }): string {
+  return title?.split(' ')[0] ?? kind.command;
 }
 
 /** The reason for a line that already says "failed on web-1", without repeating that name. */

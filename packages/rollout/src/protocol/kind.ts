@@ -1,4 +1,5 @@
 import { defineProtocol, type Protocol, type Schema } from '@tserf/agent/plugin';
+import { type Auxiliaries, ownerOf } from './auxiliary.js';
 import { rolloutQueries } from './messages.js';
 import { rolloutRequests } from './requests.js';
 
@@ -28,6 +29,7 @@ export interface RolloutKind<C extends Content = Content> {
   readonly noun: string;
   readonly action: string;
   readonly content: Schema<C, unknown> | undefined;
+  readonly auxiliaries: Auxiliaries | undefined;
   readonly protocol: RolloutProtocol;
 }
 
@@ -45,6 +47,8 @@ export interface RolloutKindDefinition<C extends Content> {
    * transforms are not applied. Without a schema, any object is accepted.
    */
   readonly content?: Schema<C, unknown>;
+  /** Makes each resource named `OWNER/NAME` an auxiliary one of `OWNER`. Default: a slash means nothing. */
+  readonly auxiliaries?: Auxiliaries;
 }
 
 /** These actions grant something else, so a kind must not sign with them by default. */
@@ -65,10 +69,17 @@ const reservedActions = ['admin', 'event', 'query'];
 export function defineRolloutKind<C extends Content = Content>(
   definition: RolloutKindDefinition<C>,
 ): RolloutKind<C> {
-  const { plugin, noun, content, command = plugin, action = command } = definition;
-  if (!/^[a-z-]+$/.test(action) || reservedActions.includes(action))
-    throw new TypeError(
-      `invalid action '${action}': set 'action' to lowercase letters and dashes, other than ${reservedActions.join(', ')}`,
-    );
-  return { plugin, command, noun, action, content, protocol: rolloutProtocol(plugin) };
+  const { plugin, noun, content, auxiliaries, command = plugin, action = command } = definition;
+  for (const each of [action, auxiliaries?.command ?? action])
+    if (!/^[a-z-]+$/.test(each) || reservedActions.includes(each))
+      throw new TypeError(
+        `invalid action '${each}': set 'action' to lowercase letters and dashes, other than ${reservedActions.join(', ')}`,
+      );
+  return { plugin, command, noun, action, content, auxiliaries, protocol: rolloutProtocol(plugin) };
+}
+
+/** What the commands for a resource are signed for, unless the plugin's `action` says otherwise. */
+export function actionFor(kind: RolloutKind, resource: string): string {
+  const isAuxiliary = ownerOf(kind, resource) !== undefined;
+  return (isAuxiliary && kind.auxiliaries?.command) || kind.action;
 }

@@ -230,6 +230,7 @@ export const engineMessages = {
   status: message(
     {
       resource: resourceSchema.optional(),
+      owner: resourceSchema.optional(),
       after: resourceSchema.optional(),
       limit: z.int().min(1).max(pageSizes.states),
     },

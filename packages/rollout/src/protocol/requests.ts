@@ -97,6 +97,13 @@ export type StartReply = Readonly<z.output<typeof startReplySchema>>;
 /** The private half of a spec's `rolloutKey`. */
 const privateKeySchema = z.string().regex(/^[\w-]{43}$/);
 
+const statusRequestSchema = z.object({
+  resource: resource.optional(),
+  /** Without `resource`: lists the auxiliary resources of this one, which are left out otherwise. */
+  owner: resource.optional(),
+  after: resource.optional(),
+});
+
 /** How the commands for a resource are signed. */
 const signingRuleSchema = z.object({ action: z.string(), signatures: z.enum(['require', 'log']) });
 
@@ -168,13 +175,13 @@ export const engineRequests = {
   /** A page of resources. If there is a `next`, pass it as `after` for the following page. It has no output of failed steps. */
   status: {
     permission: 'read',
-    input: z.object({ resource: resource.optional(), after: resource.optional() }),
+    input: statusRequestSchema,
     output: z.object({ resources: statusSchema, next: resource.optional() }),
   },
   /** Like `status`, with the output of failed reconciliations. */
   statusWithOutput: {
     permission: 'plugin',
-    input: z.object({ resource: resource.optional(), after: resource.optional() }),
+    input: statusRequestSchema,
     output: z.object({ resources: statusSchema, next: resource.optional() }),
   },
 } as const;

@@ -10,6 +10,7 @@ import type { Executors } from '../executor/executors.js';
 import type { HistoryStore } from '../history/history-store.js';
 import { inBackground, type Member, type RolloutHost } from '../host/host.js';
 import { Wakeup } from '../host/wakeup.js';
+import { auxiliaryTitle } from '../protocol/auxiliary.js';
 import type { HistoryEntry } from '../protocol/history.js';
 import { clipReason, sampleOf } from '../protocol/limits.js';
 import { compare, type Spec } from '../protocol/spec.js';
@@ -278,6 +279,7 @@ export class Reconciler {
       resource: spec.resource,
       action: 'reconcile',
       version: spec.version,
+      title: auxiliaryTitle(host.kind, { ...spec, action: 'reconcile' }),
       by: await this.#parts.verifier.signerOf(spec),
       coordinator: host.self.name,
       beganMs: Math.round(endedMs - (host.nowMs() - beganMs)),

@@ -11,7 +11,7 @@ const likeRole = /^([\w-]+|\*)(?:\.([^@]+))?(@\w*)?$/;
  * Returns a sentence for each line without roles, and for each role that is meant for tserf, but matches no command. Each begins with
  * the number of its line.
  *
- * @param pluginRoles The roles that the node's plugins check: `ACTION.*` if they name a resource, otherwise `ACTION`.
+ * @param pluginRoles The roles that the node's plugins check: `ACTION.*` if they name a resource, the same with a slash and a second star if its name has two parts, otherwise `ACTION`.
  */
 export function roleMistakes(
   signers: readonly AllowedSigner[],
@@ -36,11 +36,13 @@ export function roleMistakes(
 function intendedRoles(role: string, known: readonly string[]): string[] {
   const [, typed, resource, suffix] = likeRole.exec(role) ?? [];
   if (typed === undefined) return [];
-  const actions = known.map((each) => each.replace('.*', ''));
+  const actions = known.map((each) => each.replace(/\..*/, ''));
   // Only an action that is nearly a known one counts as a typo.
   const action = suffix === '@tserf' && typed !== '*' ? nearestWord(typed, actions) : typed;
   const forms = known.flatMap((each) => {
     if (each === action) return `${action}@tserf`;
+    if (each === `${action}.*/*`)
+      return `${action}.${resource ?? '*'}${resource?.includes('/') ? '' : '/*'}@tserf`;
     return each === `${action}.*` ? `${action}.${resource ?? '*'}@tserf` : [];
   });
   // Whatever plugin `ACTION.RESOURCE` is for, it lacks the suffix.

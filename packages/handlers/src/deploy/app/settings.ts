@@ -91,7 +91,10 @@ export class AppSettings {
     const { active, healthy } = await this.#read();
     if (active === undefined || isDeepStrictEqual(active, healthy.at(-1))) return;
     const previous = healthy.filter(({ version }) => version !== active.version).slice(-1);
-    await this.#write({ active, healthy: [...previous, active] });
+    // After a restart, no rollout can return to the previous version with its old settings, so an unset secret is deleted there, too.
+    const isRestart = healthy.at(-1)?.version === active.version;
+    const kept = isRestart ? previous.map((each) => withoutUnset(each, active)) : previous;
+    await this.#write({ active, healthy: [...kept, active] });
   }
 
   /** Names what has changed since the app was started; undefined if nothing has. It never contains a value. */
@@ -174,6 +177,11 @@ function isOutcomeUnknown(error: unknown): boolean {
 
 function pathOf(stateDir: string, app: string): string {
   return join(stateDir, `settings-${app}.json`);
+}
+
+function withoutUnset(old: Settings, { secrets }: Settings): Settings {
+  const kept = Object.entries(old.secrets).filter(([name]) => Object.hasOwn(secrets, name));
+  return { ...old, secrets: Object.fromEntries(kept) };
 }
 
 function changedNames(before: Settings['env'], after: Settings['env']): string[] {

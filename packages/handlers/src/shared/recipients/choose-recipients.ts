@@ -41,6 +41,8 @@ export interface RecipientsContext {
   readonly io: Io;
   /** The command that shows a node its own key, such as `tserf push key`. */
   readonly keyCommand: string;
+  /** A command that only confirms recipients, for a user whose standard input is taken. */
+  readonly confirmCommand?: string;
 }
 
 /**
@@ -153,7 +155,9 @@ function clusterOf(
   );
 }
 
-async function confirm({ io, keyCommand }: RecipientsContext, count: number, unsigned: number) {
+async function confirm(context: RecipientsContext, count: number, unsigned: number) {
+  const { io, keyCommand, confirmCommand } = context;
+  const how = confirmCommand === undefined ? '' : ` (as with "${confirmCommand}")`;
   const compare = `No known SSH host has signed for ${countNodes(unsigned)}: compare with "${keyCommand}" there.`;
   if (unsigned > 0) printLine(io.stderr, compare);
   printLine(io.stderr, 'Any member can claim tags, so check that each name belongs here.');
@@ -162,6 +166,6 @@ async function confirm({ io, keyCommand }: RecipientsContext, count: number, uns
   throw new CommandError(
     io.onKey
       ? 'nothing was sent (with -new-recipients=skip, only the nodes that you have confirmed get it)'
-      : 'nothing was sent: confirm the new recipients in a terminal, or give -new-recipients=skip or -new-recipients=accept',
+      : `nothing was sent: confirm the new recipients in a terminal${how}, or give -new-recipients=skip or -new-recipients=accept`,
   );
 }

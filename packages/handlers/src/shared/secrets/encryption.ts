@@ -36,15 +36,35 @@ export function hasHint(hints: string, key: string): boolean {
   return hints.match(/.{4}/g)?.includes(hintOf(key)) ?? false;
 }
 
-/** @throws {Error} when the secret is not for this private key, or not for this path */
-export async function decryptSecret(path: string, bytes: Uint8Array, identity: string) {
-  const { Decrypter } = await import('age-encryption');
-  const decrypter = new Decrypter();
-  decrypter.addIdentity(identity);
+/**
+ * @param key The private key of a recipient, or the key of this one file.
+ * @throws {Error} If the secret is not for this key, or not for this path.
+ */
+export async function decryptSecret(path: string, bytes: Uint8Array, key: string | Uint8Array) {
+  const decrypter = await decrypterFor(key);
   const plain: Uint8Array = await decrypter.decrypt(bytes).catch((cause) => {
     throw new Error('this node cannot decrypt the secret (push it again)', { cause });
   });
   const line = firstLine(path);
   if (line.equals(plain.subarray(0, line.length))) return plain.subarray(line.length);
   throw new Error('the secret was encrypted for another path');
+}
+
+/** The random key that encrypts one secret, and no other. Undefined if the private key is not that of a recipient. */
+export async function unwrapFileKey(bytes: Uint8Array, identity: string) {
+  const decrypter = await decrypterFor(identity);
+  return decrypter.decryptHeader(bytes).catch(() => undefined);
+}
+
+/** Whether a file key from an untrusted source is that of this secret. The MAC of the header matches only one. */
+export async function isFileKeyOf(bytes: Uint8Array, fileKey: Uint8Array): Promise<boolean> {
+  const decrypter = await decrypterFor(fileKey);
+  return (await decrypter.decryptHeader(bytes).catch(() => undefined)) !== undefined;
+}
+
+async function decrypterFor(key: string | Uint8Array) {
+  const { Decrypter } = await import('age-encryption');
+  const decrypter = new Decrypter();
+  decrypter.addIdentity(typeof key === 'string' ? key : { unwrapFileKey: () => key });
+  return decrypter;
 }

@@ -1,0 +1,97 @@
+import { CommandError, defineAgentCommand, didYouMean, printLine, text } from '@tserf/command';
+import { restartProblem } from '@tserf/rollout/commands';
+import { recipientNames, recipientsFlags } from '../../../shared/recipients/choose-recipients.js';
+import { nameProblem, secretsLimit } from '../../secrets/names.js';
+import { askOverview } from './overview.js';
+import { askForValues, readEnvFile } from './read-values.js';
+import { confirmRecipients } from './recipients.js';
+import { SecretWriter, type Session } from './secret-writer.js';
+import { changeFlags, openRestart, Transaction } from './transaction.js';
+
+export const setCommand = defineAgentCommand({
+  usage: 'secret set [options] app [name ...]',
+  description: [
+    'Sets environment variables of an app, encrypted for its nodes, whose keys you confirm once. It asks for each value, or reads one from standard input, without the final line break. A value is never an argument.',
+    'When the nodes have stored the values, the app is restarted once, a batch at a time. If that fails, the previous values are restored. An app without a release gets the secrets with its first one.',
+  ],
+  flags: {
+    'env-file': text(
+      'FILE',
+      'Read lines of NAME=value from this file; "-" is standard input. Without names, all are set.',
+    ),
+    ...recipientsFlags,
+    ...changeFlags,
+  },
+  examples: [
+    ['tserf secret set notes DATABASE_URL', 'Ask for a value, and restart the app with it.'],
+    ['tserf secret set notes -env-file production.env', 'Set several secrets with one restart.'],
+  ],
+  failure: 'Error setting the secret',
+  check({ args: [, ...names], flags, io }) {
+    const problem = namesProblem(names) ?? restartProblem(flags);
+    if (problem !== undefined || flags['env-file'] !== undefined) return problem;
+    if (names.length === 0) return 'missing argument: name (or give -env-file)';
+    if (names.length === 1 || io.onKey !== undefined) return undefined;
+    return 'standard input holds one value: for several, use -env-file';
+  },
+  async run(context, client) {
+    const { flags, io } = context;
+    const [app = '', ...given] = context.args;
+    const session = { context, client, app };
+    const file = flags['env-file'];
+    const fromFile = file === undefined ? undefined : await readEnvFile(file, given, io);
+    const names = fromFile === undefined ? given : [...fromFile.keys()];
+
+    const before = await askOverview(client, app);
+    if (new Set([...names, ...before.secrets.map(({ name }) => name)]).size > secretsLimit)
+      throw new CommandError(`an app may have ${secretsLimit} secrets at most`);
+    const writers = await openWriters(session, names);
+    const restarter = await openRestart(session, before);
+    const { recipients } = await confirmRecipients(context, client, app);
+    printLine(io.stderr, `Encrypting for ${recipientNames(recipients)}`);
+    const values = fromFile ?? (await askForValues(names, io));
+
+    const keys = recipients.map(({ key }) => key);
+    const changes = writers.flatMap((writer) => {
+      const bytes = values.get(writer.name);
+      return bytes === undefined ? [] : { writer, value: { bytes, keys } };
+    });
+    return new Transaction(session, before, restarter).run(changes);
+  },
+});
+
+export const unsetCommand = defineAgentCommand({
+  usage: 'secret unset [options] app name ...',
+  description:
+    'Restarts an app once without these secrets, and deletes them from its nodes. If the restart fails, they are restored. Nodes that are away delete them when they return.',
+  flags: changeFlags,
+  examples: [['tserf secret unset notes OLD_TOKEN', 'Remove a secret.']],
+  failure: 'Error unsetting the secret',
+  check: ({ args: [, ...names], flags }) => namesProblem(names) ?? restartProblem(flags),
+  async run(context, client) {
+    const [app = '', ...names] = context.args;
+    const session = { context, client, app };
+    const before = await askOverview(client, app);
+    const known = before.secrets.map(({ name }) => name);
+    const unknown = names.find((name) => !known.includes(name));
+    if (unknown !== undefined)
+      throw new CommandError(`${app} has no secret ${unknown}${didYouMean(unknown, known)}`);
+    const writers = await openWriters(session, names);
+    const restarter = await openRestart(session, before);
+    return new Transaction(session, before, restarter).run(writers.map((writer) => ({ writer })));
+  },
+});
+
+function namesProblem(names: readonly string[]): string | undefined {
+  if (names.some((name) => name.includes('=')))
+    return 'a value must not be an argument, because other users and the shell history can see it: give only the name';
+  if (new Set(names).size < names.length) return 'a name is given twice';
+  return names.map(nameProblem).find((problem) => problem !== undefined);
+}
+
+/** One at a time, because finding a key may ask for its passphrase. */
+async function openWriters(session: Session, names: readonly string[]): Promise<SecretWriter[]> {
+  const writers: SecretWriter[] = [];
+  for (const name of names) writers.push(await SecretWriter.open(session, name));
+  return writers;
+}

@@ -1,0 +1,43 @@
+import { CommandError } from '@tserf/command';
+import { nameProblem } from '../../secrets/names.js';
+
+const ignoredLine = /[ \t]*(#.*)?(\n|$)/y;
+
+const assignment =
+  /[ \t]*(?:export[ \t]+)?([^\s=]+)[ \t]*=(?:[ \t]*'([^']*)'|[ \t]*"((?:[^"\\]|\\[\s\S])*)"|(?![ \t]*['"])(.*?))(?:[ \t]+#.*|[ \t]*)(?:\n|$)/y;
+
+const escapes: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t' };
+
+/**
+ * Parses lines of `NAME=value`. Quoted values may span lines, and double quotes allow escapes. Nothing is expanded. The usual parsers skip
+ * lines that they cannot read, and cut `a#b` short, which would silently store a wrong password.
+ *
+ * @throws {CommandError} With the number of the line, and never its text.
+ */
+export function parseEnvFile(content: string, file: string): Map<string, string> {
+  const text = content.replace(/^\ufeff/, '').replaceAll('\r\n', '\n');
+  const values = new Map<string, string>();
+  for (let offset = 0; offset < text.length; ) {
+    const match = matchAt(ignoredLine, text, offset) ?? matchAt(assignment, text, offset);
+    const fail = (problem: string) =>
+      new CommandError(`${file}, line ${text.slice(0, offset).split('\n').length}: ${problem}`);
+    if (match === undefined) throw fail('expected NAME=value, with matching quotes');
+    if (!/^[ \t]*(#|\n|$)/.test(match[0])) {
+      const [, name = '', single, double, bare = ''] = match;
+      const problem = values.has(name) ? `${name} is set twice` : nameProblem(name);
+      if (problem !== undefined) throw fail(problem);
+      values.set(name, single ?? (double === undefined ? bare.trim() : unescaped(double)));
+    }
+    offset += match[0].length;
+  }
+  return values;
+}
+
+function matchAt(pattern: RegExp, text: string, offset: number): RegExpExecArray | undefined {
+  pattern.lastIndex = offset;
+  return pattern.exec(text) ?? undefined;
+}
+
+function unescaped(text: string): string {
+  return text.replace(/\\([nrt"\\$])/g, (_, letter: string) => escapes[letter] ?? letter);
+}

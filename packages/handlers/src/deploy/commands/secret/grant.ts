@@ -1,0 +1,109 @@
+import { pause } from '@tserf/agent/plugin';
+import {
+  CommandError,
+  defineAgentCommand,
+  printLine,
+  type Result,
+  showValue,
+  signerFlags,
+} from '@tserf/command';
+import { recipientNames, recipientsFlags } from '../../../shared/recipients/choose-recipients.js';
+import { grantName, unsetVersion } from '../../secrets/names.js';
+import { grantLimit } from '../../secrets/protocol.js';
+import { askOverview, type Overview } from './overview.js';
+import { confirmRecipients } from './recipients.js';
+import { SecretWriter, type Session } from './secret-writer.js';
+
+/** How long the new nodes may take to fetch the secrets. */
+const patienceMs = 60_000;
+
+const pollMs = 500;
+
+export const grantCommand = defineAgentCommand({
+  usage: 'secret grant [options] app',
+  description: [
+    'Gives the secrets of an app to its new nodes, after you have confirmed their keys. They get the values from nodes that have them, so you need not know them, and no other node restarts. A new node then installs the app by itself.',
+    'Exits with 0 when all live nodes of the app have all its secrets. For an app without secrets, it only confirms the keys.',
+  ],
+  flags: { ...recipientsFlags, ...signerFlags },
+  examples: [['tserf secret grant notes', 'Give a new server the secrets of an app.']],
+  failure: 'Error granting the secrets',
+  async run(context, client) {
+    const [app = ''] = context.args;
+    const session = { context, client, app };
+    let overview = await askOverview(client, app);
+    const writer = await SecretWriter.open(session, grantName);
+    const { recipients, claims } = await confirmRecipients(context, client, app);
+    const lacking = lackingNodes(overview);
+    const granted = recipients.filter(
+      ({ node, key }) =>
+        lacking.has(node) && claims.some((claim) => claim.node === node && claim.key === key),
+    );
+    const nodes = granted.map(({ node }) => node);
+    if (granted.length > 0) {
+      checkGrant(overview, granted.length);
+      printLine(context.io.stderr, `Granting the secrets of ${app} to ${recipientNames(granted)}`);
+      await writer.grant(granted.map(({ key }) => key));
+      overview = await awaitSecrets(session, nodes);
+    }
+    const isLive = (node: string) => claims.some((claim) => claim.node === node);
+    return resultOf(app, overview, nodes, isLive);
+  },
+});
+
+/** For each node that lacks a secret, the first reason. */
+function lackingNodes({ secrets }: Overview): Map<string, string> {
+  const reasons = new Map<string, string>();
+  for (const { name, version, missingOn } of secrets)
+    for (const { node, reason } of version === unsetVersion ? [] : missingOn)
+      if (!reasons.has(node)) reasons.set(node, `${name}: ${reason}`);
+  return reasons;
+}
+
+function checkGrant({ secrets }: Overview, nodeCount: number): void {
+  if (nodeCount > grantLimit)
+    throw new CommandError(
+      `a grant covers ${grantLimit} nodes at most: add them in smaller groups, or set the secrets again`,
+    );
+  // A grant covers only what was signed before it.
+  const later = secrets.find(({ atMs }) => atMs >= Date.now());
+  if (later !== undefined)
+    throw new CommandError(
+      `${later.name} was set in the future (is the clock of this machine or of its signer wrong?)`,
+    );
+}
+
+async function awaitSecrets({ client, app }: Session, nodes: readonly string[]): Promise<Overview> {
+  const untilMs = performance.now() + patienceMs;
+  for (; ; await pause(pollMs)) {
+    const overview = await askOverview(client, app);
+    const lacking = lackingNodes(overview);
+    const isDone = (node: string) => overview.nodes.includes(node) && !lacking.has(node);
+    if (nodes.every(isDone) || performance.now() > untilMs) return overview;
+  }
+}
+
+function resultOf(
+  app: string,
+  overview: Overview,
+  nodes: readonly string[],
+  isLive: (node: string) => boolean,
+): Result {
+  const lacking = lackingNodes(overview);
+  for (const node of nodes)
+    if (!overview.nodes.includes(node)) lacking.set(node, 'it does not answer');
+  const granted = nodes.filter((node) => !lacking.has(node));
+  const leftOut = [...lacking].flatMap(([node, reason]) => (isLive(node) ? { node, reason } : []));
+  const lines = leftOut.map(({ node, reason }) => `Not on ${node}: ${reason}`);
+  if (granted.length > 0) lines.unshift(`The secrets of ${app} are now on ${granted.join(', ')}`);
+  const idle =
+    overview.secrets.length === 0
+      ? `${app} has no secrets yet; its nodes are confirmed`
+      : `All live nodes have the secrets of ${app} already`;
+  const ok = leftOut.length === 0;
+  return {
+    text: lines.map(showValue).join('\n') || showValue(idle),
+    json: { ok, app, granted, left_out: leftOut },
+    exitCode: ok ? 0 : 1,
+  };
+}

@@ -1,0 +1,49 @@
+import { CommandError, didYouMean, type RpcClient } from '@tserf/command';
+import { readStatus, requestsOf } from '@tserf/rollout/protocol';
+import { kind } from '../../protocol.js';
+import { resourceOf } from '../../secrets/names.js';
+import { type SecretSummary, secretsProtocol } from '../../secrets/protocol.js';
+
+/** A secret, and where it is. */
+export interface SecretState extends SecretSummary {
+  /** The nodes of the app that lack this version. */
+  readonly missingOn: readonly { readonly node: string; readonly reason: string }[];
+  readonly warning: string | undefined;
+}
+
+/** What the cluster says about the secrets of an app. */
+export interface Overview {
+  /** The nodes that have the app in their configuration. */
+  readonly nodes: readonly string[];
+  /** Whether any of them has a release. */
+  readonly isReleased: boolean;
+  /** By name. Those whose `unset` was interrupted have the version `unset`. */
+  readonly secrets: readonly SecretState[];
+}
+
+/** @throws {CommandError} If no node has the app. */
+export async function askOverview(client: RpcClient, app: string): Promise<Overview> {
+  const { status } = requestsOf(kind.protocol, (request, input) => client.call(request, input));
+  // This also brings the agent's desired state up to date.
+  const [{ nodes } = { nodes: [] }] = await readStatus(status, app);
+  if (nodes.length === 0) {
+    const known = (await readStatus(status)).map(({ resource }) => resource);
+    throw new CommandError(`no node has an app '${app}'${didYouMean(app, known)}`);
+  }
+  const summaries = await client.call(secretsProtocol.requests.secrets, { app });
+  const states = await readStatus((page) => status({ ...page, owner: app }));
+  const secrets = summaries.map((secret): SecretState => {
+    const resource = resourceOf(app, secret.name);
+    const reports = states.find((each) => each.resource === resource)?.nodes ?? [];
+    const missingOn = nodes.flatMap(({ name: node }) => {
+      const report = reports.find(({ name }) => name === node);
+      return report?.isCurrent ? [] : { node, reason: report?.problem ?? 'it has not arrived yet' };
+    });
+    return { ...secret, missingOn, warning: reports.find(({ warning }) => warning)?.warning };
+  });
+  return {
+    nodes: nodes.map(({ name }) => name),
+    isReleased: nodes.some(({ version }) => version !== undefined),
+    secrets,
+  };
+}

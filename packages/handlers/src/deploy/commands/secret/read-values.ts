@@ -1,0 +1,105 @@
+import { isUtf8 } from 'node:buffer';
+import { createReadStream } from 'node:fs';
+import { systemErrorText } from '@tserf/agent/plugin';
+import { CommandError, type Io } from '@tserf/command';
+import { totalLimitBytes, valueProblem } from '../../secrets/names.js';
+import { parseEnvFile } from './env-file.js';
+
+/** An endless pipe must not fill the memory. */
+const inputLimitBytes = 2 * totalLimitBytes;
+
+/** The values of secrets, by name. */
+export type Values = ReadonlyMap<string, Uint8Array>;
+
+/**
+ * Reads an env file, or standard input for `-`. With `names`, the other variables are ignored.
+ *
+ * @throws {CommandError}
+ */
+export async function readEnvFile(file: string, names: readonly string[], io: Io): Promise<Values> {
+  const source = file === '-' ? 'standard input' : file;
+  const bytes = await readAll(file === '-' ? io.input : createReadStream(file), source);
+  if (!isUtf8(bytes)) throw new CommandError(`${source} is not UTF-8 text`);
+  const all = parseEnvFile(bytes.toString(), source);
+  if (all.size === 0) throw new CommandError(`${source} sets no variable`);
+  const values = new Map<string, Uint8Array>();
+  for (const name of names.length > 0 ? names : all.keys()) {
+    const value = all.get(name);
+    if (value === undefined) throw new CommandError(`${source} does not set ${name}`);
+    values.set(name, checked(name, Buffer.from(value)));
+  }
+  return values;
+}
+
+/**
+ * Asks for each value without showing it. Without a terminal, standard input is the value of the only name.
+ *
+ * @throws {CommandError}
+ */
+export async function askForValues(names: readonly string[], io: Io): Promise<Values> {
+  const values = new Map<string, Uint8Array>();
+  for (const name of names) {
+    const value = io.onKey ? await prompt(name, io.onKey, io) : await readInput(io);
+    // In a script, this usually means that a variable was not set.
+    if (value.length === 0) throw new CommandError(`the value of ${name} is empty`);
+    values.set(name, checked(name, value));
+  }
+  return values;
+}
+
+function checked(name: string, value: Uint8Array): Uint8Array {
+  const problem = valueProblem(name, value);
+  if (problem !== undefined) throw new CommandError(problem);
+  return value;
+}
+
+/** Without the line break that `echo` and editors add. */
+async function readInput({ input }: Io): Promise<Uint8Array> {
+  const bytes = await readAll(input, 'standard input');
+  return Buffer.from(bytes.toString('latin1').replace(/\r?\n$/, ''), 'latin1');
+}
+
+async function prompt(name: string, onKey: NonNullable<Io['onKey']>, io: Io): Promise<Uint8Array> {
+  const keys: string[] = [];
+  const isEnd = (key: string) => ['\r', '\n', '\x03', '\x04'].includes(key);
+  let stop = () => {};
+  const ended = new Promise<void>((resolve) => {
+    stop = onKey((key) => {
+      keys.push(key);
+      if (isEnd(key)) resolve();
+    });
+  });
+  // Only now is the echo off.
+  io.stderr.write(`Value of ${name} (hidden): `);
+  await ended;
+  stop();
+  io.stderr.write('\n');
+
+  const end = keys.findIndex(isEnd);
+  if (keys[end] === '\x03') throw new CommandError('nothing was changed');
+  if (!keys.slice(end).every(isEnd))
+    throw new CommandError('the value has several lines: redirect standard input from a file');
+  let typed: string[] = [];
+  for (const key of keys.slice(0, end)) {
+    if (key === '\x7f' || key === '\b') typed.pop();
+    else if (key === '\x15') typed = [];
+    else if (!key.startsWith('\x1b')) typed.push(key);
+  }
+  return Buffer.from(typed.join(''));
+}
+
+async function readAll(stream: AsyncIterable<Uint8Array>, source: string): Promise<Buffer> {
+  const chunks: Uint8Array[] = [];
+  let sizeBytes = 0;
+  try {
+    for await (const chunk of stream) {
+      chunks.push(chunk);
+      sizeBytes += chunk.length;
+      if (sizeBytes > inputLimitBytes) break;
+    }
+  } catch (error) {
+    throw new CommandError(`cannot read ${source}: ${systemErrorText(error)}`);
+  }
+  if (sizeBytes > inputLimitBytes) throw new CommandError(`${source} is too large for secrets`);
+  return Buffer.concat(chunks);
+}

@@ -1,0 +1,200 @@
+import {
+  bool,
+  CommandError,
+  countNodes,
+  type FlagTable,
+  failureText,
+  type JsonValue,
+  printText,
+  type Result,
+  showText,
+  showValue,
+} from '@tserf/command';
+import {
+  NoReleaseError,
+  restartFlags,
+  restartPlan,
+  rolloutResult,
+  Submitter,
+  watchRollout,
+} from '@tserf/rollout/commands';
+import type { NodeState, Progress } from '@tserf/rollout/protocol';
+import { kind } from '../../protocol.js';
+import { unsetVersion } from '../../secrets/names.js';
+import type { Overview } from './overview.js';
+import type { SecretWriter, Session } from './secret-writer.js';
+
+// All nodes of an app have the same secrets.
+const { to: _to, ...paceFlags } = restartFlags;
+
+/** The flags of `set` and `unset`. */
+export const changeFlags = {
+  'no-restart': bool('Only store the change. The next deploy or restart applies it.', false),
+  ...paceFlags,
+} satisfies FlagTable;
+
+type ChangeSession = Session<typeof changeFlags>;
+
+/** Sets a secret, or without a value unsets it. */
+export interface Change {
+  readonly writer: SecretWriter;
+  readonly value?: { readonly bytes: Uint8Array; readonly keys: readonly string[] };
+}
+
+/** How a command has ended, apart from the nodes that it has left out. */
+interface Ending {
+  readonly lines: readonly string[];
+  readonly ok: boolean;
+  readonly restart?: Result | undefined;
+  /** Whether the previous values are the desired state again. */
+  readonly isRestored?: boolean;
+}
+
+/**
+ * Finds the key for the restart, so that a missing role stops the command before it changes anything.
+ *
+ * @returns Undefined if there will be no restart.
+ */
+export async function openRestart(
+  { context, client, app }: ChangeSession,
+  { isReleased }: Overview,
+): Promise<Submitter | undefined> {
+  if (context.flags['no-restart'] || !isReleased) return undefined;
+  const options = { context, client, kind, resource: app, otherActions: [], checksRole: true };
+  return Submitter.open(options).catch((error) => {
+    const hint = 'The restart needs this role. With -no-restart, the change is only stored';
+    throw new CommandError(`${failureText(error)}\n${hint}`);
+  });
+}
+
+/** Stores all changes on the nodes, and then restarts the app once. If either fails, the previous values are restored. */
+export class Transaction {
+  readonly #session: ChangeSession;
+  readonly #before: Overview;
+  readonly #restarter: Submitter | undefined;
+  readonly #stored: Change[] = [];
+  /** The live nodes that have not stored a change, with the reason. */
+  readonly #leftOut = new Map<string, string>();
+
+  constructor(session: ChangeSession, before: Overview, restarter: Submitter | undefined) {
+    this.#session = session;
+    this.#before = before;
+    this.#restarter = restarter;
+  }
+
+  async run(changes: readonly Change[]): Promise<Result> {
+    const { lines, ok, restart, isRestored = false } = await this.#apply(changes);
+    const leftOut = [...this.#leftOut].map(([node, reason]) => ({ node, reason }));
+    const isComplete = ok && leftOut.length === 0;
+    const json: JsonValue = {
+      ok: isComplete,
+      app: this.#session.app,
+      names: changes.map(({ writer }) => writer.name),
+      left_out: leftOut,
+      restart: restart?.json ?? null,
+      restored: isRestored,
+    };
+    const problems = leftOut.map(({ node, reason }) => showValue(`Not on ${node}: ${reason}`));
+    const text = [...(isRestored ? [] : problems), ...lines].join('\n');
+    return { text, json, note: restart?.note, exitCode: isComplete ? 0 : 1 };
+  }
+
+  async #apply(changes: readonly Change[]): Promise<Ending> {
+    const { app } = this.#session;
+    let progress: Progress | undefined | 'none';
+    try {
+      for (const change of changes) await this.#store(change);
+      progress = await this.#restart({});
+    } catch (error) {
+      if (this.#stored.length === 0) throw error;
+      return this.#undo([showText(failureText(error))], undefined);
+    }
+    if (typeof progress === 'object' && progress.end?.result !== 'succeeded')
+      return this.#undo([], progress);
+
+    for (const { writer, value } of changes) if (value === undefined) await writer.forget();
+    if (progress === undefined)
+      return { ok: false, lines: [`The restart continues: see "tserf deploy status ${app}"`] };
+    if (progress === 'none') {
+      const pending = `To apply the change, run "tserf deploy restart ${app}"`;
+      const unreleased = `${app} has no release yet, so nothing was restarted`;
+      const isPending = this.#before.isReleased && this.#restarter === undefined;
+      return { ok: true, lines: [isPending ? pending : unreleased] };
+    }
+    const restart = rolloutResult(progress);
+    return { ok: restart.exitCode === 0, lines: [restart.text ?? ''], restart };
+  }
+
+  async #store(change: Change): Promise<void> {
+    const { writer, value } = change;
+    const progress = await (value ? writer.set(value.bytes, value.keys) : writer.unset());
+    this.#stored.push(change);
+    for (const { name, state, reason = state } of progress.nodes)
+      if (state !== 'done' && state !== 'unchanged') this.#leftOut.set(name, reason);
+    const where = countNodes(namesIn(progress, 'done', 'unchanged').length);
+    const { count, names } = progress.unknown;
+    const away = count === 0 ? '' : ` (away, and updated on return: ${names.join(', ')})`;
+    const line = `${writer.name} is ${value ? 'set' : 'unset'} on ${where}${away}`;
+    printText(this.#session.context, showValue(line));
+  }
+
+  /** Resolves to `none` if there is nothing to restart, and to undefined after Ctrl-C. */
+  async #restart(to: Progress['spec']['to']): Promise<Progress | undefined | 'none'> {
+    const { context, client, app } = this.#session;
+    if (this.#restarter === undefined) return 'none';
+    const pace = { plan: restartPlan(context.flags), waits: !context.flags['no-wait'] };
+    try {
+      const rollout = await this.#restarter.restart(to, pace);
+      return await watchRollout(context, rollout, { client, kind, resource: app });
+    } catch (error) {
+      if (error instanceof NoReleaseError) return 'none';
+      throw error;
+    }
+  }
+
+  /** Otherwise, the next deploy, or a node that returns, would start the app with values that are known to break it. */
+  async #undo(reasons: readonly string[], failed: Progress | undefined): Promise<Ending> {
+    const { app } = this.#session;
+    const restart = failed && rolloutResult(failed);
+    const lines = [...reasons, ...(restart?.text === undefined ? [] : [restart.text])];
+    let isRestored = true;
+    for (const { writer } of this.#stored) {
+      try {
+        lines.push(await this.#restore(writer));
+      } catch (error) {
+        isRestored = false;
+        const remedy = `Set or unset it again before ${app} restarts`;
+        lines.push(showText(`Cannot restore ${writer.name}: ${failureText(error)}. ${remedy}`));
+      }
+    }
+    const restarted = failed === undefined ? [] : namesIn(failed, 'done');
+    if (isRestored && restarted.length > 0) lines.push(await this.#restartAgain(restarted));
+    return { ok: false, lines, restart, isRestored };
+  }
+
+  async #restore(writer: SecretWriter): Promise<string> {
+    const { version = unsetVersion } =
+      this.#before.secrets.find(({ name }) => name === writer.name) ?? {};
+    if (version !== unsetVersion) {
+      await writer.restore(version);
+      return `${writer.name} has its previous value again`;
+    }
+    await writer.unset();
+    await writer.forget();
+    return `${writer.name} is unset again`;
+  }
+
+  /** A node whose restart fails returns to its old values by itself, but one that has succeeded does not. */
+  async #restartAgain(nodes: readonly string[]): Promise<string> {
+    const name = nodes.map((node) => node.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')).join('|');
+    const progress = await this.#restart({ name }).catch(failureText);
+    const names = showValue(nodes.join(', '));
+    if (typeof progress === 'object' && progress.end?.result === 'succeeded')
+      return `Restarted again with the previous values: ${names}`;
+    return `May still run with the new values: ${names} (see "tserf deploy status ${this.#session.app}")`;
+  }
+}
+
+function namesIn({ nodes }: Progress, ...states: readonly NodeState[]): string[] {
+  return nodes.filter(({ state }) => states.includes(state)).map(({ name }) => name);
+}

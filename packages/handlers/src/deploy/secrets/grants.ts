@@ -1,0 +1,95 @@
+// A grant lets new nodes read existing secrets. See docs/secrets.md, "How it works".
+//
+//   new node                                   a node that has the secret
+//     | -- fileKey(resource, manifest, key) -->  | checks that a grant covers the key
+//     | <-- the file key, encrypted for key ---- |
+//     | decrypts the file that the operator has signed
+
+import { type HandlerContext, type InputOf, pause } from '@tserf/agent/plugin';
+import { ContentUnavailableError, type Spec, signedText } from '@tserf/rollout';
+import type { Verdict } from '@tserf/signing';
+import { decryptSecret, encryptSecret, isFileKeyOf } from '../../shared/secrets/encryption.js';
+import type { NodeKey } from '../../shared/secrets/node-key.js';
+import { secretAction } from './names.js';
+import { grantContentSchema, secretsProtocol } from './protocol.js';
+
+/** How many members are asked for a file key at a time. */
+const searchWidth = 32;
+
+/** The commit of a grant may reach the new node a moment before it reaches the others. */
+const rounds = { count: 3, pauseMs: 1_000 };
+
+export type FileKeyRequest = InputOf<typeof secretsProtocol.queries.fileKey>;
+
+/** Checks the signature of a secret or a grant against the present operators, also with `signatures: log`. */
+export async function verdictOn(
+  { operators }: Pick<HandlerContext, 'operators'>,
+  { resource, envelope }: Spec,
+): Promise<Verdict> {
+  if (operators === undefined) return { refusal: "the agent has no setting 'operators'" };
+  return operators.verify(signedText(envelope.spec), { action: secretAction, resource });
+}
+
+/**
+ * Whether a committed grant lets this key read a committed secret of the same app. It covers no later value, so removing a recipient and
+ * setting the secret again revokes the access. It expires with its signer, who could otherwise backdate one.
+ */
+export async function isGranted(
+  context: Pick<HandlerContext, 'operators'>,
+  { grant, secret, key }: { grant: Spec | undefined; secret: Spec; key: string },
+): Promise<boolean> {
+  if (grant === undefined || grant.atMs <= secret.atMs) return false;
+  if (!grantContentSchema.safeParse(grant.content).data?.keys.includes(key)) return false;
+  const { refusal, signerExpiry } = await verdictOn(context, grant);
+  return refusal === undefined && Date.now() < (signerExpiry?.atMs ?? Number.POSITIVE_INFINITY);
+}
+
+/** The reply to a request that a grant covers. */
+export async function wrapFileKey(request: FileKeyRequest, fileKey: Uint8Array): Promise<string> {
+  const { bytes } = await encryptSecret(labelOf(request), fileKey, [request.key]);
+  return Buffer.from(bytes).toString('base64');
+}
+
+/**
+ * Asks the other members for the file key of a secret. A reply counts only if it opens this very file, so no member can substitute a value.
+ *
+ * @throws {ContentUnavailableError} If no member sends it.
+ */
+export async function fetchFileKey(
+  context: Pick<HandlerContext, 'ask' | 'members' | 'self'>,
+  secret: Omit<FileKeyRequest, 'key'> & { readonly bytes: Uint8Array },
+  { publicKey, identity }: NodeKey,
+  signal: AbortSignal,
+): Promise<Uint8Array> {
+  const request = { resource: secret.resource, manifest: secret.manifest, key: publicKey };
+  for (let round = 0; round < rounds.count; round += 1) {
+    if (round > 0) await pause(rounds.pauseMs, signal);
+    const candidates = otherMembers(context);
+    while (candidates.length > 0) {
+      const options = { nodes: candidates.splice(0, searchWidth), signal };
+      for await (const reply of context.ask(secretsProtocol.queries.fileKey, request, options)) {
+        if (reply.status !== 'ok' || reply.output === null) continue;
+        const wrapped = Buffer.from(reply.output, 'base64');
+        const fileKey = await decryptSecret(labelOf(request), wrapped, identity).catch(() => null);
+        if (fileKey !== null && (await isFileKeyOf(secret.bytes, fileKey))) return fileKey;
+      }
+    }
+  }
+  throw new ContentUnavailableError(
+    'no live node can pass on this secret (start one that has it, or set it again)',
+  );
+}
+
+/** No secret or file has this name. */
+function labelOf({ resource }: FileKeyRequest): string {
+  return `the file key of ${resource}`;
+}
+
+/** In random order, so that the load is spread. */
+function otherMembers({ members, self }: Pick<HandlerContext, 'members' | 'self'>): string[] {
+  return members()
+    .filter(({ name, status }) => status === 'alive' && name !== self.name)
+    .map(({ name }) => ({ name, rank: Math.random() }))
+    .sort((one, other) => one.rank - other.rank)
+    .map(({ name }) => name);
+}

@@ -1,0 +1,70 @@
+import { defineProtocol, z } from '@tserf/agent/plugin';
+import { sha256Schema, specSchema } from '@tserf/rollout/protocol';
+import { claimedKeysSchema, claimSchema, publicKeySchema } from '../../shared/secrets/claims.js';
+
+/** Maximum number of nodes in one grant. Its spec also contains the keys of the previous one. */
+export const grantLimit = 100;
+
+/** The content of a secret's spec. */
+export const secretContentSchema = z.union([
+  z.strictObject({
+    /** One file: the value, encrypted for its recipients and bound to the resource. */
+    manifest: sha256Schema,
+    /** Hints at the keys of the recipients. */
+    secretFor: z.string(),
+  }),
+  z.strictObject({ isUnset: z.literal(true) }),
+]);
+
+/** The content of a grant's spec: these keys may read the secrets that the app had when it was signed. */
+export const grantContentSchema = z.strictObject({
+  keys: z.array(publicKeySchema).max(grantLimit),
+});
+
+const { resource, version } = specSchema.shape;
+
+const secretSummarySchema = z.object({
+  name: z.string(),
+  /** It comes from the encrypted file, so it does not help to guess the value. */
+  version,
+  /** The verified signer, if there is one. */
+  by: z.string(),
+  atMs: z.number(),
+});
+
+export type SecretSummary = Readonly<z.output<typeof secretSummarySchema>>;
+
+/** What secrets need, in addition to the protocol of all rollouts. */
+export const secretsProtocol = defineProtocol({
+  plugin: 'deploy',
+  requests: {
+    /** The public key of this node. */
+    secretKey: { permission: 'read', input: z.object({}), output: z.string() },
+    /** The keys of the live members that have the app. */
+    secretKeys: {
+      permission: 'plugin',
+      input: z.object({ app: resource }),
+      output: claimedKeysSchema,
+    },
+    /** The secrets of an app in this agent's desired state, by name. */
+    secrets: {
+      permission: 'read',
+      input: z.object({ app: resource }),
+      output: z.array(secretSummarySchema),
+    },
+  },
+  queries: {
+    /** Null if the node does not have the app. */
+    claimSecretKey: {
+      permission: 'member',
+      input: z.object({ app: resource }),
+      output: claimSchema.nullable(),
+    },
+    /** The file key of a secret, encrypted for `key`, in base64. Null unless the node has it, and a grant covers that key. */
+    fileKey: {
+      permission: 'member',
+      input: z.object({ resource, manifest: sha256Schema, key: publicKeySchema }),
+      output: z.base64().max(2_000).nullable(),
+    },
+  },
+});

@@ -1,0 +1,124 @@
+import { spawnSync } from 'node:child_process';
+import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { lastWords } from '../harness/agents.ts';
+import { balancer, Fleet } from './fleet.ts';
+
+let fleet: Fleet;
+beforeEach(async () => {
+  fleet = new Fleet();
+  await fleet.startBalancer();
+  await Promise.all(['web-1', 'web-2'].map(startWeb));
+  await fleet.meet(balancer, 'web-1', 'web-2');
+});
+afterEach(() => fleet.end());
+
+const accept = '-new-recipients=accept';
+
+/** The app records its secrets at each start. It is unhealthy, and prints `TOKEN`, if that contains the name of its node. */
+function startWeb(name: string): Promise<void> {
+  const notes = {
+    dir: fleet.path(name, 'notes'),
+    after: `echo "$TOKEN $OTHER" >> ${fleet.path(name, 'starts')}`,
+    health: `case "$TOKEN" in *${name}*) echo "bad token $TOKEN"; exit 1;; esac`,
+    health_timeout: '1s',
+    healthy_for: '1ms',
+  };
+  return fleet.start([name], { profile: 'lan', apps: { shop: undefined, notes } });
+}
+
+function startsOn(name: string): string[] {
+  const file = fleet.path(name, 'starts');
+  const lines = existsSync(file) ? readFileSync(file, 'utf8').split('\n').slice(0, -1) : [];
+  return lines.map((line) => line.trim());
+}
+
+function withRecipients(verb: string, ...args: readonly string[]) {
+  return fleet.run(balancer, 'secret', verb, 'notes', `-recipients=${fleet.path('keys')}`, ...args);
+}
+
+function set(text: string, ...args: readonly string[]) {
+  writeFileSync(fleet.path('env'), text);
+  return withRecipients('set', `-env-file=${fleet.path('env')}`, ...args);
+}
+
+async function succeeds<Done extends { code: unknown }>(command: Promise<Done>): Promise<Done> {
+  const done = await command;
+  expect(done.code, fleet.report(done)).toBe(0);
+  return done;
+}
+
+const deploy = () => fleet.run(balancer, 'deploy', 'notes', '1', fleet.writeRelease('1'));
+
+const status = () => fleet.run(balancer, 'deploy', 'status');
+
+/** Apart from the app's own record. */
+function filesWith(text: string, ...names: readonly string[]): string[] {
+  const args = ['-rlsF', '--exclude=starts', text, ...names.map((name) => fleet.path(name))];
+  return spawnSync('grep', args, { encoding: 'utf8' }).stdout.split('\n').filter(Boolean);
+}
+
+test('secrets precede the first release, change with one restart, and appear in no output', async () => {
+  const seen: unknown[] = [];
+  const first = await succeeds(set('TOKEN=swordfish-1\nOTHER=marlin-1', accept));
+  expect(first.result).toMatchObject({ names: ['TOKEN', 'OTHER'], restart: null });
+  expect(first.stderr).toContain('Encrypting for web-1, web-2\n');
+  await succeeds(deploy());
+
+  seen.push(first, await succeeds(set('TOKEN=swordfish-2\nOTHER=marlin-2')));
+  const starts = ['swordfish-1 marlin-1', 'swordfish-2 marlin-2'];
+  expect([startsOn('web-1'), startsOn('web-2')]).toEqual([starts, starts]);
+
+  // The canary accepts this value, so it must be restarted again.
+  const broken = await set('TOKEN=swordfish-web-2');
+  expect(broken, fleet.report(broken)).toMatchObject({ code: 1, result: { restored: true } });
+  expect(JSON.stringify(broken.result.restart)).toContain('bad token ***');
+  starts.push('swordfish-web-2 marlin-2', 'swordfish-2 marlin-2');
+  expect([startsOn('web-1'), startsOn('web-2')]).toEqual([starts, starts]);
+  expect((await succeeds(status())).result).toMatchObject([{ resource: 'notes' }]);
+
+  await succeeds(fleet.run(balancer, 'secret', 'unset', 'notes', 'OTHER'));
+  expect(startsOn('web-2').at(-1)).toBe('swordfish-2');
+  await fleet.until(() => expect(filesWith('marlin', 'web-1', 'web-2')).toEqual([]));
+  const list = await succeeds(fleet.run(balancer, 'secret', 'list', 'notes'));
+  expect(list.result).toMatchObject([{ name: 'TOKEN', by: 'ada@example.com', missing_on: [] }]);
+
+  seen.push(broken, list, await fleet.run(balancer, 'history'));
+  seen.push(lastWords(fleet.agents, Number.POSITIVE_INFINITY));
+  expect(JSON.stringify(seen)).not.toMatch(/swordfish|marlin/);
+  expect(filesWith('swordfish', balancer)).toEqual([]);
+  const modes = filesWith('swordfish', 'web-1').map((file) => statSync(file).mode);
+  expect(new Set(modes)).toEqual(new Set([0o100600]));
+});
+
+test('a new server waits, drained, for a grant that restarts no other', async () => {
+  await succeeds(set('TOKEN=swordfish\nOTHER=marlin', accept));
+  await succeeds(deploy());
+  await startWeb('web-3');
+  await fleet.until(async () => {
+    const problem = expect.stringContaining('run "tserf secret grant notes"');
+    expect(await status()).toMatchObject({ code: 1, result: [{ nodes: [{}, {}, { problem }] }] });
+    expect(await fleet.tagsOf('web-3')).toMatchObject({ drain: 'notes' });
+  });
+  expect(await withRecipients('grant')).toMatchObject({ code: 1 });
+  expect(filesWith('swordfish', 'web-3')).toEqual([]);
+
+  expect((await succeeds(withRecipients('grant', accept))).result.granted).toEqual(['web-3']);
+  await fleet.until(async () => expect(await status()).toMatchObject({ code: 0 }));
+  for (const name of ['web-1', 'web-2', 'web-3'])
+    expect(startsOn(name)).toEqual(['swordfish marlin']);
+});
+
+test('a node that was away restarts once with all changes', { tags: ['nightly'] }, async () => {
+  await succeeds(set('TOKEN=swordfish-1\nOTHER=marlin', accept));
+  await succeeds(deploy());
+  await fleet.retire('web-2');
+  await succeeds(set('TOKEN=swordfish-2'));
+  await succeeds(fleet.run(balancer, 'secret', 'unset', 'notes', 'OTHER'));
+
+  await fleet.start(['web-2']);
+  await fleet.until(() => expect(startsOn('web-2').at(-1)).toBe('swordfish-2'));
+  await fleet.until(async () => expect(await status()).toMatchObject({ code: 0 }));
+  expect(startsOn('web-2')).toEqual(['swordfish-1 marlin', 'swordfish-2']);
+  await fleet.until(() => expect(filesWith('marlin', 'web-2')).toEqual([]));
+});
