@@ -2,6 +2,8 @@ import {
   abortable,
   byCodePoint,
   downServices,
+  maintenanceProtocol,
+  type NodeRecord,
   type ServiceStatus,
   servicesQuery,
   warningNames,
@@ -23,7 +25,7 @@ import { choosePaint, joinCells, noColors, type Paint, watch } from '@tserf/comm
 import { isSerfAgentRefusal } from '../serf-agent.js';
 
 interface Row extends Partial<Omit<ServiceStatus, 'name' | 'state'>> {
-  readonly state: ServiceStatus['state'] | 'warning';
+  readonly state: ServiceStatus['state'] | 'warning' | 'maintenance';
   readonly node: string;
   /** Undefined: all that the node has. */
   readonly service?: string;
@@ -37,7 +39,7 @@ export const command = defineAgentCommand({
   description: [
     'Shows each service that plugins such as uptime and deploy watch, on each node or on some: whether it is up, since when, why it failed last, and the share of the last day, week and month in which it was fine.',
     'Warnings, such as a full disk or a certificate that expires soon, follow the services.',
-    'Exits with 1 when a service or a node is down. Warnings do not change the exit code.',
+    'Exits with 1 when a service or a node is down. Warnings and nodes in maintenance do not change the exit code.',
   ],
   flags: {
     watch: bool(
@@ -88,11 +90,14 @@ async function readRows(client: RpcClient, names: readonly string[]): Promise<re
   const missing = names.find((name) => !members.some((member) => member.name === name));
   if (missing !== undefined) throw new CommandError(`there is no member "${missing}"`);
   const shown = members.filter(({ name }) => names.length === 0 || names.includes(name));
-  const [answers, warnings] = await Promise.all([
+  const [answers, warnings, records] = await Promise.all([
     askNodes(client, servicesQuery, names.length === 0 ? undefined : names),
     readWarnings(client, shown),
+    readRecords(client),
   ]);
   const rows = shown.flatMap(({ name: node, status, tags }): Row[] => {
+    if (status !== 'alive' && records.has(node))
+      return [{ node, state: 'down', reason: 'the node is off' }];
     if (status === 'failed') return [{ node, state: 'down', reason: 'the node has failed' }];
     if (status !== 'alive') return [];
     const known = (answers.get(node) ?? []).map(({ name, ...service }) => ({
@@ -107,9 +112,27 @@ async function readRows(client: RpcClient, names: readonly string[]): Promise<re
     const reason = 'the node names it in its tag "down"';
     return [...known, ...others.map((service): Row => ({ node, service, state: 'down', reason }))];
   });
+  const current = rows.flatMap((row) => withRecord(row, records.get(row.node)));
   const rank = ({ state, node, service = '' }: Row) =>
     `${state === 'down' ? 0 : 1} ${node} ${service}`;
-  return [...rows.sort((one, other) => byCodePoint(rank(one), rank(other))), ...warnings];
+  return [...current.sort((one, other) => byCodePoint(rank(one), rank(other))), ...warnings];
+}
+
+/** The maintenance and retirements that are in effect, by node. */
+async function readRecords(client: RpcClient): Promise<ReadonlyMap<string, NodeRecord>> {
+  try {
+    const records = await client.call(maintenanceProtocol.requests.list, {});
+    return new Map(records.map((record) => [record.node, record]));
+  } catch (error) {
+    if (!isSerfAgentRefusal(error)) throw error;
+    return new Map();
+  }
+}
+
+function withRecord(row: Row, record: NodeRecord | undefined): Row[] {
+  if (record === undefined) return [row];
+  if (record.type === 'retired') return [];
+  return [{ ...row, state: 'maintenance', forMs: Math.max(0, Date.now() - record.atMs) }];
 }
 
 async function readWarnings(client: RpcClient, members: readonly MemberRecord[]): Promise<Row[]> {

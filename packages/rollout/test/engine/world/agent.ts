@@ -41,6 +41,7 @@ export class Agent {
       newToken: () => clock.newId(),
       known: (service) => this.services.known(service),
       probe: async (service) => this.services.probe(service),
+      recordOf: (node) => machine.world.records.get(node),
       savedPeers: disk.peers,
       savePeers(text) {
         disk.peers = text;

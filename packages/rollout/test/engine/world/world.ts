@@ -1,3 +1,4 @@
+import type { NodeRecord } from '@tserf/agent/plugin';
 import type { Operators } from '@tserf/signing';
 import { Clock, minute, second } from './clock.js';
 import { Machine, type MachineOptions } from './machine.js';
@@ -32,6 +33,8 @@ export class World {
   readonly counts = new Map<string, number>();
   /** The broken invariants, with the first occurrence of each. */
   readonly violations = new Map<string, string>();
+  /** The maintenance and retirements that all nodes know, by node. */
+  readonly records = new Map<string, NodeRecord>();
   /** Saves the search for a holder in a very large cluster. */
   isContentEverywhere = false;
   /** The operators file of all nodes. */

@@ -1,0 +1,76 @@
+import { expect, test } from 'vitest';
+import { statusResult } from '../../src/commands/status.js';
+import { minute } from './world/clock.js';
+import { runningCluster, statesOf } from './world/cluster.js';
+import type { Machine } from './world/machine.js';
+
+function beginMaintenance(machine: Machine): void {
+  const { name: node, world } = machine;
+  world.records.set(node, { type: 'maintenance', node, by: 'ada', atMs: 0, untilMs: Infinity });
+  machine.isDrained = true;
+}
+
+const faults: Record<string, (machine: Machine) => void> = {
+  failed: (machine) => machine.crash(),
+  'shut down': (machine) => machine.leave(),
+  broken(machine) {
+    machine.refusal = 'its disk is being replaced';
+  },
+};
+
+test.for(Object.keys(faults))(
+  'a deploy and the status succeed while a node in maintenance is %s, and it catches up later',
+  async (fault) => {
+    const { world, clock, web, client, deploy, versions } = await runningCluster(3);
+    beginMaintenance(web[0]);
+    faults[fault]?.(web[0]);
+    await clock.run(minute);
+
+    const progress = await deploy('2');
+
+    expect(progress.end).toMatchObject({ result: 'succeeded' });
+    expect(statesOf(progress)).toEqual({ 'web-1': 'skipped', 'web-2': 'done', 'web-3': 'done' });
+    expect(progress.nodes[0]?.reason).toBe('it is in maintenance');
+    const { resources } = await world.finish(client.requests.status({ resource: 'shop' }));
+    expect(statusResult(resources, 'shop', new Map())).toMatchObject({
+      exitCode: 0,
+      text: expect.stringMatching(/web-1 .*in maintenance/),
+    });
+
+    web[0].refusal = undefined;
+    web[0].start();
+    await clock.run(5 * minute);
+    expect(versions()).toEqual(['2', '2', '2']);
+  },
+);
+
+test.for(['running', 'failed', 'shut down'])(
+  'a deploy does not take the only other server while one in maintenance is %s',
+  async (fault) => {
+    const { clock, web, deploy } = await runningCluster(2);
+    beginMaintenance(web[1]);
+    faults[fault]?.(web[1]);
+    await clock.run(minute);
+
+    expect((await deploy('2')).end).toMatchObject({
+      code: 'last-serving-node',
+      reason: expect.stringContaining('(web-2 is in maintenance)'),
+    });
+  },
+);
+
+test('a deploy changes nodes in maintenance if it has no other targets', async () => {
+  const { web, deploy, versions } = await runningCluster(2);
+  beginMaintenance(web[0]);
+
+  expect((await deploy('2', { to: { zone: 'a' } })).end).toMatchObject({ result: 'succeeded' });
+  expect(versions()).toEqual(['2', '1']);
+});
+
+test('a retired server is no longer remembered as a peer', async () => {
+  const { world, web } = await runningCluster(3);
+
+  world.records.set('web-2', { type: 'retired', node: 'web-2', by: 'ada', atMs: 0 });
+
+  expect(web[0].agent?.leases.peersOf('shop')).toEqual(['web-3']);
+});
