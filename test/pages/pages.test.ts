@@ -53,6 +53,7 @@ const readings: readonly Reading[] = [
     mayFail: { 'notify test': 'there is no internet' },
     left: { 'NODE   SERVICE': 'the form of the numbers depends on the moment' },
   },
+  { page: 'docs/maintenance.md' },
   { page: 'docs/plugins.md' },
   { page: 'docs/testing-plugins.md' },
   { page: 'packages/handlers/README.md' },

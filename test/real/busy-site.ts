@@ -180,6 +180,7 @@ export class BusySite extends Site {
         version,
         desired: version,
         current: true,
+        maintenance: false,
         phase: null,
         rollout: null,
         action: null,

@@ -18,6 +18,8 @@ function testsIn(path: string): (title: string) => Proof {
 const access = testsIn('packages/agent/test/auth/access');
 const operators = testsIn('packages/agent/test/auth/operators/operators');
 const httpService = testsIn('packages/agent/test/http/http-service');
+const maintenanceRecords = testsIn('packages/agent/test/maintenance/records');
+const maintenanceSignatures = testsIn('packages/agent/test/maintenance/signatures');
 const agent = testsIn('packages/agent/test/node/agent');
 const declaredCalls = testsIn('packages/agent/test/plugins/declared-calls');
 const init = testsIn('packages/cli/test/commands/init');
@@ -104,6 +106,15 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
     dashboard("with 'disable_log_sharing', only the node itself shows its log"),
     agent('a name conflict is only logged when name resolution is disabled'),
   ],
+  'start a [maintenance](maintenance.md), revive one that has ended on a node that knows that, or retire a node':
+    [
+      maintenanceSignatures(
+        'a member cannot drain or retire a node without the signature of an operator with that role',
+      ),
+      maintenanceRecords(
+        'a replayed command does not revive a maintenance that has ended, also after a restart',
+      ),
+    ],
 
   'change the resource, version, content or targets of what you sign': [
     signing('an agent cannot change what is signed (%#)'),
@@ -131,6 +142,9 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
       ),
       trustFile('the operators and the configuration are sensitive, also through links'),
     ],
+  'drain or retire a node after it has expired': [
+    maintenanceSignatures('an expired key cannot drain or retire a node with a backdated command'),
+  ],
   'change a node that has its removal or revocation, even with a backdated spec or a command signed in advance':
     [
       runbooks('the credentials on a stolen laptop are useless after its runbook'),

@@ -56,7 +56,7 @@ test('a maintenance drains a node across restarts, costs no availability, and ca
 
   expect(await run('web-1')).toMatchObject({
     code: 1,
-    stderr: expect.stringContaining('web-1 is the last node that serves shop (web-2 is drained)'),
+    stdout: expect.stringContaining('web-1 is the last node that serves shop (web-2 is drained)'),
   });
 
   await two.stop();

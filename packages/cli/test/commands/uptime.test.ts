@@ -29,7 +29,11 @@ function agentWith(
   members: Parameters<typeof fakeMember>[0][],
   ...answers: ReturnType<typeof answer>[]
 ) {
-  return fakeAgent({ members: members.map(fakeMember), ask: () => Object.fromEntries(answers) });
+  return fakeAgent({
+    members: members.map(fakeMember),
+    ask: () => Object.fromEntries(answers),
+    call: () => [],
+  });
 }
 
 test('services that are down come first, and make the exit code 1', async () => {
@@ -47,6 +51,20 @@ test('services that are down come first, and make the exit code 1', async () => 
     ['b', 'web', 'up', '2.3 d', '100 %', '99.99 %', '-', '-'],
     [''],
   ]);
+});
+
+test('nodes in maintenance are shown as such, and leave the exit code 0', async () => {
+  const inMaintenance = { type: 'maintenance', by: 'ada', atMs: Date.now(), untilMs: Date.now() };
+  const agent = fakeAgent({
+    members: [fakeMember({ name: 'a' }), fakeMember({ name: 'b', status: 'failed' })],
+    ask: () => Object.fromEntries([answer('a', redis)]),
+    call: () => ['a', 'b'].map((node) => ({ ...inMaintenance, node })),
+  });
+
+  const { code, stdout } = await run(['uptime'], agent);
+
+  expect(code).toBe(0);
+  expect(stdout).toMatch(/^a +redis +maintenance .*\nb +- +maintenance .* the node is off$/m);
 });
 
 test('warnings follow the services, and leave the exit code 0', async () => {

@@ -125,10 +125,10 @@ export class CensusTaker {
     const isAffected = ({ release }: { readonly release?: string | undefined }) =>
       !isRestart || release !== 'none';
     // Whatever is being done to a node in maintenance must not fail the rollout, so it reconciles later. If there is no other target, the
-    // rollout is meant for it.
-    const hasOtherTargets = [...targets].some(
-      ([name, target]) => isAffected(target) && !isInMaintenance(host, name),
-    );
+    // rollout is meant for it. A change of the operators must not wait.
+    const skipsMaintenance =
+      host.action(resource) !== 'admin' &&
+      [...targets].some(([name, target]) => isAffected(target) && !isInMaintenance(host, name));
     const nodes: Found[] = [];
     const unknown: string[] = [];
     for (const { name, status } of host.members()) {
@@ -145,7 +145,7 @@ export class CensusTaker {
         (failure === 'incompatible' ||
           (isMissing && (failure === 'silent' || !inspected.has(name))));
       const isTarget = target !== undefined && isAffected(target);
-      if (isTarget && inMaintenance && hasOtherTargets)
+      if (isTarget && inMaintenance && skipsMaintenance)
         nodes.push({ name, role: 'absent', service: target.service, isInMaintenance: true });
       else if (isTarget)
         nodes.push({ name, role: 'target', service: target.service, ...surveyFields });

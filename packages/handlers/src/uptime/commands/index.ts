@@ -90,17 +90,18 @@ async function readRows(client: RpcClient, names: readonly string[]): Promise<re
   const missing = names.find((name) => !members.some((member) => member.name === name));
   if (missing !== undefined) throw new CommandError(`there is no member "${missing}"`);
   const shown = members.filter(({ name }) => names.length === 0 || names.includes(name));
-  const [answers, warnings, records] = await Promise.all([
+  const [answers, warnings] = await Promise.all([
     askNodes(client, servicesQuery, names.length === 0 ? undefined : names),
     readWarnings(client, shown),
-    readRecords(client),
   ]);
+  // A Serf agent would close the connection.
+  const records = answers && (await readRecords(client));
   const rows = shown.flatMap(({ name: node, status, tags }): Row[] => {
-    if (status !== 'alive' && records.has(node))
+    if (status !== 'alive' && records?.has(node))
       return [{ node, state: 'down', reason: 'the node is off' }];
     if (status === 'failed') return [{ node, state: 'down', reason: 'the node has failed' }];
     if (status !== 'alive') return [];
-    const known = (answers.get(node) ?? []).map(({ name, ...service }) => ({
+    const known = (answers?.get(node) ?? []).map(({ name, ...service }) => ({
       node,
       service: name,
       ...service,
@@ -112,7 +113,7 @@ async function readRows(client: RpcClient, names: readonly string[]): Promise<re
     const reason = 'the node names it in its tag "down"';
     return [...known, ...others.map((service): Row => ({ node, service, state: 'down', reason }))];
   });
-  const current = rows.flatMap((row) => withRecord(row, records.get(row.node)));
+  const current = rows.flatMap((row) => withRecord(row, records?.get(row.node)));
   const rank = ({ state, node, service = '' }: Row) =>
     `${state === 'down' ? 0 : 1} ${node} ${service}`;
   return [...current.sort((one, other) => byCodePoint(rank(one), rank(other))), ...warnings];
@@ -120,13 +121,8 @@ async function readRows(client: RpcClient, names: readonly string[]): Promise<re
 
 /** The maintenance and retirements that are in effect, by node. */
 async function readRecords(client: RpcClient): Promise<ReadonlyMap<string, NodeRecord>> {
-  try {
-    const records = await client.call(maintenanceProtocol.requests.list, {});
-    return new Map(records.map((record) => [record.node, record]));
-  } catch (error) {
-    if (!isSerfAgentRefusal(error)) throw error;
-    return new Map();
-  }
+  const records = await client.call(maintenanceProtocol.requests.list, {});
+  return new Map(records.map((record) => [record.node, record]));
 }
 
 function withRecord(row: Row, record: NodeRecord | undefined): Row[] {
@@ -146,7 +142,7 @@ async function readWarnings(client: RpcClient, members: readonly MemberRecord[])
     warned.map(({ name }) => name),
   );
   return warned.flatMap(({ name: node, tags }): Row[] => {
-    const known = answers.get(node);
+    const known = answers?.get(node);
     if (known !== undefined)
       return known.map(({ name, message, forMs }) => ({
         node,
@@ -160,7 +156,7 @@ async function readWarnings(client: RpcClient, members: readonly MemberRecord[])
   });
 }
 
-/** A member that sends no valid reply is left out. Its tags still say what is wrong. */
+/** A member that sends no valid reply is left out. Its tags still say what is wrong. Undefined if the agent runs Serf. */
 async function askNodes<Query extends typeof servicesQuery | typeof warningsQuery>(
   client: RpcClient,
   query: Query,
@@ -172,6 +168,7 @@ async function askNodes<Query extends typeof servicesQuery | typeof warningsQuer
       if (reply.status === 'ok') outputs.set(reply.from, reply.output);
   } catch (error) {
     if (!isSerfAgentRefusal(error)) throw error;
+    return undefined;
   }
   return outputs;
 }
