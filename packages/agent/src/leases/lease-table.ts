@@ -3,6 +3,7 @@ import { byCodePoint } from '@tserf/core/internal';
 import type { ServiceReport } from '../health/service-report.js';
 import type { NodeRecord } from '../node/node-record.js';
 import { leaseLimits } from './limits.js';
+import { Prerequisites } from './prerequisites.js';
 import type { LeaseHolder, leaseProtocol } from './protocol.js';
 import { ServicePeers } from './service-peers.js';
 
@@ -29,6 +30,8 @@ export interface LocalLeases {
   peersOf(service: string): readonly string[] | undefined;
   /** The maintenance or retirement that is in effect for a node, which may be this one. */
   recordOf(node: string): NodeRecord | undefined;
+  /** Orders the changes of different plugins to a service that has never run here. */
+  readonly prerequisites: Prerequisites;
 }
 
 /** What a `LeaseTable` needs from an agent or a simulation. */
@@ -76,6 +79,7 @@ export class LeaseTable implements LocalLeases {
     release: (input: Input<'release'>) => this.#release(input),
     introduce: (input: Input<'introduce'>) => this.#introduce(input),
   };
+  readonly prerequisites = new Prerequisites();
   readonly #host: LeaseHost;
   readonly #peers: ServicePeers;
   // A token is a key of at most one of these maps.

@@ -21,6 +21,7 @@ export default defineRolloutPlugin({
   platforms: ['!win32'],
   options,
   files: pushLimits,
+  neededBy: ({ files }) => files.flatMap(({ service }) => service ?? []),
   async setup(context, rollouts) {
     const { key, claim } = await openRecipient(context);
     await recordInitialFiles(context).catch((error) => context.log.warn(reasonOf(error)));

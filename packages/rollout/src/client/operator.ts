@@ -243,14 +243,15 @@ function subjectOf(change: Change, draft: Draft) {
   switch (change.type) {
     case 'update': {
       const { version, content, to, isKept } = change;
-      return { version, content, to, before: draft.before, isKept: isKept || undefined };
+      const { before, migrated } = draft;
+      return { version, content, to, before, migrated, isKept: isKept || undefined };
     }
     case 'rollback': {
       // Only a rollback takes its version and targets from the agent. Targets accept those only with the evidence in the envelope.
-      const { version, content, to } = draft;
+      const { version, content, to, migrated } = draft;
       if (version !== (change.version ?? version))
         throw new OperatorError(`the agent proposes ${version} instead of ${change.version}`);
-      return { version, content, to, isKept: true, isRollback: true };
+      return { version, content, to, migrated, isKept: true, isRollback: true };
     }
     case 'restart':
       return { ...currentVersion, to: change.to, isRestart: true };

@@ -24,15 +24,22 @@ const resultTexts: Readonly<Record<Group['result'], string>> = {
   skipped: 'would be skipped',
 };
 
+const migrationTexts = {
+  due: 'The migration would run on one node, before the first batch.',
+  done: 'The migration would not run, because this version has migrated or was rolled out before.',
+  blocked: 'The migration would not run, because the rollout would stop before it.',
+};
+
 /** The output of `-dry-run`. The exit code is 1 if the rollout would fail, or leave out a live target. */
 export function dryRunResult(resource: string, version: string, dryRun: DryRun): Result {
-  const { groups, targetCount, omittedCount, lastServingNode, behind } = dryRun;
+  const { groups, targetCount, omittedCount, lastServingNode, migration, behind } = dryRun;
   const hasProblem = ({ result }: Group) => ['failed', 'rejected', 'unreachable'].includes(result);
   const ok = !groups.some(hasProblem) && lastServingNode === undefined;
   const sections = [
     [showValue(`Dry run of ${resource} ${version}: ${countNodes(targetCount)}`)],
     ...groups.map((group) => groupLines(group, groups)),
     omittedCount > 0 ? [`Not shown: ${countNodes(omittedCount)}`] : [],
+    migration === undefined ? [] : [migrationTexts[migration]],
     batchLines(dryRun),
     [
       ...(behind === undefined ? [] : [showValue(`It would wait for ${behind}.`)]),
@@ -111,6 +118,7 @@ function dryRunJson(dryRun: DryRun): Readonly<Record<string, JsonValue>> {
     })),
     later_count: dryRun.laterCount,
     last_serving_node: dryRun.lastServingNode ?? null,
+    migration: dryRun.migration ?? null,
     behind: dryRun.behind ?? null,
   };
 }

@@ -60,6 +60,12 @@ export async function watchRollout(
   const ignoreSignal = io.onSignal('SIGINT', () => stopping.abort());
   let agent = client;
   let heardMs = Date.now();
+  let migration: Progress['migration'];
+  /** For the errors that leave the result open. */
+  const migrationNote = () =>
+    migration?.state === 'running'
+      ? `. The outcome of the migration on ${migration.node} is unknown`
+      : '';
 
   /** Undefined while the agent or the coordinator is unreachable: a rollout may restart both. */
   async function poll(): Promise<Progress | undefined> {
@@ -69,7 +75,7 @@ export async function watchRollout(
     } catch (error) {
       if (Date.now() - heardMs > leaseTtlMs)
         throw new CommandError(
-          `${failureText(error)}. If the coordinator is down, changed nodes roll back by themselves: see "${commandFor('status')}" on any agent, or repeat the command there`,
+          `${failureText(error)}. If the coordinator is down, changed nodes roll back by themselves: see "${commandFor('status')}" on any agent, or repeat the command there${migrationNote()}`,
         );
       await agent.close();
       agent = await connect(rpcTarget(flags, io.env)).catch(() => agent);
@@ -77,9 +83,10 @@ export async function watchRollout(
     }
     if (progress === undefined)
       throw new CommandError(
-        `${rollout.coordinator} was restarted, so the result is unknown: see "${commandFor('status')}"`,
+        `${rollout.coordinator} was restarted, so the result is unknown: see "${commandFor('status')}"${migrationNote()}`,
       );
     heardMs = Date.now();
+    migration = progress.migration;
     return progress;
   }
 
@@ -136,7 +143,7 @@ function isUndone(progress: Progress): boolean {
   const result = progress.end?.result;
   const hasEnded = result === 'canceled' || result === 'failed';
   const isKept = progress.action !== 'restart' && countOf(progress, 'done', 'undo-failed') > 0;
-  return hasEnded && !isKept;
+  return hasEnded && !isKept && progress.migration?.state !== 'unknown';
 }
 
 function countOf({ nodes }: Progress, ...states: readonly NodeState[]): number {

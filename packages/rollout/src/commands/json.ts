@@ -26,6 +26,9 @@ export function rolloutJson(progress: Progress, ok: boolean): JsonValue {
       reason: reason ?? null,
       output: output || null,
     })),
+    migration: progress.migration
+      ? { node: progress.migration.node, state: progress.migration.state }
+      : null,
     unknown: { count: progress.unknown.count, names: progress.unknown.names },
   };
 }

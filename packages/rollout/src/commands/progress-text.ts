@@ -8,6 +8,7 @@ const words: Readonly<Record<NodeState, string>> = {
   queued: 'waiting',
   preparing: 'preparing',
   waiting: 'waiting',
+  migrating: 'migrating',
   applying: 'changing',
   checking: 'checking once more',
   undoing: 'rolling back',
@@ -26,6 +27,7 @@ const activeStates: ReadonlySet<NodeState> = new Set([
   'queued',
   'preparing',
   'waiting',
+  'migrating',
   'applying',
   'checking',
   'undoing',
@@ -49,9 +51,12 @@ export function openRolloutView({
   let drawn = '';
   const printChange = changePrinter(stdout);
   return (progress, footer) => {
-    const { nodes } = progress;
+    const { nodes, migration } = progress;
+    const migrated =
+      migration?.state === 'succeeded' ? [showValue(`Migrated on ${migration.node}`)] : [];
     if (stdout.isTTY !== true) {
       printChange('title', `${titleOf(progress)}: ${countNodes(nodes.length)}`);
+      for (const line of migrated) printChange('migration', line);
       for (const node of nodes) {
         const text = isActive(node) ? node.phase : words[node.state];
         if (text !== undefined)
@@ -60,7 +65,7 @@ export function openRolloutView({
       if (footer !== undefined) printChange('footer', footer);
       return;
     }
-    const footerLines = footer?.split('\n') ?? [];
+    const footerLines = [...migrated, ...(footer?.split('\n') ?? [])];
     const room = (stdout.rows || 24) - 3 - footerLines.length;
     const changing = nodes.filter((node) => isActive(node) && words[node.state] !== 'waiting');
     const shown = nodes.length <= room ? nodes : changing;
@@ -102,7 +107,13 @@ export function resultText(progress: Progress): string {
     return [`${line}: ${showValue(reason)}`, ...printed.map((each) => `    | ${each}`)];
   });
   const more = all.length > problems.length ? [`  and ${all.length - problems.length} more`] : [];
-  return [summaryOf(progress), ...details, ...more, ...outlookOf(progress)].join('\n');
+  return [
+    summaryOf(progress),
+    ...details,
+    ...more,
+    ...outlookOf(progress),
+    ...migrationNoteOf(progress),
+  ].join('\n');
 }
 
 /** Without `-to`, members that are down or silent do not count as targets, because nobody knows whether they have the resource. */
@@ -138,6 +149,10 @@ function summaryOf(progress: Progress): string {
       current === nodes.length ? countNodes(current) : `${current} of ${countNodes(nodes.length)}`;
     return `${title} succeeded on ${where}${end.code === undefined ? '' : `, but ${reason}`}`;
   }
+  if (end?.code === 'migration-interrupted')
+    return `${title} was stopped, because its migration was interrupted; no node has changed`;
+  if (end?.code === 'migration-failed')
+    return `${title} failed${progress.migration ? ' in its migration' : `: ${reason}`}; no node has changed`;
   if (end?.result === 'interrupted') return `${title} was interrupted: ${reason}`;
   const effect = effectOf(progress);
   if (end?.code === 'pause-expired') return `${title} was canceled because ${reason}; ${effect}`;
@@ -166,6 +181,7 @@ function effectOf({ nodes, action }: Progress): string {
 
 /** What happens next without a further command. */
 function outlookOf({ nodes, end, version, action, spec }: Progress): readonly string[] {
+  if (end?.code === 'migration-interrupted') return [];
   if (action === 'restart')
     return end?.result === 'interrupted'
       ? ['The nodes finish their current step. To restart the others, repeat the command.']
@@ -195,6 +211,21 @@ function outlookOf({ nodes, end, version, action, spec }: Progress): readonly st
   return [
     `Still on ${showValue(version)}: ${kept.slice(0, problemsLimit).join(', ')}. A node that is unreachable, or the last one serving, rolls back by itself when that is safe.`,
   ];
+}
+
+/** What an unsuccessful rollout has left behind, beyond its nodes. */
+function migrationNoteOf({ migration, end, version }: Progress): readonly string[] {
+  if (migration === undefined || end?.result === 'succeeded') return [];
+  const { node, state } = migration;
+  const unknown = `The outcome of the migration on ${node} is unknown, and it may still be running. Check that first: repeating the command runs it again, and nothing else does.`;
+  const notes = {
+    succeeded: `The migration of ${version} has run on ${node}, and was not undone. Repeating the command does not run it again.`,
+    failed:
+      'What the migration did before it failed was not undone. Repeating the command runs it again.',
+    running: unknown,
+    unknown,
+  };
+  return [showValue(notes[state])];
 }
 
 function isActive({ state }: NodeProgress): boolean {

@@ -8,6 +8,8 @@ import {
   type ServiceReport,
 } from '@tserf/agent/plugin';
 import type { AntiEntropy } from '../desired-state/anti-entropy.js';
+import { migratedIn } from '../desired-state/migrations.js';
+import type { SpecStore } from '../desired-state/spec-store.js';
 import {
   type Answer,
   isInMaintenance,
@@ -21,6 +23,9 @@ import type { Spec } from '../protocol/spec.js';
 
 /** A lease covers at most this many services. */
 const servicesLimit = 16;
+
+/** How many migrated versions without a commit count. Members that report more cannot push the committed ones out of the next spec. */
+const uncommittedLimit = 10;
 
 /** How often a silent member is asked. A rollout would go on without it, so one lost reply must not decide that. */
 const tries = { expected: 3, unexpected: 2 };
@@ -59,17 +64,23 @@ export interface Census {
   readonly lastRollouts: readonly HistoryEntry[];
   /** Whether any live target has a version. */
   readonly hasRelease: boolean;
+  /** Whether any live target has a migration. */
+  readonly canMigrate: boolean;
+  /** The keys of the versions that must not migrate again, oldest first. */
+  readonly migrated: readonly string[];
 }
 
 /** Finds out who a rollout concerns. It changes nothing on other members. */
 export class CensusTaker {
   readonly #host: RolloutHost;
+  readonly #store: SpecStore;
   readonly #antiEntropy: AntiEntropy;
   readonly #hasAnswered = new Set<string>();
   readonly #mutedUntilMs = new Map<string, number>();
 
-  constructor(host: RolloutHost, antiEntropy: AntiEntropy) {
+  constructor(host: RolloutHost, store: SpecStore, antiEntropy: AntiEntropy) {
     this.#host = host;
+    this.#store = store;
     this.#antiEntropy = antiEntropy;
   }
 
@@ -178,7 +189,21 @@ export class CensusTaker {
       ahead: [...aheadOf('holder'), ...aheadOf('waiter')],
       lastRollouts: [...targets.values()].flatMap(({ last }) => last ?? []),
       hasRelease: [...targets.values()].some(({ release }) => release === 'installed'),
+      canMigrate: [...targets.values()].some(({ migration }) => migration !== undefined),
+      migrated: this.#migrated(
+        resource,
+        [...targets.values()].flatMap(({ migrated }) => migrated ?? []),
+      ),
     };
+  }
+
+  #migrated(resource: string, reported: readonly string[]): string[] {
+    const { migrated } = this.#store.migrations.of(resource);
+    const committed = migratedIn(this.#store.of(resource));
+    const others = [...new Set([...reported, ...migrated])].filter(
+      (key) => !committed.includes(key),
+    );
+    return [...committed, ...others.slice(-uncommittedLimit)];
   }
 
   async #askEach<Reply>(

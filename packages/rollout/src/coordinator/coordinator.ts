@@ -13,6 +13,7 @@ import { compare, type Envelope, readSpec, type Spec } from '../protocol/spec.js
 import { type Census, CensusTaker } from './census.js';
 import { fingerprintOf, holderOf, type Intent } from './descriptions.js';
 import { Drafts } from './drafts.js';
+import { isMigrationDue } from './migration.js';
 import { Queue } from './queue.js';
 import { Rollout } from './rollout.js';
 import { LeaseHeldError } from './rollout-error.js';
@@ -45,7 +46,7 @@ export class Coordinator {
   #finished: readonly Progress[] = [];
 
   constructor(parts: CoordinatorParts) {
-    this.census = new CensusTaker(parts.host, parts.antiEntropy);
+    this.census = new CensusTaker(parts.host, parts.store, parts.antiEntropy);
     this.#parts = parts;
     this.#host = parts.host;
     this.#drafts = new Drafts(parts.host, parts.store, parts.verifier);
@@ -126,6 +127,7 @@ export class Coordinator {
         unknown: sampleOf(census.unknown),
         nodes: Roster.recordsOf(census),
         stage: 'admitting',
+        migration: isMigrationDue(spec, census) ? { state: 'due' } : undefined,
         isFirstRelease: false,
         sources: [],
         isPromoted: false,

@@ -1,6 +1,6 @@
 import type { LeaseHolder } from '@tserf/agent/plugin';
 import { isInMaintenance, type RolloutHost } from '../host/host.js';
-import { sha256Of } from '../manifest/manifest.js';
+import { hashOfJson } from '../protocol/hash.js';
 import { actionOf, type Spec } from '../protocol/spec.js';
 import type { Availability, FailureCode } from './plan.js';
 import { RolloutError } from './rollout-error.js';
@@ -34,8 +34,7 @@ export function holderOf(
 /** Equal for a command and its repetition. */
 export function fingerprintOf({ kind }: RolloutHost, intent: Intent): string {
   const { resource, version, content, to } = intent;
-  const fields = [kind.plugin, resource, version, content, to, actionOf(intent)];
-  return sha256Of(JSON.stringify(fields, (_, value) => withSortedKeys(value)));
+  return hashOfJson([kind.plugin, resource, version, content, to, actionOf(intent)]);
 }
 
 /** Why a rollout cannot go on with the targets that have admitted it, if it cannot. */
@@ -103,8 +102,3 @@ const availabilityTexts: Partial<Record<Availability, string>> = {
   empty: 'has nothing to serve',
   gone: 'is unreachable',
 };
-
-function withSortedKeys(value: unknown): unknown {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
-  return Object.fromEntries(Object.entries(value).sort(([one], [other]) => (one < other ? -1 : 1)));
-}

@@ -2,6 +2,7 @@ import type { SpecStore } from '../desired-state/spec-store.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import { askAll, type RolloutHost } from '../host/host.js';
 import type { HistoryEntry } from '../protocol/history.js';
+import { migratedLimit } from '../protocol/migration.js';
 import type { Change, Draft } from '../protocol/requests.js';
 import {
   currentVersion,
@@ -50,13 +51,14 @@ export class Drafts {
     const newest = this.#store.newest(resource);
     const earliestMs = (newest?.atMs ?? 0) + 1;
     if (change.type === 'restart') return { version, content, to, earliestMs, evidence: {} };
+    const migrated = census.migrated.length > 0 ? census.migrated.slice(-migratedLimit) : undefined;
     if (change.type === 'rollback' && newest !== undefined) {
       this.#checkRollback(change, newest, lastRollouts);
       const evidence = {
         original: await this.#original(resource, intent),
         undoes: newest.envelope.spec,
       };
-      return { version, content, to, earliestMs, evidence };
+      return { version, content, to, migrated, earliestMs, evidence };
     }
     const before = this.before(intent, census);
     const isKept = change.type === 'update' && change.isKept;
@@ -64,7 +66,7 @@ export class Drafts {
       original: isKept ? await this.#original(resource, intent) : undefined,
       previous: before && (await this.#knownOriginal(resource, before)),
     };
-    return { version, content, to, before, earliestMs, evidence };
+    return { version, content, to, before, migrated, earliestMs, evidence };
   }
 
   /** Where a rollback from this update would lead. */

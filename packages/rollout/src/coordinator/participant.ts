@@ -14,37 +14,37 @@ import type { Rejection, StepName, StepOutcome } from '../protocol/messages.js';
 import { type NodeProgress, type NodeState, nodeStates } from '../protocol/progress.js';
 import type { RolloutKey } from '../protocol/rollout-key.js';
 import type { Spec } from '../protocol/spec.js';
-import type { Availability, PlanNode } from './plan.js';
+import type { Availability, NodeStep, PlanNode } from './plan.js';
 import { RolloutError } from './rollout-error.js';
 
 /** How old a report may be when a step relies on it. */
 const recentMs = 3_000;
 
 /** Interval between requests to a node whose state is about to change, or that is silent or busy. */
-const retryMs = 500;
+export const retryMs = 500;
 
 /** A node that has left may only be restarting its agent. */
 const restartMs = 10_000;
 
 /** How long the plugin may be absent on a node that keeps its lease. The agent renews that, even if the plugin has stopped. */
-const pluginSilenceMs = 2 * leaseTtlMs;
+export const pluginSilenceMs = 2 * leaseTtlMs;
 
 const runningStates = {
   prepare: 'preparing',
   apply: 'applying',
   check: 'checking',
   undo: 'undoing',
-} as const satisfies Record<StepName, NodeState>;
+} as const satisfies Record<NodeStep, NodeState>;
 
 const finishedStates = {
   prepare: { done: 'waiting', failed: 'failed' },
   apply: { done: 'done', failed: 'failed' },
   check: { done: 'done', failed: 'failed' },
   undo: { done: 'undone', failed: 'undo-failed' },
-} as const satisfies Record<StepName, Record<StepOutcome['status'], NodeState>>;
+} as const satisfies Record<NodeStep, Record<StepOutcome['status'], NodeState>>;
 
 /** The steps that take a service out, with the state from which they start. */
-const statesBefore: Partial<Record<StepName, NodeState>> = { apply: 'waiting', undo: 'done' };
+const statesBefore: Partial<Record<NodeStep, NodeState>> = { apply: 'waiting', undo: 'done' };
 
 /** What the coordinator knows of a node, also after a restart. */
 export const participantSchema = z.object({
@@ -138,8 +138,8 @@ export class Participant implements PlanNode {
   }
 
   /** The step that it is in. */
-  get step(): StepName | undefined {
-    return (Object.keys(runningStates) as StepName[]).find(
+  get step(): NodeStep | undefined {
+    return (Object.keys(runningStates) as NodeStep[]).find(
       (step) => runningStates[step] === this.state,
     );
   }
@@ -203,11 +203,18 @@ export class Participant implements PlanNode {
     this.#wakeup.notify();
   }
 
+  /** Binds a message to the node's present lease. */
+  grant(type: 'admit' | StepName) {
+    const { key, spec } = this.#context;
+    const fencingToken = this.lease.token ?? 'none';
+    return { fencingToken, proof: key.prove(spec.id, { type, node: this.name, fencingToken }) };
+  }
+
   /** Has a target verify the spec, and notes whether it has to change. */
   async admit(): Promise<'answered' | 'verifying' | 'silent'> {
     const { host, spec } = this.#context;
     const verifies = this.state === 'queued';
-    const input = { envelope: spec.envelope, verifies, ...this.#grant('admit') };
+    const input = { envelope: spec.envelope, verifies, ...this.grant('admit') };
     const { reply } = await host.ask(this.name, 'admit', input);
     if (reply === undefined) return 'silent';
     if (reply.status === 'verifying') return 'verifying';
@@ -234,7 +241,7 @@ export class Participant implements PlanNode {
   }
 
   /** Enters a step. The node is told by `run`, after the coordinator has saved that. */
-  begin(step: StepName): void {
+  begin(step: NodeStep): void {
     if (step === 'prepare' || step === 'apply')
       this.#wasDown = this.availability(this.service) === 'down';
     this.state = runningStates[step];
@@ -261,7 +268,7 @@ export class Participant implements PlanNode {
     return this.state === 'done' || this.state === 'unchanged';
   }
 
-  async #drive(step: StepName, sources: readonly string[], isRepeated: boolean): Promise<void> {
+  async #drive(step: NodeStep, sources: readonly string[], isRepeated: boolean): Promise<void> {
     const { host, spec } = this.#context;
     const name = { resource: spec.resource, rollout: spec.id, step };
     const stateBefore = statesBefore[step];
@@ -276,7 +283,7 @@ export class Participant implements PlanNode {
         ? await host.ask(this.name, 'poll', name)
         : await host.ask(this.name, 'step', {
             ...name,
-            ...this.#grant(step),
+            ...this.grant(step),
             sources: [...sources],
           });
       if (this.step !== step) break;
@@ -324,7 +331,7 @@ export class Participant implements PlanNode {
     return false;
   }
 
-  #finish(step: StepName, outcome: StepOutcome): void {
+  #finish(step: NodeStep, outcome: StepOutcome): void {
     this.state = finishedStates[step][outcome.status];
     this.#phase = undefined;
     this.isConfirmed = step === 'check';
@@ -377,12 +384,6 @@ export class Participant implements PlanNode {
       if (this.isGone && (this.state === 'queued' || this.state === 'waiting')) this.skip();
       changed();
     }
-  }
-
-  #grant(type: 'admit' | StepName) {
-    const { key, spec } = this.#context;
-    const fencingToken = this.lease.token ?? 'none';
-    return { fencingToken, proof: key.prove(spec.id, { type, node: this.name, fencingToken }) };
   }
 }
 

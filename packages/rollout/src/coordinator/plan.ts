@@ -35,9 +35,12 @@ export interface Limits {
   readonly pauses: boolean;
 }
 
+/** The steps that each target takes for itself. */
+export type NodeStep = Exclude<StepName, 'migrate'>;
+
 /** Start a step on these nodes, ask them for a new report, or wait for something to change. */
 export type Action =
-  | { readonly type: StepName | 'refresh'; readonly nodes: readonly string[] }
+  | { readonly type: NodeStep | 'refresh'; readonly nodes: readonly string[] }
   | { readonly type: 'wait' };
 
 export type FailureCode = 'node-failed' | 'last-serving-node' | 'no-healthy-node';
@@ -116,6 +119,18 @@ export function decideUndo(limits: Limits, nodes: readonly PlanNode[]): UndoDeci
     nodes.some((node) => isUnsettled(node.availability(service))),
   );
   return mayChange ? wait : { type: 'finish' };
+}
+
+/** The node that runs a migration: the first of those that are the healthiest. */
+export function chooseMigrator<Node extends PlanNode>(
+  candidates: readonly Node[],
+): Node | undefined {
+  const first = (availability: Availability) => candidates.find((node) => isIn(node, availability));
+  return (
+    first('serving') ??
+    first('drained') ??
+    candidates.find((node) => !isIn(node, 'unknown', 'gone'))
+  );
 }
 
 /** The node that keeps serving while `node` changes. Recent reports are preferred. */
@@ -259,7 +274,7 @@ function conclude(nodes: readonly PlanNode[]): UpdateDecision {
   };
 }
 
-function act(type: StepName | 'refresh', nodes: readonly PlanNode[]): Action {
+function act(type: NodeStep | 'refresh', nodes: readonly PlanNode[]): Action {
   return nodes.length === 0 ? wait : { type, nodes: nodes.map(({ name }) => name) };
 }
 

@@ -10,11 +10,24 @@ import {
 import { actionOf, type Spec } from '../protocol/spec.js';
 import type { SavedRollout } from './saved-rollout.js';
 
+/** What the reason of an unsuccessful rollout says about its migration. */
+const migrationNotes = {
+  running: '',
+  failed: '',
+  succeeded: '; the migration was not undone',
+  unknown: '; the outcome of the migration is unknown',
+};
+
 /** A rollout as its coordinator reports it. All targets are listed, however many there are. */
 export function progressOf(
   spec: Spec,
-  state: Omit<SavedRollout, 'nodes' | 'savedMs'>,
-  { coordinator, nodes, end }: Pick<Progress, 'coordinator' | 'nodes' | 'end'>,
+  state: Omit<SavedRollout, 'nodes' | 'migration' | 'savedMs'>,
+  {
+    coordinator,
+    nodes,
+    migration,
+    end,
+  }: Pick<Progress, 'coordinator' | 'nodes' | 'migration' | 'end'>,
 ): Progress {
   const { id, resource, version } = spec;
   const { by, beganMs, unknown, pausedUntilMs, isPromoted, stage } = state;
@@ -30,6 +43,7 @@ export function progressOf(
     nodeCount: nodes.length,
     nodes: withFewOutputs(nodes),
     unknown,
+    migration,
     pausedUntilMs: isPromoted || stage !== 'updating' ? undefined : pausedUntilMs,
     end,
   };
@@ -41,7 +55,7 @@ export function entryOf(
   { result, reason }: Outcome,
   { endedMs, follows }: Pick<HistoryEntry, 'endedMs' | 'follows'>,
 ): HistoryEntry {
-  const { id, resource, version, action, by, coordinator, beganMs } = progress;
+  const { id, resource, version, action, by, coordinator, beganMs, migration } = progress;
   const listed: readonly NodeState[] =
     result === 'succeeded' ? ['done', 'unchanged'] : ['failed', 'still-down', 'undo-failed'];
   const nodes = progress.nodes.filter(({ state }) => listed.includes(state));
@@ -55,7 +69,7 @@ export function entryOf(
     beganMs,
     endedMs,
     result,
-    reason: reason && clipReason(reason),
+    reason: reason && clipReason(reason + (migration ? migrationNotes[migration.state] : '')),
     nodes: sampleOf(nodes.map(({ name }) => name)),
     follows,
   };

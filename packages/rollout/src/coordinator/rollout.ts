@@ -11,6 +11,7 @@ import type { Outcome, Progress } from '../protocol/progress.js';
 import { RolloutKey } from '../protocol/rollout-key.js';
 import { batchSize, type Envelope, type Spec } from '../protocol/spec.js';
 import { admissionFailure, failureOf, holderOf } from './descriptions.js';
+import { Migration } from './migration.js';
 import type { Participant } from './participant.js';
 import {
   type Action,
@@ -25,7 +26,7 @@ import {
 import { entryOf, progressOf } from './report.js';
 import { RolloutError } from './rollout-error.js';
 import { Roster } from './roster.js';
-import { type SavedRollout, saveRollout } from './saved-rollout.js';
+import { type SavedRollout, saveRollout, saveRolloutOrFail } from './saved-rollout.js';
 
 /** Maximum interval between two decisions. */
 const decideMs = 500;
@@ -36,7 +37,7 @@ const restPerNodeMs = 0.05;
 /** Each restart skips this many sequence numbers of the leases, which is more than a rollout uses. */
 const seqPerRestart = 1_000_000;
 
-type State = Omit<SavedRollout, 'nodes' | 'savedMs'>;
+type State = Omit<SavedRollout, 'nodes' | 'migration' | 'savedMs'>;
 
 /** Coordinates one rollout. See docs/protocol/rollouts.md, "A rollout". */
 export class Rollout {
@@ -46,6 +47,7 @@ export class Rollout {
   readonly #state: State;
   readonly #key: RolloutKey;
   readonly #roster: Roster;
+  readonly #migration: Migration;
   readonly #wakeup: Wakeup;
   /** Set by a participant or an operator, and thrown at the next decision. */
   #stop: RolloutError | undefined;
@@ -59,7 +61,7 @@ export class Rollout {
     spec: Spec,
     saved: Omit<SavedRollout, 'savedMs'>,
   ) {
-    const { nodes, ...state } = saved;
+    const { nodes, migration, ...state } = saved;
     this.spec = spec;
     this.#host = host;
     this.#store = store;
@@ -79,6 +81,11 @@ export class Rollout {
       interrupt: (error: RolloutError) => this.#stopWith(error),
     };
     this.#roster = new Roster(context, nodes);
+    const save = () => saveRolloutOrFail(host, spec.id, this.#snapshot());
+    this.#migration = new Migration(
+      { ...context, roster: this.#roster, migrations: store.migrations, save },
+      migration,
+    );
   }
 
   /** Prepares a new rollout for `run`. It keeps the leases only if `confirm` then resolves to true. See `Roster.acquire` for errors. */
@@ -104,6 +111,7 @@ export class Rollout {
       node.startRenewing();
       node.run(this.#state.sources, { isRepeated: true });
     }
+    if (this.#stop === undefined) this.#migration.resume(this.#state.sources);
   }
 
   /** Resolves when the rollout is over, whatever its result. Rejects when the plugin stops. */
@@ -126,6 +134,7 @@ export class Rollout {
     if (state.outcome === undefined)
       return this.spec.isRestart ? this.#endUncommitted({ result: 'succeeded' }) : this.#commit();
     if (state.outcome.result !== 'interrupted') await this.#undo();
+    this.#migration.close();
     return this.#endUncommitted(state.outcome);
   }
 
@@ -133,8 +142,16 @@ export class Rollout {
     const end = this.#end;
     const spec =
       end?.result === 'succeeded' ? { ...this.spec, envelope: this.#committed } : this.spec;
-    const nodes = this.#roster.targets.flatMap(({ progress }) => progress ?? []);
-    return progressOf(spec, this.#state, { coordinator: this.#host.self.name, nodes, end });
+    const nodes = this.#roster.targets.flatMap(({ progress }) =>
+      progress ? this.#migration.amend(progress) : [],
+    );
+    const migration = this.#migration.progress;
+    return progressOf(spec, this.#state, {
+      coordinator: this.#host.self.name,
+      nodes,
+      migration,
+      end,
+    });
   }
 
   async promote(): Promise<Acknowledgment> {
@@ -194,12 +211,16 @@ export class Rollout {
   async #update(): Promise<void> {
     for (;;) {
       this.#throwIfStopped();
-      if (this.#hasQuorum()) {
+      const { error, isBusy } = this.#migration;
+      if (error !== undefined) throw error;
+      if (this.#hasQuorum() && !isBusy) {
         const decision = decideUpdate(this.#limits, this.#roster.all);
         if (decision.type === 'commit') return;
         if (decision.type === 'fail')
           throw failureOf(this.#host, decision, this.#roster, this.spec);
         if (decision.type === 'pause') await this.#holdForPromotion();
+        else if (decision.type === 'apply' && this.#migration.isDue)
+          await this.#migration.advance(this.#state.sources);
         else await this.#perform(decision);
       }
       await this.#sleep();
@@ -212,8 +233,8 @@ export class Rollout {
       const decision = this.spec.isRestart
         ? decideStop(this.#roster.all)
         : decideUndo({ ...this.#limits, allowDowntime }, this.#roster.all);
-      if (decision.type === 'finish') return;
-      await this.#perform(decision);
+      if (decision.type !== 'finish') await this.#perform(decision);
+      else if (!this.#migration.isBusy) return;
       await this.#sleep();
     }
   }
@@ -223,7 +244,7 @@ export class Rollout {
     const envelope = this.#committed;
     const entry = this.#entryOf({ result: 'succeeded' });
     const [own] = await this.#store.learn([envelope]);
-    const isConfirmed = await this.#roster.farewell(
+    const isConfirmed = await this.#roster.tell(
       (name) => this.#host.ask(name, 'commit', { envelope, entry }),
       { needsQuorum: true },
     );
@@ -245,7 +266,7 @@ export class Rollout {
     const { resource, id: rollout } = this.spec;
     const proof = this.#key.prove(rollout, { type: 'abort' });
     const entry = this.#entryOf(outcome);
-    await this.#roster.farewell(
+    await this.#roster.tell(
       (name) => this.#host.ask(name, 'abort', { resource, rollout, proof, entry }),
       { needsQuorum: false },
     );
@@ -351,9 +372,17 @@ export class Rollout {
   }
 
   #save(): Promise<void> {
-    const host = this.#host;
+    this.#savedMs = this.#host.nowMs();
+    return saveRollout(this.#host, this.spec.id, this.#snapshot());
+  }
+
+  #snapshot(): SavedRollout {
     const nodes = this.#roster.all.map(({ record }) => record);
-    this.#savedMs = host.nowMs();
-    return saveRollout(host, this.spec.id, { ...this.#state, nodes, savedMs: host.clockMs() });
+    return {
+      ...this.#state,
+      nodes,
+      migration: this.#migration.record,
+      savedMs: this.#host.clockMs(),
+    };
   }
 }

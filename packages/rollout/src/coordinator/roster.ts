@@ -1,5 +1,5 @@
 import { leaseTtlMs } from '@tserf/agent/plugin';
-import type { RolloutHost } from '../host/host.js';
+import type { Answer, RolloutHost } from '../host/host.js';
 import { peersLimit } from '../protocol/limits.js';
 import type { Acknowledgment } from '../protocol/messages.js';
 import type { NodeState } from '../protocol/progress.js';
@@ -26,8 +26,8 @@ const settleMs = 10_000;
 
 const retryMs = 250;
 
-/** How long the last message is repeated to silent targets. They learn the outcome from other members later. */
-const farewellMs = 4_000;
+/** How long an outcome is repeated to silent nodes. They learn it from other members later. */
+const repeatMs = 4_000;
 
 /** All nodes of a rollout: its targets, and the bystanders that run the same services. */
 export class Roster {
@@ -133,22 +133,29 @@ export class Roster {
     node.skip();
   }
 
-  /** Repeats the last message of the rollout until the targets have acknowledged it. Resolves to whether most of those still there have. */
-  async farewell(
-    send: (name: string) => Promise<{ readonly reply?: Acknowledgment | undefined }>,
-    { needsQuorum }: { readonly needsQuorum: boolean },
+  /** Repeats a message until the targets, or these nodes, have acknowledged it. Resolves to whether most of those still there have. */
+  async tell(
+    send: (name: string) => Promise<Answer<Acknowledgment>>,
+    {
+      needsQuorum,
+      nodes = this.targets,
+    }: { readonly needsQuorum: boolean; readonly nodes?: readonly Participant[] },
   ): Promise<boolean> {
     const host = this.#host;
     const beganMs = host.nowMs();
-    const expected = this.targets.filter((node) => !node.isGone && node.state !== 'rejected');
+    const expected = nodes.filter((node) => !node.isGone && node.state !== 'rejected');
     let left = expected;
     let acknowledged = 0;
     for (;;) {
       const answers = await Promise.all(left.map(({ name }) => send(name)));
       acknowledged += answers.filter(({ reply }) => reply?.status === 'ok').length;
-      left = left.filter((_, index) => answers[index]?.reply === undefined);
+      // A bystander need not run the plugin.
+      left = left.filter(({ state }, index) => {
+        const failure = answers[index]?.failure;
+        return state === undefined ? failure === 'silent' : failure !== undefined;
+      });
       const hasQuorum = acknowledged > 0 && 2 * acknowledged >= expected.length;
-      const limitMs = needsQuorum && !hasQuorum ? leaseTtlMs : farewellMs;
+      const limitMs = needsQuorum && !hasQuorum ? leaseTtlMs : repeatMs;
       if (left.length === 0 || host.nowMs() - beganMs > limitMs) return hasQuorum;
       await host.pause(retryMs);
     }

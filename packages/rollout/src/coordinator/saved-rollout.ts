@@ -3,6 +3,7 @@ import { type RolloutHost, tryToWrite } from '../host/host.js';
 import { nodeSampleSchema } from '../protocol/limits.js';
 import { outcomeSchema } from '../protocol/progress.js';
 import { envelopeSchema } from '../protocol/spec.js';
+import { migrationRecordSchema } from './migration.js';
 import { participantSchema } from './participant.js';
 
 const savedRolloutSchema = z.object({
@@ -20,6 +21,8 @@ const savedRolloutSchema = z.object({
   stage: z.enum(['admitting', 'updating', 'undoing', 'committing']),
   /** Why it is undoing. */
   outcome: outcomeSchema.optional(),
+  /** Missing if the version needs none. */
+  migration: migrationRecordSchema.optional(),
   /** No node served before, so undoing the last one takes nothing away. */
   isFirstRelease: z.boolean(),
   sources: z.array(z.string()),
@@ -46,4 +49,13 @@ export function savedRollouts(host: RolloutHost): SavedRollout[] {
 /** Without a record, deletes it. */
 export function saveRollout(host: RolloutHost, id: string, record?: SavedRollout): Promise<void> {
   return tryToWrite(host, prefix + id, record && JSON.stringify(record));
+}
+
+/** Like `saveRollout`, but rejects if the record cannot be written. */
+export function saveRolloutOrFail(
+  host: RolloutHost,
+  id: string,
+  record: SavedRollout,
+): Promise<void> {
+  return host.write(prefix + id, JSON.stringify(record));
 }

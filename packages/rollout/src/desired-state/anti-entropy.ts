@@ -1,7 +1,14 @@
 // See docs/protocol/rollouts.md, "Anti-entropy".
 
 import { isDeepStrictEqual } from 'node:util';
-import { liveNames, type Member, orTimeout, type RolloutHost, shuffled } from '../host/host.js';
+import {
+  liveNames,
+  type Member,
+  type NoReply,
+  orTimeout,
+  type RolloutHost,
+  shuffled,
+} from '../host/host.js';
 import { pageSizes } from '../protocol/messages.js';
 import type { SpecStore } from './spec-store.js';
 
@@ -25,6 +32,10 @@ const refetchMs = 30_000;
 /** Bounds what a member that makes up IDs can cost. */
 const idsLimit = 100_000;
 
+/** How many members `catchUp` asks at a time, and for how long its success counts. */
+const catchUpWidth = 8;
+const caughtUpMs = 10_000;
+
 /** How long a caller waits for a comparison. It continues in the background. */
 const patienceMs = 5_000;
 
@@ -44,6 +55,8 @@ export class AntiEntropy {
   /** The last member that reported a different digest. The next round starts with it. */
   #lead: string | undefined;
   #searchUntilMs: number;
+  #catchingUp: Promise<boolean> | undefined;
+  #caughtUp = { isComplete: false, untilMs: 0 };
 
   constructor(host: RolloutHost, store: SpecStore) {
     this.#host = host;
@@ -68,7 +81,30 @@ export class AntiEntropy {
     const lead = this.#lead === undefined ? [] : [this.#lead];
     this.#lead = undefined;
     const peers = [...lead, ...shuffled(this.#host, this.#livePeers())];
-    for (const name of peers.slice(0, peerTries)) if (await this.#compare(name)) return;
+    for (const name of peers.slice(0, peerTries)) {
+      const result = await this.#compare(name);
+      if (result === 'complete' || result === 'incomplete') return;
+    }
+  }
+
+  /**
+   * Resolves to whether this node has the specs of the cluster: it has just fetched those of some members, or none has the plugin. Unlike
+   * `sync`, it searches all members if it has to.
+   */
+  catchUp(): Promise<boolean> {
+    const host = this.#host;
+    const { isComplete, untilMs } = this.#caughtUp;
+    if (host.nowMs() < untilMs) return Promise.resolve(isComplete);
+    this.#catchingUp ??= this.#search().then((isComplete) => {
+      // A failure is kept for a moment too, so that a caller that has stopped waiting gets an answer when it asks again.
+      this.#caughtUp = {
+        isComplete,
+        untilMs: host.nowMs() + (isComplete ? caughtUpMs : searchRoundMs),
+      };
+      this.#catchingUp = undefined;
+      return isComplete;
+    });
+    return this.#catchingUp;
   }
 
   /** Compares with these members now. */
@@ -129,17 +165,40 @@ export class AntiEntropy {
       for (const name of known.keys()) if (!this.#host.member(name)) known.delete(name);
   }
 
-  /** Resolves to whether the member has answered. */
-  async #compare(name: string): Promise<boolean> {
+  async #search(): Promise<boolean> {
+    const host = this.#host;
+    // A member that is drained may be as new as this one.
+    const rank = (name: string) =>
+      2 * Number(host.member(name)?.tags['drain'] !== undefined) + Number(!this.#peers.has(name));
+    const others = shuffled(host, liveNames(host)).filter((name) => name !== host.self.name);
+    others.sort((one, other) => rank(one) - rank(other));
+    let isSure = true;
+    for (let start = 0; start < others.length; start += catchUpWidth) {
+      const page = others.slice(start, start + catchUpWidth);
+      const results = await Promise.all(page.map((name) => this.#compare(name)));
+      if (results.includes('incomplete')) return false;
+      if (results.includes('complete')) return true;
+      // A Serf agent never answers, so a silent stranger is waited for only while the search for peers lasts.
+      const isExpected = (name: string) =>
+        this.#peers.has(name) || host.nowMs() < this.#searchUntilMs;
+      isSure &&= !page.some((name, index) => results[index] === 'silent' && isExpected(name));
+    }
+    return isSure;
+  }
+
+  /** `complete`: this node has fetched all specs of the member. */
+  async #compare(name: string): Promise<'complete' | 'incomplete' | NoReply> {
     const { reply, failure } = await this.#host.ask(name, 'digest', { digest: this.#store.digest });
     if (reply === undefined) {
       if (failure !== 'silent') this.#peers.delete(name);
       this.#askedMs.set(name, this.#host.nowMs());
-      return false;
+      return failure;
     }
     this.#meet(name);
+    if (reply.digest === this.#store.digest) return 'complete';
     await this.#pull(name, reply.digest);
-    return true;
+    const isPulled = this.#pulled.get(name)?.digests.startsWith(`${reply.digest} `);
+    return isPulled ? 'complete' : 'incomplete';
   }
 
   async #pull(name: string, digest: string): Promise<void> {

@@ -13,6 +13,7 @@ import {
   type Spec,
 } from '../protocol/spec.js';
 import { stillCounts } from './expiry.js';
+import { Migrations } from './migrations.js';
 import { Originals } from './originals.js';
 import { Presence } from './presence.js';
 import type { Verifier } from './verifier.js';
@@ -37,6 +38,7 @@ export interface ExpiredSpec {
 /** The desired state: the committed specs, by resource. Anti-entropy replicates it to all members. */
 export class SpecStore {
   readonly originals: Originals;
+  readonly migrations: Migrations;
   readonly presence: Presence;
   /** Whether this node still takes part in the spec's rollout, which began while its signer was valid. */
   hasJoined: (spec: Spec) => boolean = () => false;
@@ -64,6 +66,7 @@ export class SpecStore {
 
   private constructor(host: RolloutHost, verifier: Verifier) {
     this.originals = new Originals(host);
+    this.migrations = new Migrations(host);
     this.presence = new Presence(host);
     this.#verifier = verifier;
     this.#host = host;
@@ -167,7 +170,10 @@ export class SpecStore {
     if (!this.#hasRoomFor(spec.resource))
       return rejected('refused', `this node already stores ${resourcesLimit} resources`);
     const reply = await this.#add(spec);
-    if (reply.status === 'ok') await this.originals.add(spec);
+    if (reply.status !== 'ok') return reply;
+    await this.originals.add(spec);
+    if (this.newest(spec.resource)?.content === undefined)
+      await this.migrations.forget(spec.resource);
     return reply;
   }
 

@@ -2,6 +2,7 @@
 
 import pLimit from 'p-limit';
 import type { Census, CensusTaker } from '../coordinator/census.js';
+import { isMigrationDue } from '../coordinator/migration.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import type { RolloutHost } from '../host/host.js';
 import { bareResult, type DryRun, dryRunLimits, type NodePreview } from '../protocol/dry-run.js';
@@ -60,7 +61,8 @@ export class DryRuns {
     try {
       const census = await this.#census.take(spec);
       const previews = await this.#previewAll(spec, new RolloutKey(privateKey), census);
-      return { ...groupsOf(previews), ...batchesOf(spec, census, previews) };
+      const dryRun = { ...groupsOf(previews), ...batchesOf(spec, census, previews) };
+      return { ...dryRun, migration: migrationOf(spec, census, dryRun) };
     } finally {
       this.#running.delete(spec);
     }
@@ -116,6 +118,16 @@ function groupsOf(previews: ReadonlyMap<string, NodePreview>) {
   const groups = fitting(all.sort((one, other) => rank(one) - rank(other)));
   const listedCount = groups.reduce((sum, { nodes }) => sum + nodes.count, 0);
   return { targetCount: previews.size, groups, omittedCount: previews.size - listedCount };
+}
+
+function migrationOf(spec: Spec, census: Census, { groups, batches }: DryRun): DryRun['migration'] {
+  if (!census.canMigrate) return undefined;
+  if (!isMigrationDue(spec, census)) return 'done';
+  const failures = groups.reduce(
+    (sum, { result, nodes }) => sum + (result === 'failed' ? nodes.count : 0),
+    0,
+  );
+  return batches.length === 0 || failures > spec.plan.maxFailures ? 'blocked' : 'due';
 }
 
 function batchesOf({ plan }: Spec, census: Census, previews: ReadonlyMap<string, NodePreview>) {

@@ -76,7 +76,10 @@ export class Previews {
     const { host, verifier, executors } = this.#parts;
     const resource = host.resource(spec.resource);
     if (typeof resource === 'string') return bareResult('rejected', clipReason(resource));
-    const refusal = (await verifier.accept(spec))?.message ?? (await resource.refuses(spec));
+    const refusal =
+      (await verifier.accept(spec))?.message ??
+      (await resource.refuses(spec)) ??
+      (await executors.find(spec.resource)?.condition.missingPrerequisite());
     if (refusal !== undefined) return bareResult('rejected', clipReason(refusal));
 
     const step = { signal: host.signal, sources, enter: () => {} };

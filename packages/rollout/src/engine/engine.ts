@@ -1,4 +1,4 @@
-import { byCodePoint } from '@tserf/agent/plugin';
+import { byCodePoint, reasonOf } from '@tserf/agent/plugin';
 import { Coordinator } from '../coordinator/coordinator.js';
 import { AntiEntropy } from '../desired-state/anti-entropy.js';
 import { SpecStore } from '../desired-state/spec-store.js';
@@ -11,6 +11,7 @@ import { HistoryStore } from '../history/history-store.js';
 import { inBackground, type RolloutHost } from '../host/host.js';
 import type { EngineRequests } from '../protocol/requests.js';
 import type { Spec } from '../protocol/spec.js';
+import { missingFor } from '../reconciliation/first-release.js';
 import { Reconciler } from '../reconciliation/reconciler.js';
 import { type MessageHandlers, messageHandlers } from './messages.js';
 import type { EngineParts } from './parts.js';
@@ -101,6 +102,11 @@ export class Engine {
     await Promise.all(idle.map(({ condition }) => condition.update()));
     await executors.publish();
     this.#reconciler.wake();
+  }
+
+  /** What this plugin has yet to provide on this node before the service first starts. Never rejects. */
+  missingFor(service: string): Promise<string | undefined> {
+    return missingFor(this.parts, service).catch(reasonOf);
   }
 
   /** Applies the current specs again where they are stale. */

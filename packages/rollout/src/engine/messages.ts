@@ -56,6 +56,7 @@ export function messageHandlers(parts: EngineParts): MessageHandlers {
     step: (message) => target.step(message),
     poll: (message) => target.poll(message),
     commit: (message) => target.commit(message),
+    migrated: (message) => target.migrated(message),
     abort: (message) => target.abort(message),
     preview: (message) => parts.previews.answer(message),
     verify: (message) => verifyLocally(parts, message),

@@ -1,6 +1,7 @@
 import { readJson, z } from '@tserf/agent/plugin';
 import { type RolloutHost, tryToWrite } from '../host/host.js';
 import { resourceKey } from '../leases/keys.js';
+import { clipOutput, clipReason } from '../protocol/limits.js';
 import {
   type StepName,
   type StepOutcome,
@@ -8,6 +9,8 @@ import {
   stepOutcomeSchema,
 } from '../protocol/messages.js';
 import { envelopeSchema, readSpec, type Spec } from '../protocol/spec.js';
+import { InterruptedStepError, type StepError } from '../resource/resource.js';
+import { RestoredError } from './resource-changer.js';
 
 /** How long a node waits for its coordinator to acquire the lease again, after the lease has expired or the agent has restarted. */
 const graceMs = 20_000;
@@ -90,4 +93,16 @@ export class Admission {
     const saved = { envelope, outcomes: this.#outcomes, isFinished: this.#isFinished, lastChange };
     return tryToWrite(this.#host, savedPrefix + resource, JSON.stringify(saved));
   }
+}
+
+/** What the coordinator learns of a step that has ended with this error, or without one. */
+export function outcomeOf(error: StepError | undefined): StepOutcome {
+  if (error === undefined) return { status: 'done' };
+  return {
+    status: 'failed',
+    reason: clipReason(error.message),
+    output: clipOutput(error.output),
+    isRestored: error instanceof RestoredError,
+    isInterrupted: error instanceof InterruptedStepError,
+  };
 }

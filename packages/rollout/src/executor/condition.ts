@@ -62,6 +62,13 @@ export class Condition {
     };
   }
 
+  /** What other plugins have yet to provide before the first release starts. Undefined once there is a release. */
+  async missingPrerequisite(): Promise<string | undefined> {
+    const service = this.#resource?.service;
+    if (!this.isEmpty || service === undefined) return undefined;
+    return this.#host.leases.prerequisites.missingFor(service);
+  }
+
   /** Never rejects. */
   async update(): Promise<void> {
     const resource = this.#resource;

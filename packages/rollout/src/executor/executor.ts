@@ -1,22 +1,19 @@
 import { reasonOf } from '@tserf/agent/plugin';
+import type { Migrations } from '../desired-state/migrations.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import { orTimeout, type RolloutHost } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
-import { clipOutput, clipReason } from '../protocol/limits.js';
-import type { MessageReply, StepName, StepOutcome } from '../protocol/messages.js';
+import { clipReason } from '../protocol/limits.js';
+import type { MessageReply, StepName } from '../protocol/messages.js';
 import { isSame, type Spec } from '../protocol/spec.js';
 import { StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
-import { Admission } from './admission.js';
+import { Admission, outcomeOf } from './admission.js';
 import { afterFailure, type Failure } from './backoff.js';
 import { Condition } from './condition.js';
 import { Integrity } from './integrity.js';
-import {
-  type Attempt,
-  type ChangeContext,
-  ResourceChanger,
-  RestoredError,
-} from './resource-changer.js';
+import { migrate, recoveredOutcome } from './migrate.js';
+import { type Attempt, type ChangeContext, ResourceChanger } from './resource-changer.js';
 
 /** How long the reply to `poll` waits for a running step. */
 const pollWaitMs = 500;
@@ -24,6 +21,7 @@ const pollWaitMs = 500;
 export interface ExecutorParts {
   readonly host: RolloutHost;
   readonly verifier: Verifier;
+  readonly migrations: Migrations;
   /** The newest committed spec for this node. */
   desired(resource: string): Spec | undefined;
   /** Derives this plugin's services and the tag `drain` from the state of all executors. */
@@ -79,8 +77,17 @@ export class Executor {
 
   /** Continues a change that a restart of the agent has interrupted. After an unclean shutdown, it then verifies what is installed. */
   start(): void {
+    this.#recoverMigration();
     this.#resume();
     void this.#last.then(() => this.integrity.open());
+  }
+
+  /** Unlike a change, a migration is never continued or repeated. */
+  #recoverMigration(): void {
+    const admission = this.#admission;
+    if (admission === undefined || admission.outcomeOf('migrate') !== undefined) return;
+    const outcome = recoveredOutcome(admission.spec, this.#parts.migrations);
+    if (outcome !== undefined) void admission.record('migrate', outcome);
   }
 
   #resume(): void {
@@ -123,6 +130,10 @@ export class Executor {
 
   get isRunning(): boolean {
     return this.#task !== undefined;
+  }
+
+  get isMigrating(): boolean {
+    return this.#task?.attempt?.step === 'migrate';
   }
 
   /** What the running task is doing. */
@@ -238,6 +249,10 @@ export class Executor {
       case 'prepare':
         await refuseUnacceptable(change.resource, version);
         return change.resource.prepare(version, change);
+      case 'migrate':
+        // The agent may have restarted since the step `prepare`.
+        await this.#perform('prepare', spec, change);
+        return migrate(spec, change, this.#parts.migrations);
       case 'apply':
         await refuseUnacceptable(change.resource, version);
         if (spec.isRestart || !this.has(spec) || !(await this.condition.isIntact())) {
@@ -260,7 +275,7 @@ export class Executor {
     const finished = this.#last.then(() => this.#execute(task, outset, work));
     const task: Task = { ...options, phase: undefined, aborter: new AbortController(), finished };
     this.#task = task;
-    if (!task.isPreparing) this.condition.activity = 'changing';
+    if (!task.isPreparing && !this.isMigrating) this.condition.activity = 'changing';
     // The next task waits for the cleanup, because a resource does one thing at a time.
     this.#last = finished.then((isDone) => (isDone ? this.#prune() : undefined));
     return finished;
@@ -374,14 +389,4 @@ export class Executor {
 async function refuseUnacceptable(resource: ManagedResource, spec: Spec): Promise<void> {
   const refusal = await resource.refuses(spec);
   if (refusal !== undefined) throw new StepError(refusal);
-}
-
-function outcomeOf(error: StepError | undefined): StepOutcome {
-  if (error === undefined) return { status: 'done' };
-  return {
-    status: 'failed',
-    reason: clipReason(error.message),
-    output: clipOutput(error.output),
-    isRestored: error instanceof RestoredError,
-  };
 }

@@ -25,6 +25,7 @@ export class Executors {
     this.#parts = {
       host,
       verifier,
+      migrations: store.migrations,
       desired: (resource) => store.desiredFor(host.self, resource),
       publish: () => this.publish(),
     };

@@ -214,6 +214,13 @@ export class ResourceChanger {
       await enter('start', phase === 'start' ? times + 1 : 1);
       try {
         await resource.start(version, step);
+      } catch (error) {
+        // A service without a release may have nothing to reload, and its first release waits for this change.
+        if (!change.awaitsRelease || this.#host.signal.aborted) throw error;
+        const { message } = stepError(error);
+        this.#host.log.warn(
+          `${this.#name}: ${message} (ignored until ${resource.service} has a release)`,
+        );
       } finally {
         // A command that stops the agent, such as 'tserf unit restart tserf', has done its work.
         if (this.#host.signal.aborted) await enter('check', 0);

@@ -1,9 +1,11 @@
 import { oneAtATime, reasonOf, serviceKey } from '@tserf/agent/plugin';
+import { migratedIn } from '../desired-state/migrations.js';
 import type { SpecStore } from '../desired-state/spec-store.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import type { HistoryStore } from '../history/history-store.js';
 import { orTimeout, type RolloutHost } from '../host/host.js';
 import { resourceKey } from '../leases/keys.js';
+import type { ManagedResource } from '../host/managed-resource.js';
 import { authorize, rejected } from '../protocol/authorize.js';
 import type { Control } from '../protocol/control.js';
 import type { HistoryEntry } from '../protocol/history.js';
@@ -15,6 +17,7 @@ import type {
   Rejection,
   StepName,
 } from '../protocol/messages.js';
+import { migratedLimit, versionKey } from '../protocol/migration.js';
 import { compare, readSpec, type Spec, specIdOf } from '../protocol/spec.js';
 import type { Executor } from './executor.js';
 import type { Executors } from './executors.js';
@@ -27,7 +30,7 @@ export interface TargetParts {
   readonly executors: Executors;
 }
 
-/** How long the reply to `admit` waits for a verification. */
+/** How long the reply to `admit` waits for a verification, or for other plugins. */
 const verifyWaitMs = 1_000;
 
 const unknownRollout = rejected('unknown-rollout', 'this node has not admitted the rollout');
@@ -42,7 +45,7 @@ export class Target {
     this.#parts = parts;
   }
 
-  inspect({ resource: name }: MessageInput<'inspect'>): MessageReply<'inspect'> {
+  inspect({ resource: name, versionKey: asked }: MessageInput<'inspect'>): MessageReply<'inspect'> {
     const { host, store, executors } = this.#parts;
     const resource = host.resource(name);
     if (typeof resource === 'string')
@@ -56,6 +59,7 @@ export class Target {
       digest: store.digest,
       release: isInstalled ? 'installed' : isExpected ? 'expected' : 'none',
       last: this.#lastRollout(name),
+      ...this.#migrationsOf(name, resource, asked),
     };
   }
 
@@ -72,6 +76,12 @@ export class Target {
     const refusal = await resource.refuses(version).catch(reasonOf);
     if (refusal !== undefined) return rejected('refused', refusal);
     if (spec.isRestart) return { status: 'admitted', holds: 'other' };
+
+    // The node cannot fetch what it lacks while this rollout holds its lease, so it is left out and reconciles afterward.
+    const asked = executor.condition.missingPrerequisite().then((missing) => ({ missing }));
+    const prerequisite = await orTimeout(this.#parts.host, verifyWaitMs, asked);
+    if (prerequisite === undefined) return { status: 'verifying' };
+    if (prerequisite.missing !== undefined) return rejected('refused', prerequisite.missing);
 
     if (message.verifies && executor.has(spec) && executor.integrity.isVerifiable) {
       const verified = executor.integrity.verify(spec.id).then(() => true);
@@ -110,6 +120,17 @@ export class Target {
     return reply;
   }
 
+  async migrated({ envelope, proof }: MessageInput<'migrated'>): Promise<Acknowledgment> {
+    const { store, verifier } = this.#parts;
+    const spec = readSpec(envelope);
+    if (spec === undefined) return rejected('malformed', 'the spec cannot be read');
+    const verdict = await verifier.rejection(spec);
+    const rejection = authorize({ type: 'migrated', proof }, { spec, verdict });
+    if (rejection !== undefined) return rejection;
+    await store.migrations.add(spec);
+    return { status: 'ok' };
+  }
+
   async abort(message: MessageInput<'abort'>): Promise<Acknowledgment> {
     const executor = this.#executorOf(message);
     const spec = executor?.admission?.spec;
@@ -127,6 +148,23 @@ export class Target {
     const wasLeased = host.leases.revoke(control.rollout, resourceKey(host, control.resource));
     await this.#executorOf(control)?.finishRollout();
     return wasLeased;
+  }
+
+  #migrationsOf(name: string, resource: ManagedResource, asked: string | undefined) {
+    const { store, executors } = this.#parts;
+    const executor = executors.find(name);
+    const { migrated, last } = store.migrations.of(name);
+    const listed = new Set(migratedIn(store.of(name)));
+    const known = executor?.actual ? [...migrated, versionKey(executor.actual)] : migrated;
+    const keys =
+      asked === undefined
+        ? known.filter((key) => !listed.has(key)).slice(-migratedLimit)
+        : [asked].filter((key) => listed.has(key) || known.includes(key));
+    const state = last?.hasExited === false ? 'interrupted' : 'idle';
+    return {
+      migration: executor?.isMigrating ? 'running' : resource.migrate && state,
+      migrated: keys.length > 0 ? keys : undefined,
+    } as const;
   }
 
   /** A reload may have moved the resource to another service, whose availability the coordinator does not watch. */

@@ -9,6 +9,7 @@ export interface ManagedResource {
   /** The content may have any form: it comes from another member. */
   refuses(spec: Spec): Promise<string | undefined>;
   prepare(spec: Spec, step: EngineStep): Promise<void>;
+  readonly migrate?: ((spec: Spec, step: EngineStep) => Promise<void>) | undefined;
   activate(spec: Spec | undefined, step: EngineStep): Promise<void>;
   start(spec: Spec | undefined, step: EngineStep): Promise<void>;
   readonly service: string | undefined;

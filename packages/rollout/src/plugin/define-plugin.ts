@@ -116,6 +116,12 @@ async function start(
 ) {
   const { kind, files } = definition;
   const limits = () => (typeof files === 'function' ? files(context.options) : files);
+  // This comes first, because the other plugins do not wait for this one to start.
+  let started: Engine | undefined;
+  context.leases?.prerequisites.add(async (service) => {
+    if (!definition.neededBy?.(context.options).includes(service)) return undefined;
+    return started ? started.missingFor(service) : `waiting for the plugin ${kind.plugin} to start`;
+  }, context.signal);
   const network = new Network(context, kind.protocol);
   const host = await openHost(context, kind, network, {
     resource(name) {
@@ -181,6 +187,7 @@ async function start(
     definition.setup === undefined ? definition : await definition.setup(context, rollouts);
   await engine.start();
   functions.start?.();
+  started = engine;
 
   return {
     requests: {

@@ -99,6 +99,11 @@ export interface RolloutPluginSettings<Options, C extends Content> {
   readonly files?: ManifestLimits | ((options: NoInfer<Options>) => ManifestLimits);
   /** The roles that the plugin's own protocol checks, besides that of the kind, such as `logs.*`. Typos in them are then reported. */
   readonly otherRoles?: readonly string[];
+  /**
+   * The services that must not start on a node before it has this plugin's resources for them, as an app needs its files. It holds up only
+   * a resource of another plugin that `isEmpty`. Default: none.
+   */
+  neededBy?(options: NoInfer<Options>): readonly string[];
   /** Where the plugin runs, as in `defineHandler`. Default: everywhere. */
   readonly platforms?: HandlerDefinition['platforms'];
 }

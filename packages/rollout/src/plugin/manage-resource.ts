@@ -34,6 +34,10 @@ export function manageResource(
     return resource.verify?.(accepted(spec), step);
   }
 
+  async function migrate(spec: Spec, step: EngineStep): Promise<void> {
+    await resource.migrate?.(accepted(spec), stepFor(spec, step));
+  }
+
   return {
     async refuses(spec) {
       if (spec.content === undefined) return 'the spec has no content';
@@ -45,6 +49,9 @@ export function manageResource(
       const step = stepFor(spec, engineStep);
       if (resource.prepare !== undefined) await resource.prepare(accepted(spec), step);
       else if (manifestOf(spec) !== undefined) await step.fetchFiles();
+    },
+    get migrate() {
+      return resource.migrate && migrate;
     },
     activate: async (spec, step) => resource.activate(spec && accepted(spec), stepFor(spec, step)),
     start: async (spec, step) => resource.start?.(spec && accepted(spec), stepFor(spec, step)),

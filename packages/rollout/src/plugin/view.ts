@@ -80,6 +80,7 @@ function rolloutOf(progress: Progress): ResourceView['rollout'] {
     plan: { canary, maxFailures, batch: batchSize(spec.plan, nodes.length) },
     counts,
     nodes: notable(nodes),
+    migration: progress.migration,
     pausedUntil: progress.pausedUntilMs,
     end: end && { at: end.atMs, result: end.result, reason: end.reason },
   };

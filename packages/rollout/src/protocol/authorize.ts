@@ -30,7 +30,7 @@ export function authorize(claim: Claim, facts: Facts): Rejection | undefined {
   // Leaving a version must work even if its operator's key has been revoked in the meantime.
   const isRetreat = claim.type === 'abort' || claim.type === 'undo';
   if (verdict !== undefined && !isRetreat) return verdict;
-  if (claim.type === 'commit' || claim.type === 'abort') return undefined;
+  if (['commit', 'abort', 'migrated'].includes(claim.type)) return undefined;
 
   if (desired !== undefined && compare(desired, spec) > 0)
     return rejected('superseded', `a newer spec requires ${desired.version} here`);

@@ -68,6 +68,8 @@ export const dryRunSchema = z.object({
   laterCount: z.int().nonnegative(),
   /** The rollout would stop, because this node is the last one that serves its service. */
   lastServingNode: nameSchema.optional(),
+  /** Missing if no target has a migration. `done`: the version needs none. `blocked`: the rollout would stop before it. */
+  migration: z.enum(['due', 'done', 'blocked']).optional(),
   /** The rollout that it would have to wait for. */
   behind: reasonSchema.optional(),
 });

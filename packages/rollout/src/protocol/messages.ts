@@ -7,6 +7,8 @@
  *       survey, acquire, renew ────────▶ the agent's lease on that service
  *       admit ─────────────────────────▶ verifies the operator's signature
  *       step prepare, poll … ──────────▶
+ *       step migrate, poll … ──────────▶ one target, if the version needs it
+ *       migrated ──────────────────────▶ remembers that
  *       step apply, poll … ────────────▶
  *       commit or abort ───────────────▶ stores the outcome
  *       release ───────────────────────▶
@@ -29,6 +31,7 @@ import {
   resourceSchema,
   versionNameSchema,
 } from './limits.js';
+import { migratedSchema, versionKeySchema } from './migration.js';
 import { progressSchema } from './progress.js';
 import { envelopeSchema, proofSchema, signedSchema, versionSchema } from './spec.js';
 import { resourceStateSchema } from './status.js';
@@ -43,7 +46,7 @@ export const sourcesLimit = 200;
 /** How many items the paged messages carry at most. */
 export const pageSizes = { specIds: 10_000, specs: 20, states: 200, entries: 200, originals: 10 };
 
-export const stepNames = ['prepare', 'apply', 'check', 'undo'] as const;
+export const stepNames = ['prepare', 'migrate', 'apply', 'check', 'undo'] as const;
 
 export type StepName = (typeof stepNames)[number];
 
@@ -84,6 +87,8 @@ export const stepOutcomeSchema = z.discriminatedUnion('status', [
     output: outputSchema.optional(),
     /** The node has rolled back, and is healthy on its previous version. */
     isRestored: z.boolean().optional(),
+    /** The step was stopped before it had finished. */
+    isInterrupted: z.boolean().optional(),
   }),
 ]);
 
@@ -124,7 +129,11 @@ const controlMessage = message({ command: signedSchema }, acknowledgmentSchema);
 export const engineMessages = {
   /** Asks whether the member is a target for a resource. It changes nothing. */
   inspect: message(
-    { resource: resourceSchema },
+    {
+      resource: resourceSchema,
+      /** Limits `migrated` to this version, which then counts even if a spec lists it. */
+      versionKey: versionKeySchema.optional(),
+    },
     z.discriminatedUnion('status', [
       z.object({
         status: z.literal('target'),
@@ -134,6 +143,10 @@ export const engineMessages = {
         release: z.enum(['installed', 'expected', 'none']).optional(),
         /** The resource's most recent update or rollback in the member's history. */
         last: historyEntrySchema.optional(),
+        /** Missing if the resource has no migration here. `interrupted`: the member's last one never finished. */
+        migration: z.enum(['idle', 'running', 'interrupted']).optional(),
+        /** The versions that the member has, or knows to have migrated, and that none of its specs lists. */
+        migrated: migratedSchema.optional(),
       }),
       z.object({ status: z.literal('not-a-target'), reason: reasonSchema }),
     ]),
@@ -175,6 +188,8 @@ export const engineMessages = {
       ...stepOutcomeSchema.options,
     ]),
   ),
+  /** Tells a participant that the spec's version has migrated. */
+  migrated: message({ envelope: envelopeSchema, proof: proofSchema }, acknowledgmentSchema),
   /** Stores a spec whose envelope has its commit. */
   commit: message(
     { envelope: envelopeSchema, entry: historyEntrySchema.optional() },

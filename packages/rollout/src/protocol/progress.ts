@@ -1,6 +1,7 @@
 import { z } from '@tserf/agent/plugin';
 import { historyEntrySchema, rolloutActionSchema } from './history.js';
 import { nameSchema, nodeSampleSchema, outputSchema, reasonSchema } from './limits.js';
+import { migrationSchema } from './migration.js';
 import { envelopeSchema, specSchema } from './spec.js';
 
 /** Where a target stands in a rollout. See docs/protocol/rollouts.md, "States of a target". */
@@ -10,6 +11,8 @@ export const nodeStates = [
   'preparing',
   /** It is prepared, and waits for its turn. */
   'waiting',
+  /** It runs the migration for all targets. */
+  'migrating',
   'applying',
   /** An updated canary is checked once more before the others follow. */
   'checking',
@@ -55,6 +58,8 @@ export const outcomeSchema = z.object({
   code: z
     .enum([
       'node-failed',
+      'migration-failed',
+      'migration-interrupted',
       'no-healthy-node',
       'last-serving-node',
       'content-unavailable',
@@ -90,6 +95,7 @@ export const progressSchema = historyEntrySchema
     nodes: z.array(nodeProgressSchema).max(progressPageSize),
     /** Members that are down or silent, and might be targets: without `to`, only a member itself can tell. */
     unknown: nodeSampleSchema,
+    migration: migrationSchema.optional(),
     /** While it waits for `promote` or `cancel`: when it will be canceled. */
     pausedUntilMs: z.number().optional(),
     /** Missing while the rollout runs. */

@@ -21,7 +21,7 @@ import {
 import { rolloutRefSchema, statusSchema } from './status.js';
 import { kindNamesSchema } from './view.js';
 
-const { resource, to, by, version, before } = specSchema.shape;
+const { resource, to, by, version, before, migrated } = specSchema.shape;
 const content = versionSchema.shape.content.unwrap();
 
 /** The content of a new version, as far as the command knows it. */
@@ -62,6 +62,7 @@ export type Change = Readonly<z.output<typeof changeSchema>>;
 const draftSchema = versionSchema.extend({
   to,
   before,
+  migrated,
   /** The earliest `atMs` with which the spec outranks all known ones. */
   earliestMs: z.number(),
   /** The earlier specs that go into its envelope. */

@@ -15,7 +15,7 @@ import type { Spec } from './spec.js';
 export type Statement =
   | { readonly type: 'admit' | StepName; readonly node: string; readonly fencingToken: string }
   | { readonly type: 'preview'; readonly node: string }
-  | { readonly type: 'commit' | 'abort' };
+  | { readonly type: 'commit' | 'abort' | 'migrated' };
 
 /** The PKCS #8 encoding of an Ed25519 private key, up to its 32 bytes (RFC 8410, section 7). */
 const pkcs8Prefix = Buffer.from('302e020100300506032b657004220420', 'hex');

@@ -12,6 +12,7 @@ import {
   resourceSchema,
   versionNameSchema,
 } from './limits.js';
+import { migratedSchema } from './migration.js';
 
 /** Maximum number of specs, for different targets, that are stored for a resource. The newest are kept. */
 export const specsLimit = 100;
@@ -64,6 +65,8 @@ export const specSchema = versionSchema.extend({
   plan: planSchema,
   /** Where a rollback leads. A rollback has none, so that a second one changes nothing. */
   before: versionSchema.optional(),
+  /** Earlier versions that were committed or have migrated. Each spec passes them on, so they outlive the nodes that saw them. */
+  migrated: migratedSchema.optional(),
   isRollback: z.boolean().optional(),
   /** Each target activates the version that it has once more. Such a spec is never stored as desired state, and vouches for nothing. */
   isRestart: z.boolean().optional(),

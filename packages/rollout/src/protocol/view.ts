@@ -1,5 +1,6 @@
 import { z } from '@tserf/agent/plugin';
 import { historyDigestsSchema, historyEntrySchema, rolloutActionSchema } from './history.js';
+import { migrationSchema } from './migration.js';
 import { nodeStates } from './progress.js';
 
 // The descriptions become part of the dashboard's OpenAPI document.
@@ -72,6 +73,9 @@ export const rolloutViewSchema = z.object({
     .describe(
       'Up to 200 targets, by name. Those that are changing or have a problem are preferred.',
     ),
+  migration: migrationSchema
+    .optional()
+    .describe('Missing unless the rollout has started one. Nothing undoes it.'),
   pausedUntil: time.optional().describe('While it waits to be promoted: when it will be canceled.'),
   end: z
     .object({ at: time, result, reason: text.optional() })

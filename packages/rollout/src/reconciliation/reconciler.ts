@@ -151,16 +151,15 @@ export class Reconciler {
   }
 
   async #converge(executor: Executor, spec: Spec, effort: Effort): Promise<void> {
-    const { executors, verifier, antiEntropy, store } = this.#parts;
+    const { verifier, antiEntropy, store } = this.#parts;
     const beganMs = this.#host.nowMs();
     const isStillDue = () => executor.desired === spec && isFree(executor) && !executor.has(spec);
-    const isRefused = async () => (await executors.refusal(executor)) !== undefined;
-    if (await isRefused()) return;
+    if (await this.#mustWait(executor)) return;
     if (!effort.isPrepared) {
       // A node that missed a commit, or has been away, must not restart its service for an outdated spec.
       await antiEntropy.sync();
-      // What the sync has brought may be something to wait for, which is no failure.
-      if (await isRefused()) return;
+      // The sync may have brought something else that the resource needs, such as a secret.
+      if (await this.#mustWait(executor)) return;
       if (!effort.isAudited && isStillDue()) {
         effort.isAudited = true;
         await verifier.recordReconciliation(spec);
@@ -172,13 +171,26 @@ export class Reconciler {
     }
     const clearance = new Clearance(this.#host, store, spec);
     const change = async () => {
-      if ((await isRefused()) || !isStillDue() || !clearance.isValid) return;
+      if ((await this.#mustWait(executor)) || !isStillDue() || !clearance.isValid) return;
       effort.isPrepared = false;
       if (!(await executor.reconcile(spec, 'apply'))) return;
       inBackground(this.#host, this.#introduce(spec));
       await this.#record(spec, 'succeeded', beganMs);
     };
     await this.#whenCleared(executor, clearance, effort, change, () => antiEntropy.sync());
+  }
+
+  /** Whether the node refuses the desired spec, or lacks what its first release needs. Neither is a failure, so there is no backoff. */
+  async #mustWait(executor: Executor): Promise<boolean> {
+    if ((await this.#parts.executors.refusal(executor)) !== undefined) return true;
+    const missing = await executor.condition.missingPrerequisite();
+    if (missing !== undefined) this.#noteWait(executor, missing);
+    return missing !== undefined;
+  }
+
+  #noteWait(executor: Executor, reason: string): void {
+    if (reason !== executor.waitingFor) this.#host.log.info(`${executor.name}: ${reason}`);
+    executor.waitingFor = reason;
   }
 
   async #introduce({ resource: name }: Spec): Promise<void> {
@@ -227,9 +239,7 @@ export class Reconciler {
       await change();
     }, first);
     if (obstacle === undefined) return;
-    if (obstacle.reason !== executor.waitingFor)
-      host.log.info(`${executor.name}: ${obstacle.reason}`);
-    executor.waitingFor = obstacle.reason;
+    this.#noteWait(executor, obstacle.reason);
     // Asking again is cheap if a lease is held, and may mean asking all members otherwise.
     if (obstacle.code === 'last-serving-node') effort.waits += 1;
     const pauseMs = Math.min(waitMs.longest, waitMs.first * 2 ** effort.waits);

@@ -28,7 +28,7 @@ export interface Resource<C extends Content = Content> {
    * Changes what all nodes share, such as a database schema. It runs on one target, after all have prepared and before any is activated,
    * and only for a version that has not migrated successfully: never for a rollback, a restart, a repair or a reconciliation. Unlike the
    * other steps, it is not repeated after a crash, and nothing undoes it. A failure stops the rollout. Reject with an
-   * `InterruptedStepError` if the outcome is unknown, as after a timeout. Leave it undefined if there is nothing to migrate.
+   * `InterruptedStepError` if the outcome is unknown, as `stepError` does for a command that has timed out. Leave it undefined if there is nothing to migrate.
    */
   readonly migrate?: ((spec: AcceptedSpec<C>, step: StepContext) => MaybePromise<void>) | undefined;
   /** Makes a version the current one, atomically if possible. Without a spec, it restores the state from before the first rollout. */

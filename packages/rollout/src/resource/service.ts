@@ -8,7 +8,7 @@ import {
   ShellCommandError,
   z,
 } from '@tserf/agent/plugin';
-import { type ResourceHealth, StepError } from './resource.js';
+import { InterruptedStepError, type ResourceHealth, StepError } from './resource.js';
 
 const shownLines = 20;
 const shownCharacters = 4_000;
@@ -83,9 +83,9 @@ export async function serviceLog(
 /** Keeps the end of what a failed command printed. */
 export function stepError(error: unknown): StepError {
   if (error instanceof StepError) return error;
-  if (error instanceof ShellCommandError)
-    return new StepError(error.summary, lastLines(error.output));
-  return new StepError(reasonOf(error));
+  if (!(error instanceof ShellCommandError)) return new StepError(reasonOf(error));
+  const Failure = error.wasKilled ? InterruptedStepError : StepError;
+  return new Failure(error.summary, lastLines(error.output));
 }
 
 function lastLines(output: string): string {

@@ -1,12 +1,13 @@
 import { reasonOf } from '@tserf/agent/plugin';
 import { controlVerbs } from '../../src/protocol/control.js';
 import type { RolloutRef } from '../../src/protocol/status.js';
+import { StepError } from '../../src/resource/resource.js';
 import { Client } from './world/client.js';
 import { Clock, minute, second } from './world/clock.js';
 import { Convergence } from './world/convergence.js';
 import { Faults } from './world/faults.js';
 import { type MachineOptions, type PluginName, pluginNames } from './world/machine.js';
-import { resourceOf } from './world/service.js';
+import { pluginOf, resourceOf } from './world/service.js';
 import { World } from './world/world.js';
 
 const troubledMs = 8 * minute;
@@ -46,7 +47,8 @@ class Simulation {
     const machines = randomMachines(dice, this.#services);
     const isSigned = seed % 4 !== 0;
     const undrained = this.#services.filter(() => dice.chance(0.3));
-    this.#world = new World({ seed, machines, isSigned, undrained, tell });
+    const migrateMs = seed % 3 === 0 ? undefined : dice.pick([2, 10, 40]) * second;
+    this.#world = new World({ seed, machines, isSigned, undrained, migrateMs, tell });
     this.#convergence = new Convergence(this.#world);
     // Signed commands need clocks that agree within five minutes.
     for (const machine of this.#world.machines)
@@ -132,9 +134,7 @@ class Simulation {
     const client = new Client(machine, plugin);
     if (clock.chance(0.2)) client.clockErrorMs = clock.between(-20, 20) * second;
     try {
-      const rollout = await (clock.chance(0.15)
-        ? client.rollback(resource)
-        : this.#update(client, resource));
+      const rollout = await this.#submit(client, resource);
       world.tell(`${machine.name} has started ${rollout.rollout.slice(0, 6)} for ${resource}`);
       this.#intervene(client, resource, rollout);
       this.#convergence.reported(await client.follow(rollout));
@@ -146,10 +146,12 @@ class Simulation {
     }
   }
 
-  #update(client: Client, resource: string): Promise<RolloutRef> {
+  #submit(client: Client, resource: string): Promise<RolloutRef> {
     const world = this.#world;
     const { clock } = world;
-    const version = this.#newVersion(clock.chance(0.2) ? 'bad' : 'v');
+    if (clock.chance(0.15)) return client.rollback(resource);
+    const isRestart = pluginOf(resource) === 'deploy' && clock.chance(0.2);
+    const version = isRestart ? 'restart' : this.#someVersion(resource);
     const plan = {
       batch: clock.pick(['1', '25%', '50%', '100%']),
       maxFailures: clock.pick([0, 0, 1]),
@@ -164,7 +166,24 @@ class Simulation {
       hasWaited = true;
       if (!this.#isTroubled) throw new Error('the operator has given up');
     };
-    return client.update(resource, version, { to, plan, waits: clock.chance(0.85), onWait });
+    const options = { to, plan, waits: clock.chance(0.85), onWait };
+    return isRestart
+      ? client.restart(resource, options)
+      : client.update(resource, version, options);
+  }
+
+  /** Mostly a new version. Some have been sent before, which must not migrate again. */
+  #someVersion(resource: string): string {
+    const { clock, database } = this.#world;
+    const earlier = database.runs.filter(({ spec }) => spec.resource === resource);
+    if (earlier.length > 0 && clock.chance(0.25)) {
+      const { version } = clock.pick(earlier).spec;
+      this.#world.count('repeated version', `${resource} ${version}`);
+      return version;
+    }
+    const version = this.#newVersion(clock.chance(0.2) ? 'bad' : 'v');
+    if (clock.chance(0.1)) database.failures.set(version, new StepError('duplicate column'));
+    return version;
   }
 
   /** Promotes most rollouts that pause, and cancels or unlocks a few at any time. */

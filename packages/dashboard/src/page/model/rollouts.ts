@@ -42,6 +42,7 @@ export function participantCount(rollout: Rollout): number {
 /** What happens with the version of a rollout that runs. */
 export function activityText(rollout: Rollout): string {
   if (rollout.action === 'restart') return 'is being restarted';
+  if (rollout.migration?.state === 'running') return 'is migrating';
   if (countOf(rollout, 'undoing', 'undone', 'undo-failed') > 0) return 'is being rolled back';
   return rollout.pausedUntil === undefined ? 'is being installed' : 'is waiting to be promoted';
 }

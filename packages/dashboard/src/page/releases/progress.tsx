@@ -16,6 +16,7 @@ const looks: Record<NodeState, Look> = {
   done: { mark: 'done', text: 'done' },
   unchanged: { mark: 'done', text: 'had it' },
   checking: { mark: 'updating', text: 'checking' },
+  migrating: { mark: 'updating', text: 'migrating' },
   applying: { mark: 'updating', text: 'installing' },
   undoing: { mark: 'updating', text: 'rolling back' },
   failed: { mark: 'problem', text: 'failed' },
@@ -47,6 +48,7 @@ export function Progress({ rollout }: { rollout: Rollout }) {
           canceled.
         </p>
       )}
+      <MigrationNote rollout={rollout} />
       <div class={isCrowded ? 'stages crowded' : 'stages'}>
         {stagesOf(rollout).map(({ mark, text, size, nodes }) => (
           <div key={text}>
@@ -80,6 +82,26 @@ export function Progress({ rollout }: { rollout: Rollout }) {
           ` If it succeeds, ${count(away)} will get it after coming back.`}
       </p>
     </div>
+  );
+}
+
+/** A migration that is running or has failed shows in the state of its node. */
+function MigrationNote({ rollout: { migration, end } }: { rollout: Rollout }) {
+  if (migration?.state === 'unknown')
+    return (
+      <p>
+        <b>
+          The outcome of the migration on <NodeLink name={migration.node} /> is unknown.
+        </b>{' '}
+        Trying again runs it again.
+      </p>
+    );
+  if (migration?.state !== 'succeeded') return null;
+  return (
+    <p>
+      The migration has run on <NodeLink name={migration.node} />
+      {end && end.result !== 'succeeded' && ', and was not undone'}.
+    </p>
   );
 }
 

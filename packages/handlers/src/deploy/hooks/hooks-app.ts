@@ -1,5 +1,5 @@
 import { join, resolve } from 'node:path';
-import { pause, runCommand, syncTree } from '@tserf/agent/plugin';
+import { runCommand, syncTree } from '@tserf/agent/plugin';
 import {
   type Files,
   healthOf,
@@ -25,9 +25,6 @@ import {
   type InstalledRelease,
 } from './release-drift.js';
 import { checkLinks } from './release-links.js';
-
-/** A new node also reconciles the app's pushed files, which need the same lease. They get this head start, so that the app starts with them. */
-const filesHeadStartMs = 3_000;
 
 type Hook = 'build' | 'migrate' | 'before' | 'after';
 
@@ -90,7 +87,6 @@ export class HooksApp implements App {
     // The release that is in use is repaired by `activate`, when the node is drained.
     else if (isRunning) await step.fetchFiles();
     else await this.#repair(spec, step);
-    if (step.isReconciling && (await this.isEmpty())) await pause(filesHeadStartMs, step.signal);
     this.#prepared = spec.id;
   }
 

@@ -53,6 +53,11 @@ export class Agent {
     for (const plugin of this.machine.plugins) {
       const engine = await Engine.open(this.#host(plugin));
       this.engines.set(plugin, engine);
+      if (plugin === 'files')
+        this.leases.prerequisites.add(
+          (service) => engine.missingFor(service),
+          this.#stopping.signal,
+        );
       await engine.start();
     }
     this.isStarted = true;

@@ -96,8 +96,10 @@ export class Convergence {
     return problems;
   }
 
-  #canFetch({ machine, service, plugin, resource }: Place, desired: Spec): boolean {
+  #canFetch(place: Place, desired: Spec): boolean {
+    const { machine, service, plugin, resource } = place;
     if (service.installed[plugin] === desired.version || this.#world.isSplit) return false;
+    if (this.#awaitsFile(place)) return false;
     const executor = machine.engine(plugin).parts.executors.find(resource);
     // A rollout that has the resource decides what comes next, and a failure has its backoff.
     const isLeased = machine.agent?.leases.holderOf([
@@ -108,13 +110,23 @@ export class Convergence {
   }
 
   /** Whether a node rightly lacks its version: the content is lost, an unchecked file is bad, or the service cannot spare the node. */
-  #mustWait({ machine, service, plugin }: Place, desired: Spec): boolean {
+  #mustWait(place: Place, desired: Spec): boolean {
+    const { machine, service, plugin } = place;
+    if (this.#awaitsFile(place)) return true;
     if (machine.agent?.contentOf(plugin).holders(desired).length === 0) return true;
     if (plugin === 'files' && isBad(desired.version)) return true;
     const others = this.#world.machines.flatMap((other) =>
       other === machine ? [] : (other.services.get(service.name) ?? []),
     );
     return service.isServing && others.length > 0 && !others.some(({ isServing }) => isServing);
+  }
+
+  /** Whether an app without a release lacks its file. The file has its own place, which must converge. */
+  #awaitsFile({ machine, service, plugin }: Place): boolean {
+    if (plugin !== 'deploy' || service.installed.deploy !== undefined) return false;
+    const store = machine.agent?.engines.get('files')?.parts.store;
+    const file = store?.desiredFor(machine.as('alive'), resourceOf('files', service.name));
+    return file !== undefined && service.installed.files !== file.version;
   }
 
   #engines(plugin: PluginName) {

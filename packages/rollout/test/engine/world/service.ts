@@ -23,6 +23,8 @@ export class Service {
   readonly installed: Partial<Record<PluginName, string | undefined>> = {};
   /** The versions that were started, in order. */
   readonly started: (string | undefined)[] = [];
+  /** Why the app or the file refuses all specs. */
+  readonly refusals: Partial<Record<PluginName, string | undefined>> = {};
   isChangedByHand = false;
   /** What the app is configured with. The next activation applies it, and the app is unhealthy if it is like a bad version. */
   settings = 'initial';
@@ -77,7 +79,7 @@ export class Service {
   /** The app or the file of this service, as a plugin of `agent` presents it to the engine. */
   resource(agent: Agent, plugin: PluginName): ManagedResource {
     const { machine } = this;
-    const { clock, monitor, verifyMs } = machine.world;
+    const { clock, monitor, database, verifyMs, migrateMs } = machine.world;
     const content = agent.contentOf(plugin);
     const verify = async () => {
       const { damage } = this;
@@ -89,14 +91,19 @@ export class Service {
     return {
       service: this.name,
       drainMs: machine.world.drainMsOf(this.name),
-      refuses: async () => machine.refusal,
+      refuses: async () => machine.refusal ?? this.refusals[plugin],
       prepare: async (spec, step) => {
         monitor.fetching(this, spec);
         await content.fetch(spec);
         step.signal.throwIfAborted();
       },
+      migrate:
+        plugin === 'deploy' && migrateMs !== undefined
+          ? (spec) => database.migrate(agent, spec)
+          : undefined,
       activate: async (spec: Spec | undefined, step: EngineStep) => {
         monitor.activating(this, plugin, spec, step);
+        if (plugin === 'deploy') database.activating(this, spec, step);
         this.#healthyFromMs = Number.POSITIVE_INFINITY;
         await agent.pause(clock.between(50, 500));
         this.installed[plugin] = spec?.version;

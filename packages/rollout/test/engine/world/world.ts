@@ -1,6 +1,7 @@
 import type { NodeRecord } from '@tserf/agent/plugin';
 import type { Operators } from '@tserf/signing';
 import { Clock, minute, second } from './clock.js';
+import { Database } from './database.js';
 import { Machine, type MachineOptions } from './machine.js';
 import { Monitor } from './monitor.js';
 import { Network } from './network.js';
@@ -17,6 +18,8 @@ export interface WorldOptions {
   readonly undrained?: readonly string[];
   /** How long it takes to verify an app. Default: apps cannot be verified. */
   readonly verifyMs?: number;
+  /** How long a migration takes. Default: apps have none. */
+  readonly migrateMs?: number | undefined;
   /** Gets each line of the story. */
   readonly tell?: ((line: string) => void) | undefined;
 }
@@ -26,6 +29,7 @@ export class World {
   readonly clock: Clock;
   readonly network = new Network(this);
   readonly monitor = new Monitor(this);
+  readonly database = new Database(this);
   readonly machines: readonly Machine[];
   readonly isSigned: boolean;
   readonly operators: Operators | undefined;
@@ -72,6 +76,10 @@ export class World {
 
   get verifyMs(): number | undefined {
     return this.#options.verifyMs;
+  }
+
+  get migrateMs(): number | undefined {
+    return this.#options.migrateMs;
   }
 
   drainMsOf(service: string): number | undefined {

@@ -1,0 +1,232 @@
+// See docs/protocol/rollouts.md, "Migrations".
+
+import { reasonOf, z } from '@tserf/agent/plugin';
+import type { Migrations } from '../desired-state/migrations.js';
+import { inBackground } from '../host/host.js';
+import { clipReason } from '../protocol/limits.js';
+import type { MessageReply, StepOutcome } from '../protocol/messages.js';
+import { type MigrationProgress, migrationSchema, versionKey } from '../protocol/migration.js';
+import type { NodeProgress } from '../protocol/progress.js';
+import { actionOf, type Spec } from '../protocol/spec.js';
+import type { Census } from './census.js';
+import { type Participant, pluginSilenceMs, type RolloutContext, retryMs } from './participant.js';
+import { chooseMigrator } from './plan.js';
+import { RolloutError } from './rollout-error.js';
+import type { Roster } from './roster.js';
+
+export const migrationRecordSchema = z.union([
+  z.object({ state: z.literal('due') }),
+  migrationSchema.extend({ reason: z.string().optional() }),
+]);
+
+type MigrationRecord = Readonly<z.output<typeof migrationRecordSchema>>;
+
+/** Whether a rollout has to migrate, as far as its census can tell. */
+export function isMigrationDue(spec: Spec, { canMigrate, migrated }: Census): boolean {
+  return canMigrate && actionOf(spec) === 'update' && !migrated.includes(versionKey(spec));
+}
+
+export interface MigrationContext extends RolloutContext {
+  readonly roster: Roster;
+  readonly migrations: Migrations;
+  /** Writes the rollout's record, and rejects if it cannot. */
+  save(): Promise<void>;
+}
+
+/** The migration of one rollout, as its coordinator sees it. Once a node is chosen, no other is ever asked. */
+export class Migration {
+  readonly #context: MigrationContext;
+  /** What the participants have said under this rollout's leases. */
+  readonly #inspected = new Map<Participant, MessageReply<'inspect'> | undefined>();
+  #record: MigrationRecord | undefined;
+  #surveyBeganMs: number | undefined;
+  #phase: string | undefined;
+  #output: string | undefined;
+  #isBusy = false;
+
+  constructor(context: MigrationContext, record: MigrationRecord | undefined) {
+    this.#context = context;
+    this.#record = record;
+  }
+
+  get record(): MigrationRecord | undefined {
+    return this.#record;
+  }
+
+  get isDue(): boolean {
+    return this.#record?.state === 'due';
+  }
+
+  /** Whether it is running, or its success is still being passed on. */
+  get isBusy(): boolean {
+    return this.#isBusy;
+  }
+
+  /** Undefined until it has been started. */
+  get progress(): MigrationProgress | undefined {
+    const record = this.#record;
+    if (record === undefined || record.state === 'due') return undefined;
+    return { node: record.node, state: record.state };
+  }
+
+  /** Why the rollout cannot go on. */
+  get error(): RolloutError | undefined {
+    const record = this.#record;
+    if (record?.state !== 'failed' && record?.state !== 'unknown') return undefined;
+    const reason = `${record.node}: ${record.reason}`;
+    return record.state === 'failed'
+      ? new RolloutError('failed', 'migration-failed', reason)
+      : new RolloutError('interrupted', 'migration-interrupted', reason);
+  }
+
+  /** Adds the migration to the progress of the node that runs it. */
+  amend(progress: NodeProgress): NodeProgress {
+    const { name } = progress;
+    const record = this.#record;
+    if (record === undefined || record.state === 'due' || record.node !== name) return progress;
+    if (record.state === 'succeeded') return progress;
+    if (record.state === 'running')
+      return { name, state: 'migrating', phase: this.#phase ?? 'migrating' };
+    return { name, state: 'failed', reason: record.reason, output: this.#output };
+  }
+
+  /**
+   * Call it instead of the first `apply`, for as long as it `isDue`. It either asks the participants or starts the migration, so that
+   * the start always follows a fresh decision.
+   *
+   * @throws {RolloutError} If it cannot be started.
+   */
+  async advance(sources: readonly string[]): Promise<void> {
+    const { roster } = this.#context;
+    if (roster.inState('queued', 'preparing').length > 0) return;
+    const unheard = roster.all.filter((node) => !node.isGone && !this.#inspected.has(node));
+    await (unheard.length > 0 ? this.#survey(unheard) : this.#start(sources));
+  }
+
+  /** Continues after a restart of the coordinator. */
+  resume(sources: readonly string[]): void {
+    const record = this.#record;
+    if (record?.state === 'succeeded') this.#keepBusy(this.#announce());
+    if (record?.state !== 'running') return;
+    const [node] = this.#context.roster.named([record.node]);
+    if (node !== undefined) this.#keepBusy(this.#run(node, sources));
+  }
+
+  /** The rollout ends, so nobody will learn the outcome of a migration that is still running. */
+  close(): void {
+    if (this.#record?.state === 'running')
+      this.#record = { ...this.#record, state: 'unknown', reason: 'it was still migrating' };
+  }
+
+  /** The migration of an earlier rollout may have succeeded since the census, or may still be running. */
+  async #survey(nodes: readonly Participant[]): Promise<void> {
+    const { host, spec, changed } = this.#context;
+    this.#surveyBeganMs ??= host.nowMs();
+    const isPatient = host.nowMs() - this.#surveyBeganMs < pluginSilenceMs;
+    const input = { resource: spec.resource, versionKey: versionKey(spec) };
+    const inspections = nodes.map(async (node) => {
+      const { reply, failure } = await host.ask(node.name, 'inspect', input);
+      const target = reply?.status === 'target' ? reply : undefined;
+      if (target?.migrated?.includes(input.versionKey)) this.#record = undefined;
+      if (target?.migration === 'running') this.#surveyBeganMs = host.nowMs();
+      else if (failure !== 'silent' || !isPatient) this.#inspected.set(node, reply);
+    });
+    await Promise.all(inspections);
+    if (nodes.every((node) => this.#inspected.has(node))) changed();
+  }
+
+  async #start(sources: readonly string[]): Promise<void> {
+    const { roster, save } = this.#context;
+    const stateOf = (node: Participant) => {
+      const reply = this.#inspected.get(node);
+      return reply?.status === 'target' ? reply.migration : undefined;
+    };
+    const able = roster.inState('waiting').filter((node) => stateOf(node) !== undefined);
+    if (able.length === 0)
+      throw new RolloutError(
+        'failed',
+        'migration-failed',
+        'no target that has the migration is ready',
+      );
+    // An interrupted migration may have outlived its agent, and only its own node can wait for it.
+    const interrupted = able.filter((node) => stateOf(node) === 'interrupted');
+    const node = chooseMigrator(interrupted.length > 0 ? interrupted : able);
+    if (node === undefined) return;
+    this.#record = { state: 'running', node: node.name };
+    try {
+      await save();
+    } catch (error) {
+      // Without the record, a restarted coordinator could choose a second node.
+      this.#record = { state: 'due' };
+      const reason = `the migration was not started, because the coordinator cannot save its state: ${reasonOf(error)}`;
+      throw new RolloutError('failed', 'migration-failed', reason);
+    }
+    this.#keepBusy(this.#run(node, sources));
+  }
+
+  #keepBusy(work: Promise<void>): void {
+    this.#isBusy = true;
+    const done = work.then(() => {
+      this.#isBusy = false;
+      this.#context.changed();
+    });
+    inBackground(this.#context.host, done);
+  }
+
+  async #run(node: Participant, sources: readonly string[]): Promise<void> {
+    const outcome = await this.#drive(node, sources);
+    if (outcome === undefined || this.#record?.state !== 'running') return;
+    if (outcome.status === 'done') {
+      this.#record = { state: 'succeeded', node: node.name };
+      return this.#announce();
+    }
+    const state = outcome.isInterrupted ? 'unknown' : 'failed';
+    this.#record = { state, node: node.name, reason: clipReason(outcome.reason) };
+    this.#output = outcome.output;
+  }
+
+  /** Repeating the step is safe, because a node runs it once for each rollout. Resolves to undefined after `close`. */
+  async #drive(node: Participant, sources: readonly string[]): Promise<StepOutcome | undefined> {
+    const { host, spec } = this.#context;
+    const name = { resource: spec.resource, rollout: spec.id, step: 'migrate' } as const;
+    let heardMs = host.nowMs();
+    while (this.#record?.state === 'running') {
+      const polled = await host.ask(node.name, 'poll', name);
+      const { reply } =
+        polled.reply?.status === 'not-started' && this.#record.state === 'running'
+          ? await host.ask(node.name, 'step', {
+              ...name,
+              ...node.grant('migrate'),
+              sources: [...sources],
+            })
+          : polled;
+      if (reply !== undefined) heardMs = host.nowMs();
+      if (reply?.status === 'done' || reply?.status === 'failed') return reply;
+      if (reply?.status === 'rejected' && reply.code !== 'lease-expired')
+        return { status: 'failed', reason: reply.message, isInterrupted: true };
+      if (reply === undefined && (node.isGone || host.nowMs() - heardMs > pluginSilenceMs))
+        return {
+          status: 'failed',
+          reason: 'it stopped answering during the migration',
+          isInterrupted: true,
+        };
+      if (reply?.status === 'running') this.#phase = reply.phase && clipReason(reply.phase);
+      else if (reply?.status !== 'started') {
+        node.refresh();
+        await host.pause(retryMs);
+      }
+    }
+    return undefined;
+  }
+
+  /** All participants remember the success, so that it outlives this rollout and the node that had it. */
+  async #announce(): Promise<void> {
+    const { host, spec, key, roster, migrations } = this.#context;
+    const input = { envelope: spec.envelope, proof: key.prove(spec.id, { type: 'migrated' }) };
+    await migrations.add(spec);
+    await roster.tell((name) => host.ask(name, 'migrated', input), {
+      needsQuorum: false,
+      nodes: roster.all,
+    });
+  }
+}

@@ -1,0 +1,41 @@
+// See docs/protocol/rollouts.md, "Migrations".
+
+import type { Migrations } from '../desired-state/migrations.js';
+import type { StepOutcome } from '../protocol/messages.js';
+import { actionOf, type Spec } from '../protocol/spec.js';
+import { InterruptedStepError, StepError } from '../resource/resource.js';
+import { stepError } from '../resource/service.js';
+import type { ChangeContext } from './resource-changer.js';
+
+/** Runs the migration of a prepared version, unless this node knows that it has succeeded before. */
+export async function migrate(
+  spec: Spec,
+  change: ChangeContext,
+  migrations: Migrations,
+): Promise<void> {
+  const { resource } = change;
+  if (actionOf(spec) !== 'update') throw new StepError(`a ${actionOf(spec)} does not migrate`);
+  if (resource.migrate === undefined) throw new StepError('it no longer has a migration');
+  if (migrations.has(spec)) return;
+  await migrations.begin(spec);
+  change.enter('migrating');
+  try {
+    await resource.migrate(spec, change);
+  } catch (error) {
+    const isInterrupted = change.signal.aborted || stepError(error) instanceof InterruptedStepError;
+    if (!isInterrupted) await migrations.exited(spec);
+    throw error;
+  }
+  await Promise.all([migrations.add(spec), migrations.exited(spec)]);
+}
+
+/** After a restart of the agent: the outcome of the spec's migration, if this node had started it. */
+export function recoveredOutcome(spec: Spec, migrations: Migrations): StepOutcome | undefined {
+  if (migrations.of(spec.resource).last?.rollout !== spec.id) return undefined;
+  if (migrations.has(spec)) return { status: 'done' };
+  return {
+    status: 'failed',
+    reason: 'its agent stopped during the migration',
+    isInterrupted: true,
+  };
+}

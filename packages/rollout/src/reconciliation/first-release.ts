@@ -1,0 +1,37 @@
+// See docs/protocol/rollouts.md, "First releases".
+
+import type { AntiEntropy } from '../desired-state/anti-entropy.js';
+import type { Executors } from '../executor/executors.js';
+import type { RolloutHost } from '../host/host.js';
+import { clipReason } from '../protocol/limits.js';
+
+interface Parts {
+  readonly host: RolloutHost;
+  readonly executors: Executors;
+  readonly antiEntropy: AntiEntropy;
+}
+
+/** What this plugin has yet to provide on this node before another one starts the service for the first time. */
+export async function missingFor(parts: Parts, service: string): Promise<string | undefined> {
+  const { host, antiEntropy } = parts;
+  const known = await lackingResource(parts, service);
+  if (known !== undefined) return known;
+  if (await antiEntropy.catchUp()) return lackingResource(parts, service);
+  return `waiting for the plugin ${host.kind.plugin} to reach another member, which may have something for ${service}`;
+}
+
+async function lackingResource(
+  { host, executors }: Parts,
+  service: string,
+): Promise<string | undefined> {
+  executors.openExpected();
+  const lacking = executors.all.find((executor) => {
+    const resource = host.resource(executor.name);
+    const { desired } = executor;
+    if (typeof resource === 'string' || resource.service !== service) return false;
+    return desired?.content !== undefined && !executor.has(desired);
+  });
+  if (lacking === undefined) return undefined;
+  const problem = lacking.failure?.error.message ?? (await executors.refusal(lacking));
+  return clipReason(`waiting for ${lacking.name}${problem === undefined ? '' : `: ${problem}`}`);
+}

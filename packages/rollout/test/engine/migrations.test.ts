@@ -1,0 +1,246 @@
+import { describe, expect, test } from 'vitest';
+import { RolloutKey } from '../../src/protocol/rollout-key.js';
+import { InterruptedStepError, StepError } from '../../src/resource/resource.js';
+import { Client } from './world/client.js';
+import { minute, second } from './world/clock.js';
+import { runningCluster, statesOf } from './world/cluster.js';
+import { Rogue, seal } from './world/rogue.js';
+
+/** Version 1 has migrated on `web-1`. `later` lists the migrations since then. */
+async function migratingCluster(size: number, migrateMs = 20 * second) {
+  const cluster = await runningCluster(size, { migrateMs });
+  const { world, client } = cluster;
+  const later = () => world.database.log.slice(1);
+  /** Starts a deploy of version 2, and resolves when its migration runs. */
+  async function untilMigrating() {
+    const rollout = await world.finish(client.update('shop', '2'));
+    await world.until(() => later().length > 0);
+    return rollout;
+  }
+  return { ...cluster, later, untilMigrating };
+}
+
+describe('a migration', () => {
+  test('runs once, on a node that keeps serving, after all have prepared', async () => {
+    const { world, web, client, latest, later, untilMigrating } = await migratingCluster(3);
+    web[0].service().sicken('until restarted');
+    await world.clock.run(20 * second);
+
+    const rollout = await untilMigrating();
+    expect(latest()?.nodes.map(({ state }) => state)).toEqual(['waiting', 'migrating', 'waiting']);
+    expect(web[1].agent?.services.probe('shop')?.availability).toBe('serving');
+
+    expect(await world.finish(client.follow(rollout))).toMatchObject({
+      end: { result: 'succeeded' },
+      migration: { node: 'web-2', state: 'succeeded' },
+    });
+    expect(later()).toEqual(['2 on web-2']);
+  });
+
+  test('does not run for a repair, restart, rollback, reconciliation or earlier version', async () => {
+    const { world, web, deploy, restart, rollback, versions, later } = await migratingCluster(2);
+    await deploy('2');
+    await deploy('3');
+
+    web[0].service().isChangedByHand = true;
+    await deploy('3');
+    await restart();
+    await rollback();
+    web[0].recreate(second);
+    await world.until(() => versions()[0] === '2');
+    await deploy('1');
+
+    expect(versions()).toEqual(['1', '1']);
+    expect(later()).toEqual(['2 on web-1', '3 on web-1']);
+  });
+
+  test('does not run again after every machine has been replaced', async () => {
+    const { world, deploy, versions, later } = await migratingCluster(2);
+    for (const version of ['bad', '2', '3']) await deploy(version);
+    for (const machine of world.machines) {
+      machine.recreate(second);
+      await world.clock.run(minute);
+    }
+
+    await deploy('bad');
+    await deploy('1');
+
+    expect(versions()).toEqual(['1', '1']);
+    expect(later()).toEqual(['bad on web-1', '2 on web-1', '3 on web-1']);
+  });
+
+  test('is not repeated after a failed canary, even without its node and its coordinator', async () => {
+    const { world, web, ops, deploy, later } = await migratingCluster(3);
+    await deploy('bad', { to: { zone: 'a' } });
+    expect(world.monitor.announcements.at(-1)?.reason).toMatch(/the migration was not undone$/);
+    for (const machine of [web[0], ops]) machine.recreate(second);
+    await world.clock.run(minute);
+
+    const { end, migration } = await deploy('bad', { to: { zone: 'a' } });
+
+    expect(end?.code).toBe('node-failed');
+    expect(migration).toBeUndefined();
+    expect(later()).toEqual(['bad on web-1']);
+  });
+
+  test('runs again after the resource was forgotten', async () => {
+    const { world, client, deploy } = await migratingCluster(2);
+    await world.finish(client.operator.forget('shop'));
+    world.database.runs.length = 0;
+    await world.clock.run(10 * second);
+
+    await deploy('1');
+
+    expect(world.database.log).toEqual(['1 on web-1']);
+  });
+
+  test('does not run if the deploy would stop at the last serving node', async () => {
+    const { world, web, client, deploy, later } = await migratingCluster(2);
+    web[1].isDrained = true;
+
+    expect((await world.finish(client.dryRun('shop', '2'))).migration).toBe('blocked');
+    expect((await deploy('2')).end?.code).toBe('last-serving-node');
+    expect(later()).toEqual([]);
+  });
+
+  test('is predicted by a dry run', async () => {
+    const { world, client, later } = await migratingCluster(2);
+
+    expect((await world.finish(client.dryRun('shop', '2'))).migration).toBe('due');
+    expect((await world.finish(client.dryRun('shop', '1'))).migration).toBe('done');
+    expect(later()).toEqual([]);
+  });
+
+  test('that fails stops the deploy with its output, whatever failures are allowed', async () => {
+    const { world, deploy, versions, later } = await migratingCluster(3);
+    world.database.failures.set('2', new StepError('exit status 1', 'duplicate column'));
+
+    const { end, nodes } = await deploy('2', { plan: { maxFailures: 5 } });
+
+    expect(end).toMatchObject({ code: 'migration-failed', reason: 'web-1: exit status 1' });
+    expect(nodes[0]).toMatchObject({ state: 'failed', output: 'duplicate column' });
+    expect(versions()).toEqual(['1', '1', '1']);
+    world.database.failures.clear();
+    expect((await deploy('2')).end?.result).toBe('succeeded');
+    expect(later()).toHaveLength(2);
+  });
+
+  test.for(['web-1', 'ops'])('does not start if %s cannot write that down', async (name) => {
+    const { world, begin, latest, later } = await migratingCluster(2);
+    const progress = begin('shop', '2');
+    await world.until(() => latest()?.version === '2' && latest()?.nodes[0]?.state === 'preparing');
+
+    world.machine(name).disk.isFull = true;
+
+    expect((await world.finish(progress)).end?.code).toBe('migration-failed');
+    expect(later()).toEqual([]);
+  });
+
+  test('cannot be reported by a member without the rollout key', async () => {
+    const { web } = await migratingCluster(2);
+    const { id, envelope } = seal({ version: '2', atMs: web[0].clockMs() });
+    const proof = new RolloutKey().prove(id, { type: 'migrated' });
+
+    const reply = await new Rogue(web[0]).send('migrated', { envelope, proof });
+
+    expect(reply).toMatchObject({ status: 'rejected', code: 'bad-proof' });
+  });
+});
+
+describe('an interrupted migration has an unknown outcome, and only the command runs it again', () => {
+  type Cluster = Awaited<ReturnType<typeof migratingCluster>>;
+
+  test.for<[string, (cluster: Cluster) => void]>([
+    ['its agent crashes', ({ web }) => web[0].crash(second)],
+    ['its agent restarts', ({ web }) => web[0].leave(second)],
+    ['its machine is down for long', ({ web }) => web[0].crash(2 * minute)],
+    ['its machine is recreated', ({ web }) => web[0].recreate(second)],
+    [
+      'it times out',
+      ({ world }) => world.database.failures.set('2', new InterruptedStepError('timed out')),
+    ],
+  ])('if %s', async ([, interrupt]) => {
+    const cluster = await migratingCluster(3);
+    const { world, client, deploy, versions, later, untilMigrating } = cluster;
+    const rollout = await untilMigrating();
+
+    interrupt(cluster);
+
+    expect(await world.finish(client.follow(rollout))).toMatchObject({
+      end: { result: 'interrupted', code: 'migration-interrupted' },
+      migration: { node: 'web-1', state: 'unknown' },
+    });
+    await world.clock.run(3 * minute);
+    expect(versions()).toEqual(['1', '1', '1']);
+    expect(later()).toHaveLength(1);
+    world.database.failures.clear();
+    expect((await deploy('2')).end?.result).toBe('succeeded');
+    expect(later()).toHaveLength(2);
+  });
+
+  test('on the same node, where it may have outlived the agent', async () => {
+    const { world, web, client, deploy, later, untilMigrating } = await migratingCluster(3);
+    const rollout = await untilMigrating();
+    web[0].crash(second);
+    await world.finish(client.follow(rollout));
+    web[0].isDrained = true;
+
+    await deploy('2');
+
+    expect(later()).toEqual(['2 on web-1', '2 on web-1']);
+  });
+});
+
+describe('a running migration', () => {
+  test('is followed to its end by a coordinator that has restarted', async () => {
+    const { world, ops, client, later, untilMigrating } = await migratingCluster(2);
+    const rollout = await untilMigrating();
+
+    ops.crash(second);
+
+    expect((await world.finish(client.follow(rollout))).end?.result).toBe('succeeded');
+    expect(later()).toHaveLength(1);
+  });
+
+  test('is unknown to a coordinator that was down for long, and its success counts', async () => {
+    const { world, ops, client, deploy, later, untilMigrating } = await migratingCluster(2);
+    const rollout = await untilMigrating();
+
+    ops.crash(minute);
+
+    expect((await world.finish(client.follow(rollout))).migration?.state).toBe('unknown');
+    await world.clock.run(10 * second);
+    expect((await deploy('2')).end?.result).toBe('succeeded');
+    expect(later()).toHaveLength(1);
+  });
+
+  test('finishes before a cancellation does', async () => {
+    const { world, client, untilMigrating } = await migratingCluster(2);
+    const rollout = await untilMigrating();
+
+    await world.finish(client.operator.control('cancel', 'shop', rollout));
+    const progress = await world.finish(client.follow(rollout));
+
+    expect(progress).toMatchObject({
+      end: { result: 'canceled' },
+      migration: { state: 'succeeded' },
+    });
+    expect(statesOf(progress)).toEqual({ 'web-1': 'waiting', 'web-2': 'waiting' });
+  });
+
+  test.for([
+    ['2', ['2 on web-1']],
+    ['3', ['2 on web-1', '3 on web-2']],
+  ] as const)('holds up a deploy of %s to other nodes after an unlock', async ([version, runs]) => {
+    const { world, web, client, later, untilMigrating } = await migratingCluster(3, 2 * minute);
+    await world.finish(client.operator.control('unlock', 'shop', await untilMigrating()));
+    const other = new Client(web[2]);
+
+    const { end } = await world.finish(
+      other.follow(other.update('shop', version, { to: { zone: 'b' } })),
+    );
+
+    expect(end?.result).toBe('succeeded');
+    expect(later()).toEqual(runs);
+  });
+});

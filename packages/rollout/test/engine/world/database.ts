@@ -1,0 +1,93 @@
+import type { EngineStep } from '../../../src/host/managed-resource.js';
+import { versionKey } from '../../../src/protocol/migration.js';
+import { actionOf, type Spec } from '../../../src/protocol/spec.js';
+import type { StepError } from '../../../src/resource/resource.js';
+import type { Agent } from './agent.js';
+import { minute } from './clock.js';
+import type { Machine } from './machine.js';
+import type { Service } from './service.js';
+import type { World } from './world.js';
+
+interface Run {
+  readonly spec: Spec;
+  readonly agent: Agent;
+  /** Missing while it runs, and after an interruption. */
+  result?: 'succeeded' | 'failed';
+  /** The machines that knew of its success when a node first switched to the version. */
+  witnesses?: readonly { readonly machine: Machine; readonly disk: object }[];
+}
+
+/** What the apps of a cluster migrate. It checks the invariants of migrations. */
+export class Database {
+  readonly runs: Run[] = [];
+  /** Versions whose migration fails with this error. */
+  readonly failures = new Map<string, StepError>();
+  readonly #world: World;
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  /** Such as `2 on web-1`, for each run. */
+  get log(): string[] {
+    return this.runs.map(({ spec, agent }) => `${spec.version} on ${agent.machine.name}`);
+  }
+
+  async migrate(agent: Agent, spec: Spec): Promise<void> {
+    const world = this.#world;
+    const run: Run = { spec, agent };
+    world.count('migration', `${spec.resource} ${spec.version} on ${agent.machine.name}`);
+    this.#checkStart(run);
+    this.runs.push(run);
+    await agent.pause(world.migrateMs ?? 0);
+    const failure = this.failures.get(spec.version);
+    run.result = failure === undefined ? 'succeeded' : 'failed';
+    if (failure !== undefined) throw failure;
+  }
+
+  /** An app is switching to a version. */
+  activating({ name, machine }: Service, spec: Spec | undefined, step: EngineStep): void {
+    const world = this.#world;
+    if (world.migrateMs === undefined || spec === undefined || step.isRollingBack) return;
+    const runs = this.runs.filter(
+      (run) => isSameVersion(run.spec, spec) && run.result === 'succeeded',
+    );
+    if (runs.length === 0)
+      world.violate(
+        'a version starts before it has migrated',
+        `${name} ${spec.version} on ${machine.name}`,
+      );
+    const informed = world.machines.filter(({ disk }) =>
+      disk.state.deploy.get(`migrations ${name}`)?.includes(versionKey(spec)),
+    );
+    for (const run of runs)
+      run.witnesses ??= informed.map((machine) => ({ machine, disk: machine.disk }));
+  }
+
+  #checkStart({ spec, agent }: Run): void {
+    const world = this.#world;
+    const detail = `${spec.resource} ${spec.version} on ${agent.machine.name}`;
+    if (actionOf(spec) !== 'update') world.violate(`a ${actionOf(spec)} migrates`, detail);
+    if (this.runs.some((run) => run.spec.id === spec.id))
+      world.violate('a rollout migrates twice', detail);
+    // Without consensus, a coordinator knows only what the nodes that it can reach have seen.
+    world.monitor.noteNetwork();
+    if (world.monitor.splitMs > world.clock.nowMs - 2 * minute) return;
+    for (const run of this.runs.filter((each) => each.spec.resource === spec.resource)) {
+      if (run.result === undefined && run.agent.machine.agent === run.agent)
+        world.violate('two migrations overlap', detail);
+      const isRemembered = run.witnesses?.some(
+        ({ machine, disk }) =>
+          machine.disk === disk &&
+          machine.services.has(spec.resource) &&
+          machine.agent !== undefined,
+      );
+      if (isRemembered && isSameVersion(run.spec, spec))
+        world.violate('a version migrates again', detail);
+    }
+  }
+}
+
+function isSameVersion(one: Spec, other: Spec): boolean {
+  return one.resource === other.resource && one.version === other.version;
+}
