@@ -254,6 +254,7 @@ test('the JSON of a rollout has the documented fields and no internal ones', asy
     code: 'node_failed',
     reason: 'no disk',
     nodes: [{ name: 'web-1', state: 'undo_failed', reason: 'no disk', output: null }],
+    migration: null,
     unknown: { count: 0, names: [] },
   });
 });
