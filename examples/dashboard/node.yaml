@@ -4,14 +4,14 @@ retry_join: [10.0.0.1]
 retry_interval: 1s
 http_addr: 127.0.0.1:7380 # the dashboard
 handlers:
-  - use: "@tserf/handlers/uptime" # reports the load, and checks services
+  - use: "@tserf/handlers/uptime" # checks services
     with:
       checks:
         ROLE: tcp://127.0.0.1:9000
   - use: "@tserf/handlers/deploy"
     with:
       unsigned: true # only for trying it out: every member may send commands
-      apps:
+      apps: # only on the web servers
         shop:
           dir: /srv/shop
           after: tserf unit restart shop

@@ -2,7 +2,7 @@ import { createServer } from 'node:net';
 import { Machine, until } from '../machines.mjs';
 
 /** The role of each machine. */
-const roles = `lb web web db worker web api cache web api lb db
+const roles = `lb web web db lb web api cache web api worker db
   web api worker web cache api web db worker api web mon`.split(/\s+/);
 const sites = ['fra1', 'ams1', 'fra1', 'hel1', 'ams1'];
 
@@ -27,9 +27,12 @@ for (const [index, role] of roles.slice(0, count).entries()) {
   if (role === 'web')
     machine.service('shop', '[ -e shop/current ] && exec node shop/current/server.mjs');
   const site = sites[index % sites.length];
-  await machine.agent('node.yaml', (text) => text.replaceAll('ROLE', role).replace('SITE', site));
+  await machine.agent('node.yaml', (text) => {
+    const common = text.replaceAll('ROLE', role).replace('SITE', site);
+    return role === 'web' ? common : common.replace(/ +apps:.*/s, '');
+  });
 }
-const [first, , , database, worker] = machines;
+const [first, , , , secondBalancer] = machines;
 const members = (flag) => first.read(`tserf members ${flag}`);
 await until(
   'all have joined',
@@ -45,13 +48,13 @@ await deploy('1.0');
 await first.read('perl -pi -e s/1.0/1.1/ release/server.mjs');
 await deploy('1.1');
 
-console.log('\nA service stops, a release is broken, and a machine crashes.');
-services.get(database).close();
+console.log('\nThe database stops, a release is broken, and a machine crashes.');
+for (const [{ name }, service] of services) if (name.startsWith('db-')) service.close();
 await first.read(
   `echo "throw new Error('the table discounts does not exist')" >> release/server.mjs`,
 );
 await deploy('1.2');
-worker.crash();
+secondBalancer.crash();
 await until('the crash is noticed', () => members('-status=failed'));
 await until('the check fails', () => members('-tag down=db'));
 

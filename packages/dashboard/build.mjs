@@ -7,7 +7,7 @@ rmSync('dist/page', { recursive: true, force: true });
 await build({
   entryPoints: [
     'src/page/index.html',
-    'src/page/icon.svg',
+    'src/page/icon*.svg',
     'src/page/page.tsx',
     'src/page/page.css',
   ],

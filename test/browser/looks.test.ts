@@ -7,6 +7,7 @@ import { describe, expect, test } from 'vitest';
 import { desktop, phone } from './chromium.ts';
 import { SampleAgent } from './sample-agent.ts';
 import { pausedCluster, type Sample, sampleCluster } from './sample-cluster.ts';
+import { threeFaults, withoutServices } from './sample-faults.ts';
 import { click, overflowPixels, settle, withChromium } from './tabs.ts';
 
 /* After a change of the look, record the screenshots anew and look at them: RECORD=yes npx vitest run test/browser/looks */
@@ -23,7 +24,9 @@ interface Scene {
 }
 
 const scenes: readonly Scene[] = [
-  { name: 'overview', shows: '23 of 24 nodes are up' },
+  { name: 'overview', sample: threeFaults, shows: 'Users are affected' },
+  { name: 'no-services', sample: withoutServices, shows: 'All 3 nodes are up' },
+  { name: 'service', view: 'service?name=postgres', sample: threeFaults, shows: '98.4' },
   { name: 'overview-1000', sample: () => sampleCluster(1_000), shows: '999 of 1,000 nodes are up' },
   { name: 'map', view: 'map', shows: 'reached all 23 nodes' },
   { name: 'timeline', view: 'timeline', shows: '1 node failed' },

@@ -62,7 +62,7 @@ test('a node with a hostile name joins, confirms, answers, shows its log and lea
   await page.locator('[data-row]', { hasText: hostile }).click();
   await expectText(page.locator('.node-view')).toMatch(/Handlers .*cat idle 1 0/);
   await other.agent.leave();
-  await expectText(page.locator('h1')).toContain(`${hostile} left`);
+  await expectText(page.locator('h1')).toContain(`${hostile} left the cluster`);
 });
 
 test('a lost agent leaves its data on the page, which recovers by itself', async () => {

@@ -7,6 +7,7 @@ import type { Change, Run } from '@tserf/dashboard/api';
 import type { Page } from 'playwright-core';
 import { onTestFinished } from 'vitest';
 import { type Sample, sampleCluster, sampleTime } from './sample-cluster.ts';
+import { checksOf } from './sample-status.ts';
 
 export const builtPage = new URL('../../packages/dashboard/dist/page/', import.meta.url);
 
@@ -15,6 +16,8 @@ export const pageFiles: Readonly<Record<string, string>> = {
   'page.js': 'text/javascript',
   'page.css': 'text/css',
   'icon.svg': 'image/svg+xml',
+  'icon-warning.svg': 'image/svg+xml',
+  'icon-critical.svg': 'image/svg+xml',
 };
 
 /** Serves the built page with fixed data, for what real agents cannot give: equal pictures, and 1,000 nodes. */
@@ -31,7 +34,7 @@ export class SampleAgent {
     this.#sample = sample;
   }
 
-  /** Starts an agent that ends with the test. The clock of the page stands still. */
+  /** Starts an agent that stops with the test. The clock of the page stands still. */
   static async start(page: Page, sample = sampleCluster()): Promise<SampleAgent> {
     const agent = new SampleAgent(sample);
     await once(agent.#server.listen(0, '127.0.0.1'), 'listening');
@@ -85,6 +88,11 @@ export class SampleAgent {
         entries: found.slice(0, Number(limit)),
         hasMore: found.length > Number(limit),
       });
+    }
+    if (path === 'api/status') return reply(200, { headline: state.headline });
+    if (path.startsWith('api/services/')) {
+      const service = state.services.find(({ name }) => path.endsWith(`/${name}`));
+      return reply(200, { checks: service ? checksOf(service, state.at) : [] });
     }
     if (request.method === 'GET') return reply(200, detail);
 

@@ -1,4 +1,5 @@
 import type { Detail, Entry, Node, Resource, Rollout, Run, State } from '@tserf/dashboard/api';
+import { statusOf } from './sample-status.ts';
 
 /** Everything that an agent can tell the page. */
 export interface Sample {
@@ -8,12 +9,18 @@ export interface Sample {
 }
 
 export const sampleTime = Date.UTC(2026, 10, 23, 15, 4, 30);
-const minutesAgo = (minutes: number) => sampleTime - minutes * 60_000;
+export const minutesAgo = (minutes: number) => sampleTime - minutes * 60_000;
 
 /** Looks random, between 0 and 1. */
 const scatter = (index: number) => (index * 0.618) % 1;
 
-const deploy = { plugin: 'deploy', command: 'deploy', noun: 'app' };
+const deploy = {
+  plugin: 'deploy',
+  command: 'deploy',
+  noun: 'app',
+  canRestart: true,
+  logsCommand: 'logs',
+};
 
 const reason = 'not healthy after 30s: http://127.0.0.1:8080/healthz answered 503';
 const output = 'shop 2.8.1 listening on :8080\nError: relation "discounts" does not exist';
@@ -27,8 +34,8 @@ export function sampleCluster(size = 24): Sample {
       Array.from({ length }, (_, index) => ({ role, name: `${role}-${index + 1}` })),
     )
     .map(nodeOf);
-  const living = nodes.filter(({ status }) => status === 'alive').map(({ name }) => name);
-  const named = (role: string) => living.filter((name) => name.startsWith(role));
+  const live = nodes.filter(({ status }) => status === 'alive').map(({ name }) => name);
+  const named = (role: string) => live.filter((name) => name.startsWith(role));
   const run: Run = {
     id: 'run-1',
     kind: 'event',
@@ -36,8 +43,8 @@ export function sampleCluster(size = 24): Sample {
     from: 'lb-1',
     at: minutesAgo(2),
     to: {},
-    targets: living,
-    confirmed: living
+    targets: live,
+    confirmed: live
       .map((node, index) => ({ node, ms: 1 + 30 * scatter(index) ** 2 }))
       .sort((a, b) => a.ms - b.ms),
     answers: [],
@@ -49,7 +56,7 @@ export function sampleCluster(size = 24): Sample {
     at: sampleTime,
     isComplete: true,
     refusals: {},
-    nodes,
+    ...statusOf({ at: sampleTime, nodes, resources }),
     kinds: [deploy],
     resources,
     runs: [run],
@@ -104,6 +111,7 @@ function nodeOf({ name, role }: { name: string; role: string }, index: number): 
     address: `10.${site}.${index >> 7}.${10 + (index % 128)}`,
     port: 7946,
     status: hasFailed ? 'failed' : 'alive',
+    isOverdue: false,
     since: minutesAgo(hasFailed ? 4 : 5_000),
     tags: { role, dc: ['fra1', 'ams1', 'hel1'][site] as string },
     coordinate: {
@@ -111,8 +119,12 @@ function nodeOf({ name, role }: { name: string; role: string }, index: number): 
       height: 0.0004 + scatter(index) / 900,
       adjustment: 0,
     },
-    load: [0.2 + 2 * scatter(index), 0.6, 0.5],
-    cores: 4,
+    ...(!hasFailed && {
+      load: [0.2 + 2 * scatter(index), 0.6, 0.5],
+      cores: 4,
+      memory: { used: (2 + 4 * scatter(index + 3)) * 2 ** 30, total: 8 * 2 ** 30 },
+      disk: { used: (12 + 40 * scatter(2 * index)) * 2 ** 30, total: 80 * 2 ** 30 },
+    }),
     queries: ['load', 'memory'],
     problems:
       name === 'db-2'
@@ -194,7 +206,7 @@ function api(names: readonly string[]): Resource {
   };
 }
 
-function entry(
+export function entry(
   minutes: number,
   kind: Entry['kind'],
   type: Entry['type'],
@@ -253,7 +265,7 @@ const idle = {
 };
 
 const detail: Detail = {
-  services: [
+  checks: [
     { name: 'disk', state: 'up', day: 1, isFlapping: false, lastHour: '-----'.padEnd(60, '1') },
     {
       name: 'postgres',

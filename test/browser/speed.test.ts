@@ -4,6 +4,7 @@ import type { Browser, Page } from 'playwright-core';
 import { expect, test } from 'vitest';
 import { builtPage, pageFiles, SampleAgent } from './sample-agent.ts';
 import { sampleCluster, sampleTime } from './sample-cluster.ts';
+import { statusOf } from './sample-status.ts';
 import { click, settle, withChromium } from './tabs.ts';
 
 /* Times are CPU times of the page's thread, which other programs on the machine change far less than the time on the clock. */
@@ -29,6 +30,7 @@ test.each([
   { view: 'timeline', doing: 'filtering', act: type },
   { view: 'releases', doing: 'scrolling', act: scroll },
   { view: 'node?name=web-1', doing: 'scrolling', act: scroll },
+  { view: 'service?name=shop', doing: 'scrolling', act: scroll },
   { view: 'query', doing: 'scrolling', act: scroll },
 ])(
   '1,000 nodes change without a frame over 50 ms while $doing in $view',
@@ -56,13 +58,14 @@ test.each([
       await settle(page);
       const tasks = await tasksDuring(page, async () => {
         for (const step of keys.keys()) {
-          // The worst case: each node has a new load, twenty fail, twenty return, and the rollout is sent again.
+          // The worst case: each node has a new load, twenty fail, twenty return, and all services and the rollout are sent again.
           const changed = nodes.map((node, index) => ({
             ...node,
             load: [((index * step) % 40) / 10],
             status: index % 50 === step + 1 ? ('failed' as const) : node.status,
           }));
-          agent.change({ nodes: changed, resources, entries: [failureOf('web-1', sampleTime)] });
+          const status = statusOf({ at: sampleTime, nodes: changed, resources });
+          agent.change({ ...status, resources, entries: [failureOf('web-1', sampleTime)] });
           await settle(page);
           await act(page, step);
           await settle(page);

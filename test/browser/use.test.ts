@@ -57,13 +57,17 @@ test('the overview names the tag that failed nodes have in common', async () => 
   const rack = sampleCluster().state.nodes.filter(({ name }) => /web-[678]/.test(name));
 
   agent.change({
-    nodes: rack.map((node) => ({ ...node, status: 'failed', tags: { ...node.tags, rack: 'c 4' } })),
+    nodes: rack.map((node) => ({
+      ...node,
+      status: 'failed',
+      state: 'failed',
+      tags: { ...node.tags, rack: 'c 4' },
+    })),
     removed: ['db-3'],
   });
   await page.getByRole('link', { name: 'rack=c 4' }).click();
 
   await expectText(rows(page)).toBe('web-6 web-7 web-8');
-  await expectText(page.locator('h1')).toMatch(/^20 of 23 nodes are up/);
 });
 
 test('a click on a cell opens its node', async () => {
@@ -219,6 +223,7 @@ test('hostile names, tags and output stay text in every view, and in commands', 
     'releases',
     'query',
     'node?name=db-2',
+    `service?${new URLSearchParams({ name: `${hostile}postgres` })}`,
     'overview?by=constructor',
   ]) {
     await page.goto(agent.url(view));
@@ -228,9 +233,9 @@ test('hostile names, tags and output stay text in every view, and in commands', 
     expect(await overflowPixels(page), view).toBe(0);
   }
   await expectText(page.locator('.groups button')).toBe('no constructor 23, 1 failed b 1');
-  await page.locator('h1 a').click();
+  await page.locator('.alerts a', { hasText: 'web-7' }).click();
 
-  const command = await page.getByText('tserf force-leave').textContent();
+  const command = await page.getByText('tserf retire').textContent();
   const words = execFileSync('sh', ['-c', `printf '%s\n' ${command}`], { encoding: 'utf8' });
-  expect(words).toBe(`tserf\nforce-leave\n-prune\n--\n${hostile}web-7\n`);
+  expect(words).toBe(`tserf\nretire\n--\n${hostile}web-7\n`);
 });

@@ -44,7 +44,12 @@ async function post(path: string, fields: object, token = url.hash.replace('#tok
 
 test('any agent shows the failed node, the failing check and the broken release', async () => {
   await eventually(async () => {
-    const { nodes } = stateSchema.parse(await read('state'));
+    const { headline, services, nodes } = stateSchema.parse(await read('state'));
+    expect(headline).toEqual({ level: 'critical', text: 'db is down.' });
+    expect(services.slice(0, 2)).toMatchObject([
+      { name: 'db', state: 'outage', checks: { lastHour: expect.stringContaining('0') } },
+      { name: 'lb', state: 'degraded', serving: 1, total: 2 },
+    ]);
     const bad = nodes.filter(({ status, problems }) => status !== 'alive' || problems.length > 0);
     expect(bad.sort((a, b) => a.name.localeCompare(b.name))).toMatchObject([
       {
@@ -52,9 +57,9 @@ test('any agent shows the failed node, the failing check and the broken release'
         cores: expect.any(Number),
         problems: [{ name: 'db', reason: 'connection refused' }],
       },
-      { name: 'worker-1', status: 'failed', since: expect.any(Number) },
+      { name: 'lb-2', status: 'failed', since: expect.any(Number) },
     ]);
-    expect(detailSchema.parse(await read('nodes/db-1')).services[0]?.lastHour).toContain('0');
+    expect(detailSchema.parse(await read('nodes/db-1')).checks[0]?.lastHour).toContain('0');
     const { entries } = historySchema.parse(await read('history?kind=release'));
     expect(entries[0]).toMatchObject({ type: 'failed', version: '1.2', nodes: ['web-1'] });
   }, generous);

@@ -5,7 +5,14 @@ import { fileURLToPath } from 'node:url';
 import { type AgentOptions, handlerConfig } from '@tserf/agent';
 import { pause } from '@tserf/core/internal';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { type Change, detailSchema, type Run, stateSchema } from '../src/api/schemas.js';
+import {
+  type Change,
+  detailSchema,
+  type Run,
+  serviceDetailSchema,
+  stateSchema,
+  statusSchema,
+} from '../src/api/schemas.js';
 import { sendEvent } from '../src/server/routes/bodies.js';
 import { Recorder } from '../src/server/timeline/recorder.js';
 import { follow, serve, temporaryFolder, tokens } from './served-agent.js';
@@ -53,6 +60,21 @@ test('a stream has the state, and then what changes', async () => {
 
   expect(stateSchema.parse(events[0]).nodes).toHaveLength(2);
   expect(all('nodes')).toContainEqual(like({ problems: [{ kind: 'service', name: 'postgres' }] }));
+});
+
+test('the state and its changes have the headline and the services of the status', async () => {
+  const { request, json, ask, db } = await pair();
+  const { events } = follow<Change>(await request('/api/changes'));
+
+  await db.updateTags({ set: { down: 'postgres' } });
+
+  const headline = { level: 'critical', text: 'postgres is down.' };
+  const services = [like({ name: 'postgres', state: 'outage', serving: 0, total: 1 })];
+  await vi.waitFor(() => expect(events).toContainEqual(like({ headline, services })), patient);
+  expect(stateSchema.parse(await json('/api/state'))).toMatchObject({ headline, services });
+  expect(statusSchema.parse(await json('/api/status'))).toMatchObject({ headline, services });
+  expect(serviceDetailSchema.parse(await json('/api/services/postgres'))).toEqual({ checks: [] });
+  expect((await ask('/api/services/redis')).status).toBe(404);
 });
 
 test('shows the warning of another node, with its message and in the timeline', async () => {
@@ -169,11 +191,11 @@ test('shows the details of another node, and ignores what it cannot read', async
   db.log('WARN', 'agent: disk is slow');
   db.log('DEBUG', 'agent: a secret');
 
-  const { log, services } = detailSchema.parse(await json('/api/nodes/db%2F1'));
+  const { log, checks } = detailSchema.parse(await json('/api/nodes/db%2F1'));
 
   expect(log.join()).toContain('[WARN] agent: disk is slow');
   expect(log.join()).not.toContain('secret');
-  expect(services).toEqual([]);
+  expect(checks).toEqual([]);
   expect(stateSchema.parse(await json('/api/state')).resources).toEqual([]);
 });
 

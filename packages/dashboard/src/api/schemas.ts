@@ -4,6 +4,7 @@
  */
 
 import {
+  clusterStatusSchema,
   handlerSummarySchema,
   serviceStatusSchema,
   timelineEntrySchema,
@@ -26,6 +27,13 @@ const patterns = z
   .record(name, name)
   .describe('Selects nodes as `-to` does: a pattern for each tag, or for `name`. Empty: all.');
 
+const { headline, nodes: nodeSummaries, services: serviceSummaries } = clusterStatusSchema.shape;
+const nodeSummary = nodeSummaries.element.shape;
+
+export const statusSchema = clusterStatusSchema;
+
+export const headlineSchema = headline;
+
 export const problemSchema = z.object({
   kind: z.enum(['service', 'warning', 'handler', 'resource']),
   name,
@@ -35,10 +43,17 @@ export const problemSchema = z.object({
 
 export const nodeSchema = z.object({
   name,
-  address: z.string(),
-  port: z.int(),
-  status: z.enum(['alive', 'leaving', 'left', 'failed']),
-  since: time.optional().describe('When it got this status, if that is known.'),
+  address: z.string().optional().describe('Missing, like `port`, if it is no longer a member.'),
+  port: z.int().optional(),
+  status: z
+    .enum(['alive', 'leaving', 'left', 'failed', 'none'])
+    .describe('As in `tserf members`. `none`: it is no longer a member, but is still expected.'),
+  state: nodeSummary.state
+    .optional()
+    .describe('As in `tserf status`. Missing for a node that is not expected back.'),
+  isOverdue: nodeSummary.isOverdue.describe('Whether it is `stopped` beyond the grace period.'),
+  maintenance: nodeSummary.maintenance,
+  since: time.optional().describe('When it came up or went away, if that is known.'),
   tags: z.record(z.string(), z.string()),
   coordinate: z
     .object({ vec: z.array(z.number()), height: z.number(), adjustment: z.number() })
@@ -52,7 +67,32 @@ export const nodeSchema = z.object({
   problems: z.array(problemSchema),
 });
 
-export const serviceSchema = serviceStatusSchema;
+export const checkSchema = serviceStatusSchema.describe(
+  'The health check of a service on one node.',
+);
+
+export const checkSummarySchema = serviceStatusSchema
+  .pick({ day: true, week: true, month: true, responseMs: true })
+  .extend({
+    lastHour: z
+      .string()
+      .describe(
+        'One character per minute, oldest first. A check failed on no node (`1`), on some (`~`) or on all (`0`); `-`: no result.',
+      ),
+  })
+  .describe(
+    'The checks of a service on its live nodes: their mean availability, and their median response time.',
+  );
+
+export const serviceSchema = serviceSummaries.element
+  .extend({ checks: checkSummarySchema.optional() })
+  .describe('A service across the cluster, as in `tserf status`.');
+
+export const serviceDetailSchema = z.object({
+  checks: z
+    .array(checkSchema.extend({ node: name }))
+    .describe('One for each live node that has replied.'),
+});
 
 export const rolloutSchema = rolloutViewSchema
   .partial({ to: true, plan: true })
@@ -143,6 +183,8 @@ export const stateSchema = z.object({
   refusals: z
     .partialRecord(z.enum(['ping', 'query', 'event', 'rollouts', 'log']), z.string())
     .describe('What this client may not do, with the reason.'),
+  headline: headlineSchema,
+  services: z.array(serviceSchema).describe('Worst first.'),
   nodes: z.array(nodeSchema),
   kinds: z.array(kindSchema),
   resources: z.array(resourceSchema),
@@ -154,6 +196,8 @@ export const stateSchema = z.object({
 export const changeSchema = z.object({
   at: time,
   isComplete: z.boolean(),
+  headline: headlineSchema.optional(),
+  services: z.array(serviceSchema).optional().describe('All of them, if one has changed.'),
   nodes: z.array(nodeSchema).optional().describe('Those that are new or have changed.'),
   removed: names.optional().describe('Nodes that are no longer in the list.'),
   kinds: z.array(kindSchema).optional().describe('All of them, if one has changed.'),
@@ -179,7 +223,7 @@ export const handlerSchema = handlerSummarySchema;
 
 export const detailSchema = z.object({
   missing: text.optional().describe('Why the lists are empty, such as a node that has failed.'),
-  services: z.array(serviceSchema),
+  checks: z.array(checkSchema),
   handlers: z.array(handlerSchema),
   log: z.array(text).describe('Oldest first: `2026/11/23 12:37:56 [INFO] agent: …`.'),
 });
@@ -209,6 +253,8 @@ export const outcomeSchema = z.object({
 
 export const failureSchema = z.object({ error: z.string() });
 
+export type Status = z.output<typeof statusSchema>;
+export type Headline = z.output<typeof headlineSchema>;
 export type Problem = z.output<typeof problemSchema>;
 export type Node = z.output<typeof nodeSchema>;
 export type Rollout = z.output<typeof rolloutSchema>;
@@ -222,6 +268,9 @@ export type Change = z.output<typeof changeSchema>;
 export type HistoryRequest = z.output<typeof historyRequestSchema>;
 export type History = z.output<typeof historySchema>;
 export type Service = z.output<typeof serviceSchema>;
+export type ServiceDetail = z.output<typeof serviceDetailSchema>;
+export type Check = z.output<typeof checkSchema>;
+export type CheckSummary = z.output<typeof checkSummarySchema>;
 export type Kind = z.output<typeof kindSchema>;
 export type Handler = z.output<typeof handlerSchema>;
 export type Detail = z.output<typeof detailSchema>;

@@ -10,6 +10,8 @@ const pageFiles = new Map([
   ['/page.js', { name: 'page.js', type: 'text/javascript' }],
   ['/page.css', { name: 'page.css', type: 'text/css' }],
   ['/icon.svg', { name: 'icon.svg', type: 'image/svg+xml' }],
+  ['/icon-warning.svg', { name: 'icon-warning.svg', type: 'image/svg+xml' }],
+  ['/icon-critical.svg', { name: 'icon-critical.svg', type: 'image/svg+xml' }],
 ]);
 
 /** Resolves to false if the path is not a file of the page. */

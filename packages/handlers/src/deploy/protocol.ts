@@ -4,5 +4,7 @@ import { secretAuxiliaries } from './secrets/names.js';
 export const kind = defineRolloutKind({
   plugin: 'deploy',
   noun: 'app',
+  canRestart: true,
+  logsCommand: 'logs',
   auxiliaries: secretAuxiliaries,
 });

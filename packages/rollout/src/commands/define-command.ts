@@ -47,7 +47,7 @@ export function defineRolloutCommand<
   const untyped = definition as unknown as Definition;
   const subcommands = commandTable({
     rollback: ['Restores the previous version', async () => rollbackCommand(kind, untyped)],
-    ...(definition.canRestart && {
+    ...(kind.canRestart && {
       restart: [
         'Restarts the version that each node has',
         async () => restartCommand(kind, untyped),

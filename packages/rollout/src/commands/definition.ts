@@ -61,8 +61,6 @@ export interface RolloutCommandDefinition<Flags extends FlagTable, C extends Con
   readonly failure?: string;
   /** The actions that the plugin's `action` may ask for, besides that of the kind. The command signs no others. */
   readonly otherActions?: readonly string[];
-  /** Adds the subcommand `restart`, which activates and starts the version that each node has once more. */
-  readonly canRestart?: boolean;
   /** Subcommands in addition to `rollback`, `status`, `promote`, `cancel`, `unlock` and `forget`. */
   readonly commands?: readonly CommandEntry[];
   /** Returns what is wrong with the command line, if anything. Runs before the agent is contacted. */

@@ -11,7 +11,7 @@ const locateLimitMs = 3_000;
 
 /** Answers other members. */
 export function queryFunctions(
-  { command, noun }: RolloutKind,
+  { command, noun, canRestart, logsCommand }: RolloutKind,
   engine: Engine,
   transfer: Transfer,
 ): CallFunctions<RolloutProtocol['queries']> {
@@ -23,7 +23,7 @@ export function queryFunctions(
       if (reply.status === 'sent') call.attach(reply.bytes, { transfer: true });
       return reply.status;
     },
-    view: () => viewOf(engine, { command, noun }),
+    view: () => viewOf(engine, { command, noun, canRestart, logsCommand }),
   };
 }
 

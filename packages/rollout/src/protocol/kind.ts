@@ -27,6 +27,8 @@ export interface RolloutKind<C extends Content = Content> {
   readonly plugin: string;
   readonly command: string;
   readonly noun: string;
+  readonly canRestart: boolean;
+  readonly logsCommand: string | undefined;
   readonly action: string;
   readonly content: Schema<C, unknown> | undefined;
   readonly auxiliaries: Auxiliaries | undefined;
@@ -40,6 +42,10 @@ export interface RolloutKindDefinition<C extends Content> {
   readonly command?: string;
   /** What one resource is called in the help and in the dashboard, such as `app` or `flag`. */
   readonly noun: string;
+  /** Adds the subcommand `restart`, which activates and starts the version that each node has once more. */
+  readonly canRestart?: boolean;
+  /** If `tserf LOGS_COMMAND RESOURCE -to name=NODE` prints the output of a resource, the dashboard suggests it. */
+  readonly logsCommand?: string;
   /** Operators need the role `ACTION.RESOURCE@tserf`. Lowercase letters and dashes. Default: `command`. */
   readonly action?: string;
   /**
@@ -75,7 +81,17 @@ export function defineRolloutKind<C extends Content = Content>(
       throw new TypeError(
         `invalid action '${each}': set 'action' to lowercase letters and dashes, other than ${reservedActions.join(', ')}`,
       );
-  return { plugin, command, noun, action, content, auxiliaries, protocol: rolloutProtocol(plugin) };
+  return {
+    plugin,
+    command,
+    noun,
+    canRestart: definition.canRestart ?? false,
+    logsCommand: definition.logsCommand,
+    action,
+    content,
+    auxiliaries,
+    protocol: rolloutProtocol(plugin),
+  };
 }
 
 /** What the commands for a resource are signed for, unless the plugin's `action` says otherwise. */

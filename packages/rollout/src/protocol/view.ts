@@ -19,7 +19,12 @@ export const viewedResourcesLimit = 1_000;
 export const viewedNodesLimit = 200;
 
 /** How a kind presents itself: `tserf COMMAND` manages its resources, and each of them is a NOUN. */
-export const kindNamesSchema = z.object({ command: z.string().max(64), noun: z.string().max(64) });
+export const kindNamesSchema = z.object({
+  command: z.string().max(64),
+  noun: z.string().max(64),
+  canRestart: z.boolean().optional().describe('Whether it has `tserf COMMAND restart`.'),
+  logsCommand: z.string().max(64).optional().describe("Prints a resource's output."),
+});
 
 /** A resource on the node that answers. */
 export const localViewSchema = z.object({

@@ -1,21 +1,23 @@
 import { batch } from '@preact/signals';
-import type { Change, State } from '../../api/schemas.js';
+import type { Change, State, Status } from '../../api/schemas.js';
 import { inNextTask } from '../browser/next-task.js';
 import { token } from '../browser/token.js';
 import { addEntries } from './history.js';
-import { AgentError, stream } from './request.js';
-import { connection, now, update } from './state.js';
+import { AgentError, request, stream } from './request.js';
+import { connection, headline, now, update } from './state.js';
 
 export const retryMs = 2_000;
 /** The agent sends something every five seconds. A frozen agent or a broken network closes no connection. */
 const silenceLimitMs = 12_000;
+/** How often a hidden tab asks for the headline, which its title and icon show. */
+const backgroundMs = 20_000;
 
 let current = new AbortController();
 let timer: number | undefined;
 /** How far the agent's clock is ahead of the browser's. */
 let aheadMs = 0;
 
-/** Keeps the state current for as long as the page is visible. */
+/** Keeps the state current while the page is visible, and only the headline while it is hidden. */
 export function stayConnected(): void {
   token.subscribe(connect);
   document.addEventListener('visibilitychange', connect);
@@ -24,13 +26,27 @@ export function stayConnected(): void {
   }, 1_000);
 }
 
-/** Ends the current connection and opens a new one. */
+/** Closes the current connection and opens a new one. */
 export function connect(): void {
   disconnect();
   // A hidden tab would keep the agent busy, and use one of the six connections that a browser allows.
-  if (document.hidden) connection.value = 'connecting';
+  if (document.hidden) void pollHeadline(current.signal);
   else void follow(current.signal);
 }
+
+async function pollHeadline(signal: AbortSignal): Promise<void> {
+  try {
+    const limited = AbortSignal.any([signal, AbortSignal.timeout(silenceLimitMs)]);
+    headline.value = (await request<Status>('status', { signal: limited })).headline;
+    if (!signal.aborted) connection.value = 'connecting';
+  } catch (error) {
+    if (!signal.aborted) connection.value = isRefusal(error) ? 'needs token' : 'lost';
+  }
+  if (!signal.aborted && connection.value !== 'needs token') schedule(connect, backgroundMs);
+}
+
+const isRefusal = (error: unknown) =>
+  error instanceof AgentError && [401, 403].includes(error.status);
 
 function disconnect(): void {
   clearTimeout(timer);
@@ -53,7 +69,7 @@ async function follow(signal: AbortSignal): Promise<void> {
       });
     }
   } catch (error) {
-    if (!signal.aborted && error instanceof AgentError && [401, 403].includes(error.status)) {
+    if (!signal.aborted && isRefusal(error)) {
       disconnect();
       connection.value = 'needs token';
     }

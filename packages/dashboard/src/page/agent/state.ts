@@ -1,11 +1,24 @@
 import { signal } from '@preact/signals';
-import type { Change, Kind, Node, Resource, Run, State } from '../../api/schemas.js';
+import type {
+  Change,
+  Headline,
+  Kind,
+  Node,
+  Resource,
+  Run,
+  Service,
+  State,
+} from '../../api/schemas.js';
 import { naturalOrder } from '../format/words.js';
 
 // Each part of the agent's state is a signal of its own, so that a change draws only what depends on it.
 
 /** The name of the agent's node. Empty until the agent has answered. */
 export const ownName = signal('');
+/** The worst thing that users can notice. Undefined until the agent has answered. */
+export const headline = signal<Headline | undefined>(undefined);
+/** Worst first. */
+export const services = signal<readonly Service[]>([]);
 /** Sorted by name. */
 export const nodes = signal<readonly Node[]>([]);
 export const kinds = signal<readonly Kind[]>([]);
@@ -32,6 +45,8 @@ export function update(message: State | Change): void {
     for (const name of message.removed ?? []) byName.delete(name);
     nodes.value = hasNewNames ? sorted([...byName.values()]) : [...byName.values()];
   }
+  if (message.headline) headline.value = message.headline;
+  if (message.services) services.value = message.services;
   if (message.kinds) kinds.value = message.kinds;
   if (message.resources) resources.value = message.resources;
   if (message.runs) lastRun.value = message.runs[0];

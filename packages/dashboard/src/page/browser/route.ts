@@ -23,6 +23,8 @@ export function linkTo(target: string, settings: Readonly<Record<string, string>
 
 export const linkToNode = (name: string) => linkTo('node', { name });
 
+export const linkToService = (name: string) => linkTo('service', { name });
+
 export function followUrl(): void {
   readUrl();
   addEventListener('hashchange', readUrl);

@@ -15,6 +15,12 @@ export function kindCommand(command: string, words: readonly string[], ...args: 
   return commandLine(quoted(command), words, ...args);
 }
 
+export const systemctlStatus = (unit: string) =>
+  `systemctl status ${unit.startsWith('-') ? '-- ' : ''}${quoted(unit)}`;
+
+/** A pattern for `-to` that matches only this text. */
+export const literalPattern = (text: string) => text.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
+
 export const toFlags = (to: Readonly<Record<string, string>>) =>
   pairs(to).flatMap((pair) => ['-to', pair]);
 

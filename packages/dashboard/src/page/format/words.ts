@@ -59,11 +59,24 @@ export function latency(ms: number | undefined): string {
     : `${ms.toFixed(ms < 9.95 ? 1 : 0)}\u00a0ms`;
 }
 
+/** `99.9 %` for 0.9999. It is rounded down, so that 100 % means no failure at all. */
+export const percent = (share: number) => `${Math.floor(share * 1_000) / 10}\u00a0%`;
+
+/** `1.8 of 23.5 GiB` */
+export function usageText({ used, total }: { used: number; total: number }): string {
+  const gibibytes = (bytes: number) => (bytes / 2 ** 30).toFixed(1);
+  return `${gibibytes(used)} of ${gibibytes(total)} GiB`;
+}
+
 /** `03:02`, in the browser's time zone. */
 export const clock = (at: number) => new Date(at).toTimeString().slice(0, 5);
 
 /** `Mon Nov 23` */
 export const date = (at: number) => new Date(at).toDateString().slice(0, -5);
+
+/** `03:02` on the day of `today`, and otherwise `Nov 23, 03:02`. */
+export const shortTime = (at: number, today: number) =>
+  date(at) === date(today) ? clock(at) : `${date(at).slice(4)}, ${clock(at)}`;
 
 /** `Mon Nov 23, 03:02:41` */
 export const exactTime = (at: number) => `${date(at)}, ${new Date(at).toTimeString().slice(0, 8)}`;

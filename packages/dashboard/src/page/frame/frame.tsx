@@ -1,26 +1,26 @@
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { connection, ownName } from '../agent/state.js';
-import { linkTo, parameter, view } from '../browser/route.js';
+import { linkTo, view } from '../browser/route.js';
 import { NodeView } from '../node/node-view.js';
 import { DialogOutlet } from '../parts/dialog.js';
 import { Marked } from '../parts/marks.js';
+import { ServiceView } from '../service/service-view.js';
 import { Lost, SignIn } from './no-connection.js';
-import { tabs } from './tabs.js';
+import { currentTab, tabs, viewTitle } from './tabs.js';
 
 /** The whole page: the navigation, the state of the connection, and the view that the URL names. */
 export function Frame() {
   const main = useRef<HTMLElement>(null);
-  const tab =
-    view.value === 'node' ? undefined : (tabs.find(({ id }) => id === view.value) ?? tabs[0]);
-  const title = tab?.title ?? parameter('name');
+  const tab = currentTab.value;
+  const title = viewTitle.value;
+  const DetailView = view.value === 'service' ? ServiceView : NodeView;
   useLayoutEffect(() => {
-    document.title = `${title} · tserf`;
     // Each further view begins like a new page, also for screen readers.
     return () => {
       scrollTo(0, 0);
       main.current?.focus({ preventScroll: true });
     };
-  }, [title]);
+  }, [tab, DetailView, title]);
   const state = connection.value;
   return (
     <>
@@ -53,7 +53,7 @@ export function Frame() {
         {state === 'needs token' && <SignIn />}
         {state !== 'needs token' && ownName.value !== '' && (
           <div class={state === 'live' ? '' : 'stale'}>
-            {tab ? <tab.View /> : <NodeView key={title} name={title} />}
+            {tab ? <tab.View /> : <DetailView key={title} name={title} />}
           </div>
         )}
       </main>
@@ -67,7 +67,7 @@ function Source() {
     case 'live':
       return <Marked mark="up">Live from {ownName.value}</Marked>;
     case 'lost':
-      return <Marked mark="failed">No answer</Marked>;
+      return <Marked mark="outage">No answer</Marked>;
     case 'connecting':
       return <Marked mark="hollow">Connecting…</Marked>;
     case 'needs token':

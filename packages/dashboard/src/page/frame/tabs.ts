@@ -1,3 +1,5 @@
+import { computed } from '@preact/signals';
+import { parameter, view } from '../browser/route.js';
 import { MapView } from '../map/map-view.js';
 import { Overview } from '../overview/overview.js';
 import { QueryView } from '../query/query-view.js';
@@ -12,3 +14,12 @@ export const tabs = [
   { id: 'releases', title: 'Releases', View: Releases },
   { id: 'query', title: 'Query', View: QueryView },
 ] as const;
+
+/** Undefined on the page of a node or a service. */
+export const currentTab = computed(() =>
+  ['node', 'service'].includes(view.value)
+    ? undefined
+    : (tabs.find(({ id }) => id === view.value) ?? tabs[0]),
+);
+
+export const viewTitle = computed(() => currentTab.value?.title ?? parameter('name'));

@@ -30,7 +30,7 @@ export function Distances({ center }: { center: Member }) {
   );
 }
 
-export function roundTripColumn(from: Member | undefined): Column {
+function roundTripColumn(from: Member): Column {
   const msTo = (member: Member) =>
     member.status === 'alive' ? roundTripMs(from, member) : undefined;
   return {
@@ -47,7 +47,7 @@ const confirmation: Column = {
   value: ({ name }) => spread.value?.confirmedMs.get(name) ?? Infinity,
   cell: ({ name, status }) =>
     status === 'failed' ? (
-      <span class="failed">failed</span>
+      <span class="problem">failed</span>
     ) : (
       latency(spread.value?.confirmedMs.get(name))
     ),

@@ -18,6 +18,7 @@ import { Ago, Headline, NodeLink, NodeLinks } from '../parts/text.js';
 import { Distances } from './distances.js';
 import { Player, progressText, slownessText } from './player.js';
 import { Radar } from './radar.js';
+import { RoundTrips } from './round-trips.js';
 import { play, position, spread } from './spread.js';
 
 const open = ({ name }: Member) => location.assign(linkToNode(name));
@@ -29,7 +30,7 @@ export function MapView() {
   if (!center) return null;
   const tag = siteKey.value ?? roleKey.value;
   const unmeasured = members.value.filter(
-    ({ coordinate, status }) => !coordinate && status !== 'left',
+    ({ coordinate, status }) => !coordinate && status !== 'left' && status !== 'none',
   );
   const pick = (member: Member) =>
     member.status === 'alive' && member !== center
@@ -58,6 +59,7 @@ export function MapView() {
         <div>
           <TestMessage />
           {spread.value && <Player spread={spread.value} />}
+          <RoundTrips from={center} />
           <Distances center={center} />
         </div>
       </div>
@@ -115,7 +117,7 @@ function TestMessage() {
   );
 }
 
-/** The map beside the overview. It shows health, except while a spread is played. */
+/** The map beside the overview of a cluster without services. It shows health, except while a spread is played. */
 export function SmallMap() {
   const center = membersByName.value.get(ownName.value);
   if (!center || members.value.length < 2) return null;

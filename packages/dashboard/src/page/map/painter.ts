@@ -36,7 +36,11 @@ export class Painter {
     this.#grid(layout);
     const groups = [...Map.groupBy(layout.spots, markOf)].map(([mark, spots]) => ({ mark, spots }));
     for (const { mark, spots } of groups.sort(urgentFirst).reverse()) {
-      this.#marks(mark, spots, isCrowded && mark === 'failed' ? 1.6 * markPixels : markPixels);
+      this.#marks(
+        mark,
+        spots,
+        isCrowded && (mark === 'failed' || mark === 'outage') ? 1.6 * markPixels : markPixels,
+      );
     }
     const [center, ...others] = layout.spots;
     const named = others
@@ -46,7 +50,7 @@ export class Painter {
     for (const { x, y } of named) this.#taken.push({ x, y, width: markPixels, height: markPixels });
     if (center) this.#name(center, 'ink');
     for (const spot of named)
-      this.#name(spot, spot.member.status === 'failed' ? 'failed' : 'quiet');
+      this.#name(spot, spot.member.status === 'failed' ? 'problem' : 'quiet');
   }
 
   #grid({ rings, sectors, radius }: Layout): void {

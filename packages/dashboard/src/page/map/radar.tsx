@@ -3,7 +3,7 @@ import { isDark } from '../browser/media.js';
 import { inNextTask } from '../browser/next-task.js';
 import { useWidth } from '../browser/width.js';
 import { count, latency } from '../format/words.js';
-import { type Member, members, stateWord } from '../model/members.js';
+import { type Member, members } from '../model/members.js';
 import { roleKey, siteKey } from '../model/tags.js';
 import { layOut, type Spot } from './layout.js';
 import { Painter } from './painter.js';
@@ -26,7 +26,7 @@ export function Radar({ center, spread, onPick }: Props) {
   const [pointed, setPointed] = useState<Spot>();
   const height = useMemo(() => Math.min(width, Math.max(460, innerHeight - 220)), [width]);
   const layout = useMemo(() => {
-    const present = members.value.filter(({ status }) => status !== 'left');
+    const present = members.value.filter(({ status }) => status !== 'left' && status !== 'none');
     return layOut(center, present, siteKey.value ?? roleKey.value, Math.max(1, height / 2 - 30));
   }, [center, members.value, height]);
 
@@ -86,7 +86,7 @@ function Tip({
       class="tip"
       style={{ left: `clamp(80px, 50% + ${x}px, 100% - 80px)`, top: `calc(50% + ${y}px)` }}
     >
-      <b>{member.name}</b> {member.status === 'alive' ? distance : stateWord(member.mark)}
+      <b>{member.name}</b> {member.status === 'alive' ? distance : member.condition}
       {confirmedMs !== undefined && <p>confirmed after {latency(confirmedMs)}</p>}
     </div>
   );

@@ -1,4 +1,4 @@
-import { type Member, stateWord } from './members.js';
+import { conditionMarks, type Member } from './members.js';
 
 /** Makes a test of what the user has typed: all words must match, except those after `!`. Quotes keep words together. */
 export function filterOf<Item>(text: string, has: (item: Item, word: string) => boolean) {
@@ -14,16 +14,17 @@ export const filterFor = (text: string) => (/\s|^!/.test(text) ? `"${text}"` : t
 /** States and `KEY=VALUE` match as a whole, `KEY=` matches any value, and other words match a part of any text. */
 export function memberHas(member: Member, word: string): boolean {
   if (word === 'up') return member.status === 'alive';
-  if (['failed', 'left', 'problem', 'updating'].includes(word))
-    return stateWord(member.mark) === word;
+  if (word === 'outage') return member.mark === 'outage';
+  if (Object.hasOwn(conditionMarks, word)) return member.condition === word;
   if (!word.includes('=')) return textOf(member).includes(word);
   return textOf(member).includes(word.endsWith('=') ? `\n${word}` : `\n${word}\n`);
 }
 
 /** All that the filter searches in, one thing on each line. */
 function textOf(member: Member): string {
-  let text = `${member.name}\n${member.address}\n${stateWord(member.mark)}\n`;
+  let text = `${member.name}\n${member.address ?? ''}\n${member.condition}\n`;
   for (const key in member.tags) text += `${key}=${member.tags[key]}\n`;
+  for (const { service } of member.instances) text += `${service.name}\n`;
   for (const { resource, here } of member.releases)
     text += `${resource.name} ${here.version ?? ''}\n`;
   return (text + member.troubles.join('\n')).toLowerCase();

@@ -1,8 +1,14 @@
-/** Each state has a shape as well as a color. The paths fill a square of 12 units; the colors are variables of the style sheet. */
+/** Each state has a shape as well as a color, and only an outage is red. The paths fill a square of 12 units; the colors are variables of the style sheet. */
 export const marks = {
   up: { color: 'up-fill', path: 'M6 1.6a4.4 4.4 0 1 0 0 8.8 4.4 4.4 0 1 0 0-8.8z' },
-  failed: {
+  outage: {
     color: 'failed-fill',
+    path: 'M3.5 0h5L12 3.5v5L8.5 12h-5L0 8.5v-5zM2.4 4.9v2.2h7.2V4.9z',
+  },
+  stopped: { color: 'problem-fill', path: 'M1.2 1.2h9.6v9.6H1.2zM3 3v6h6V3z' },
+  paused: { color: 'updating-fill', path: 'M1.8 1.2h3v9.6h-3zM7.2 1.2h3v9.6h-3z' },
+  failed: {
+    color: 'problem-fill',
     path: 'M2.5.9 6 4.4 9.5.9l1.6 1.6L7.6 6l3.5 3.5-1.6 1.6L6 7.6l-3.5 3.5L.9 9.5 4.4 6 .9 2.5z',
   },
   problem: { color: 'problem-fill', path: 'M6 .6 11.8 11H.2z' },
@@ -14,6 +20,10 @@ export const marks = {
     color: 'border',
     path: 'M6 1.2a4.8 4.8 0 1 0 0 9.6 4.8 4.8 0 1 0 0-9.6zM6 2.8a3.2 3.2 0 1 1 0 6.4 3.2 3.2 0 1 1 0-6.4z',
   },
+  notice: {
+    color: 'updating-fill',
+    path: 'M6 .4a5.6 5.6 0 1 0 0 11.2A5.6 5.6 0 1 0 6 .4zM5.2 2.6h1.6v1.6H5.2zM5.2 5.2h1.6v4.2H5.2z',
+  },
   confirmed: { color: 'updating-fill', path: 'M6 1.6a4.4 4.4 0 1 0 0 8.8 4.4 4.4 0 1 0 0-8.8z' },
   done: { color: 'up-fill', path: 'M.9 6.3 2.4 4.8l2.4 2.4 5-5.2 1.5 1.5-6.5 6.7z' },
   event: { color: 'border', path: 'M6 .4 11.6 6 6 11.6.4 6z' },
@@ -23,7 +33,15 @@ export const marks = {
 
 export type MarkName = keyof typeof marks;
 
-const byUrgency: readonly MarkName[] = ['up', 'updating', 'problem', 'failed'];
+const byUrgency: readonly MarkName[] = [
+  'up',
+  'paused',
+  'updating',
+  'problem',
+  'stopped',
+  'failed',
+  'outage',
+];
 
 /** Higher for what the user should see first. */
 export const urgency = (mark: MarkName) => byUrgency.indexOf(mark);

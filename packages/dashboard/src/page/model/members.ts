@@ -2,18 +2,32 @@ import { computed } from '@preact/signals';
 import type { Node, Problem, Resource, ResourceNode } from '../../api/schemas.js';
 import { nodes, resources } from '../agent/state.js';
 import type { MarkName } from './marks.js';
-import { failuresOf, runningRollout, subjectOf } from './rollouts.js';
+import { failuresOf, releaseName, runningRollout, subjectOf } from './rollouts.js';
+import { instancesByNode, isOutageCause, type NodeInstance } from './services.js';
 
-/** A node, together with what the resources say about it. */
+/** A node, together with what the services and resources say about it. */
 export interface Member extends Node {
   readonly mark: MarkName;
+  readonly condition: Condition;
+  readonly instances: readonly NodeInstance[];
   /** Its problems, in a few words each. */
   readonly troubles: readonly string[];
   readonly releases: readonly { readonly resource: Resource; readonly here: ResourceNode }[];
 }
 
-/** The word for each mark that a node can have. */
-export const stateWord = (mark: MarkName) => (mark === 'hollow' ? 'left' : mark);
+/** What the page calls a node, with its mark. Each of these words is also a filter. */
+export const conditionMarks = {
+  up: 'up',
+  updating: 'updating',
+  drained: 'paused',
+  maintenance: 'paused',
+  problem: 'problem',
+  stopped: 'stopped',
+  failed: 'failed',
+  removed: 'hollow',
+} as const satisfies Record<string, MarkName>;
+
+type Condition = keyof typeof conditionMarks;
 
 const releasesByNode = computed(() => {
   const all = resources.value.flatMap((resource) =>
@@ -41,21 +55,31 @@ export const liveMembers = computed(() => members.value.filter(({ status }) => s
 /** The last one to fail comes first. */
 export const failed = computed(() =>
   members.value
-    .filter(({ status }) => status === 'failed')
+    .filter(({ state }) => state === 'failed')
     .sort((a, b) => (b.since ?? 0) - (a.since ?? 0)),
 );
 
 export const namesOf = (all: readonly { readonly name: string }[]) => all.map(({ name }) => name);
 
 function memberOf(node: Node): Member {
+  const instances = instancesByNode.value.get(node.name) ?? [];
   const releases = releasesByNode.value.get(node.name) ?? [];
   const failures = failuresByNode.value.get(node.name) ?? [];
   const troubles = [...failures.map(({ text }) => text), ...node.problems.map(problemText)];
-  let mark: MarkName = 'up';
-  if (node.status !== 'alive') mark = node.status === 'failed' ? 'failed' : 'hollow';
-  else if (troubles.length > 0) mark = 'problem';
-  else if (releases.some(({ here }) => here.state === 'changing')) mark = 'updating';
-  return { mark, troubles, releases, ...node };
+  const condition = conditionOf(node, { instances, troubles, releases });
+  const mark = instances.some(isOutageCause) ? 'outage' : conditionMarks[condition];
+  return { mark, condition, instances, troubles, releases, ...node };
+}
+
+function conditionOf(
+  { state }: Node,
+  { instances, troubles, releases }: Pick<Member, 'instances' | 'troubles' | 'releases'>,
+): Condition {
+  if (state !== 'alive') return state ?? 'removed';
+  if (troubles.length > 0) return 'problem';
+  if (releases.some(({ here }) => here.state === 'changing')) return 'updating';
+  if (instances.some(({ instance }) => instance.state === 'starting')) return 'updating';
+  return instances.some(({ instance }) => instance.state === 'drained') ? 'drained' : 'up';
 }
 
 export function problemText({ kind, name }: Problem): string {
@@ -64,11 +88,9 @@ export function problemText({ kind, name }: Problem): string {
   return kind === 'handler' ? `handler ${name} fails` : `${name} is out of sync`;
 }
 
-/** `shop 2.8.0, haproxy.cfg 41` */
-export const releasesText = ({ releases }: Member) =>
-  releases
-    .flatMap(({ resource, here }) => (here.version ? releaseName(resource.name, here.version) : []))
-    .join(', ');
+/** `shop 2.8.0, nginx` */
+export const servicesText = ({ instances }: Member) =>
+  instances.map(({ service, instance }) => releaseName(service.name, instance.version)).join(', ');
 
 /** The estimate that `tserf rtt` prints (protocol/coordinates §5). Unknown until both nodes have been measured. */
 export function roundTripMs(from: Node | undefined, to: Node): number | undefined {
@@ -89,5 +111,5 @@ export const distancesFrom = (from: Member, others: readonly Member[]) =>
     return ms === undefined || member === from ? [] : { member, ms };
   });
 
-export const hostAndPort = ({ address, port }: Pick<Node, 'address' | 'port'>) =>
+export const hostAndPort = ({ address = '', port }: Pick<Node, 'address' | 'port'>) =>
   `${address.includes(':') ? `[${address}]` : address}:${port}`;

@@ -1,5 +1,5 @@
 import type { Resource, Rollout } from '../../api/schemas.js';
-import { count, figure } from '../format/words.js';
+import { count, dayMs, figure, hourMs } from '../format/words.js';
 
 export type RolloutNode = Rollout['nodes'][number];
 
@@ -23,6 +23,18 @@ export const runningRollout = ({ rollout }: Resource) => (rollout?.end ? undefin
 /** The last rollout, if it has ended without success. */
 export const brokenRollout = ({ rollout }: Resource) =>
   rollout?.end && rollout.end.result !== 'succeeded' ? { ...rollout, end: rollout.end } : undefined;
+
+/** Whether a rollout has ended with every node on the version that it had before. */
+export const wasRolledBack = (rollout: Rollout) =>
+  (rollout.end?.result === 'failed' || rollout.end?.result === 'canceled') &&
+  countOf(rollout, 'applying', 'checking', 'done', 'undoing', 'undo-failed') === 0;
+
+/** The last rollout, while its failure is still news: for an hour if it was rolled back, and otherwise for a day. */
+export function recentFailure(resource: Resource, nowMs: number) {
+  const rollout = brokenRollout(resource);
+  if (!rollout) return undefined;
+  return nowMs - rollout.end.at < (wasRolledBack(rollout) ? hourMs : dayMs) ? rollout : undefined;
+}
 
 export const failuresOf = ({ nodes }: Rollout) =>
   nodes.filter(({ state }) => state === 'failed' || state === 'undo-failed');

@@ -1,11 +1,10 @@
-import type { Problem, Service } from '../../api/schemas.js';
-import { latency, sentence } from '../format/words.js';
+import type { Check, Problem } from '../../api/schemas.js';
+import { latency, percent, sentence } from '../format/words.js';
 import { Marked } from '../parts/marks.js';
-import { Ago, Section } from '../parts/text.js';
+import { NodeMinutes } from '../parts/minutes.js';
+import { Ago, Section, ServiceLink } from '../parts/text.js';
 
-const checkMarks = { up: 'up', down: 'failed', unknown: 'hollow' } as const;
-
-const minuteLooks: Readonly<Record<string, string>> = { '1': 'up', '0': 'failed', '-': 'hollow' };
+const checkMarks = { up: 'up', down: 'problem', unknown: 'hollow' } as const;
 
 /** The warnings among the problems of a node. */
 export function Warnings({ problems }: { problems: readonly Problem[] }) {
@@ -31,24 +30,24 @@ export function Warnings({ problems }: { problems: readonly Problem[] }) {
   );
 }
 
-/** `at` is when the node reported its services. */
-export function Checks({ services, at }: { services: readonly Service[]; at: number }) {
-  const downFirst = services.toSorted(
+/** `at` is when the node reported its checks. */
+export function Checks({ checks, at }: { checks: readonly Check[]; at: number }) {
+  const downFirst = checks.toSorted(
     (a, b) => Number(b.state === 'down') - Number(a.state === 'down'),
   );
   return (
     <Section title="Health checks, last hour">
-      {services.length === 0 ? (
+      {checks.length === 0 ? (
         <p class="quiet">No plugin on this node reports the health of a service.</p>
       ) : (
         <div class="stack">
           <ul class="checks">
-            {downFirst.map((service) => (
-              <Row key={service.name} service={service} at={at} />
+            {downFirst.map((check) => (
+              <Row key={check.name} check={check} at={at} />
             ))}
           </ul>
           <p class="hint">
-            One bar for each minute. Tall bars are failures, hollow ones had no check.
+            One bar for each minute. Tall bars are failures, gray ones had no check.
           </p>
         </div>
       )}
@@ -56,39 +55,32 @@ export function Checks({ services, at }: { services: readonly Service[]; at: num
   );
 }
 
-function Row({ service, at }: { service: Service; at: number }) {
-  const { name, state, forMs, reason, responseMs, day, lastHour } = service;
-  const minutes = [...lastHour];
-  const failures = minutes.filter((result) => result === '0').length;
-  const checked = minutes.filter((result) => result !== '-').length;
-  // Rounded down: 100 % means no failure at all.
-  const availability =
-    day === undefined ? '' : `, ${Math.floor(day * 1_000) / 10} % of the last day`;
+function Row({ check, at }: { check: Check; at: number }) {
+  const { name, state, forMs, reason, responseMs, day, lastHour } = check;
+  const availability = day === undefined ? '' : `, ${percent(day)} of the last day`;
   const speed = responseMs === undefined ? '' : `, responds in ${latency(responseMs)}`;
   return (
     <li>
       <Marked mark={checkMarks[state]}>
-        <b>{name}</b>
+        <b>
+          <ServiceLink name={name} />
+        </b>
       </Marked>
       {state === 'down' ? (
-        <span class="failed">
+        <span class="problem">
           went down
           <Ago at={forMs === undefined ? undefined : at - forMs} />
         </span>
       ) : (
         <span class="quiet">{state === 'up' ? `up${availability}${speed}` : 'no result yet'}</span>
       )}
-      {reason && (state === 'down' || failures > 0) && (
+      {reason && (state === 'down' || lastHour.includes('0')) && (
         <p class="quiet">
           {state !== 'down' && 'Last failure: '}
           {reason}
         </p>
       )}
-      <p class="minutes" role="img" aria-label={`Failed in ${failures} of ${checked} minutes`}>
-        {minutes.map((result, minute) => (
-          <i key={minute} class={minuteLooks[result]} />
-        ))}
-      </p>
+      <NodeMinutes results={lastHour} />
     </li>
   );
 }

@@ -1,29 +1,38 @@
+import type { Detail } from '../../api/schemas.js';
+import { useDetail } from '../agent/detail.js';
 import { linkTo } from '../browser/route.js';
-import { commandLine } from '../format/commands.js';
-import { capital, count, exactTime, listed, pairs, sentence } from '../format/words.js';
+import { capital, count, exactTime, listed, pairs, sentence, usageText } from '../format/words.js';
 import { hostAndPort, type Member, membersByName } from '../model/members.js';
 import { keyOf } from '../model/rollouts.js';
-import { Ago, Command, Fact, Headline, Section, TagLink } from '../parts/text.js';
+import { instanceLooks } from '../model/services.js';
+import { MaintenanceEnd, MissingNodeRemedies } from '../parts/remedies.js';
+import {
+  Ago,
+  Fact,
+  Headline,
+  MaintenanceText,
+  Section,
+  ServiceLink,
+  TagLink,
+} from '../parts/text.js';
 import { Latest } from '../timeline/entries.js';
 import { Checks, Warnings } from './checks.js';
-import { useDetail } from './detail.js';
 import { Handlers } from './handlers.js';
 import { Log } from './log.js';
 import { Metrics } from './metrics.js';
-import { RoundTrips } from './round-trips.js';
 
 /** Is this node healthy, since when not, and what does its log say? */
 export function NodeView({ name }: { name: string }) {
   const member = membersByName.value.get(name);
   const history = (
-    <Section title="What happened here">
+    <Section title="Timeline">
       <Latest node={name} />
     </Section>
   );
   return (
     <div class="node-view">
       <a class="back" href={linkTo('overview')}>
-        All nodes
+        Overview
       </a>
       {member ? (
         <>
@@ -32,13 +41,12 @@ export function NodeView({ name }: { name: string }) {
           </Headline>
           <div class="columns">
             <div>
-              {member.status === 'failed' && <Remedy name={name} />}
+              <Remedies member={member} />
               <Warnings problems={member.problems} />
               <Inside name={name} />
             </div>
             <div>
               <About member={member} />
-              {member.status === 'alive' && <RoundTrips from={member} />}
               {history}
             </div>
           </div>
@@ -46,9 +54,7 @@ export function NodeView({ name }: { name: string }) {
       ) : (
         <>
           <Headline>There is no node called {name}.</Headline>
-          <p class="lead">
-            A node that stays away is removed from the list, by default after 24 hours.
-          </p>
+          <p class="lead">It may have been retired, or have left the cluster.</p>
           {history}
         </>
       )}
@@ -56,51 +62,72 @@ export function NodeView({ name }: { name: string }) {
   );
 }
 
-function Summary({ member: { name, status, since, mark, troubles } }: { member: Member }) {
-  if (status === 'leaving') return <>{name} is leaving.</>;
-  if (status !== 'alive')
+function Summary({ member }: { member: Member }) {
+  const { name, status, condition, since, mark, troubles, maintenance } = member;
+  const color = mark === 'outage' ? 'failed' : 'problem';
+  if (maintenance)
     return (
       <>
-        {name}{' '}
-        <span class={status}>
-          {status}
-          <Ago at={since} />.
-        </span>
+        {name} is in <MaintenanceText maintenance={maintenance} />.
       </>
     );
-  if (mark === 'problem')
-    return (
-      <>
-        {name} is up, but <span class="problem">{listed(troubles)}.</span>
-      </>
-    );
-  return (
-    <>
-      {name} is up and {mark === 'updating' ? 'is being updated' : 'reports no problem'}.
-    </>
-  );
+  switch (condition) {
+    case 'removed':
+      return (
+        <>
+          {name} {status === 'left' ? 'left' : 'was removed from'} the cluster.
+        </>
+      );
+    case 'failed':
+    case 'stopped':
+      return (
+        <>
+          {name}{' '}
+          <span class={color}>
+            {condition === 'failed' ? 'failed' : 'shut down'}
+            <Ago at={since} />.
+          </span>
+        </>
+      );
+    case 'problem':
+      return (
+        <>
+          {name} is up, but <span class={color}>{listed(troubles)}.</span>
+        </>
+      );
+    case 'drained':
+      return <>{name} is up, but drained.</>;
+    default:
+      return (
+        <>
+          {name} is up and {condition === 'updating' ? 'is being updated' : 'reports no problem'}.
+        </>
+      );
+  }
 }
 
-function Remedy({ name }: { name: string }) {
+function Remedies({ member: { name, state } }: { member: Member }) {
+  if (state === undefined || state === 'alive') return null;
   return (
     <Section title="What to do">
-      <div class="stack">
-        <p>The other nodes cannot reach it. Check the machine, its network and its agent:</p>
-        <Command>systemctl status tserf</Command>
-        <p>If the machine is gone for good, remove it from the list:</p>
-        <Command>{commandLine('force-leave', ['-prune'], name)}</Command>
-      </div>
+      <ul class="remedies">
+        {state === 'maintenance' ? (
+          <MaintenanceEnd node={name} />
+        ) : (
+          <MissingNodeRemedies node={name} />
+        )}
+      </ul>
     </Section>
   );
 }
 
 /** What only the node itself knows. */
 function Inside({ name }: { name: string }) {
-  const { last, missing } = useDetail(name);
+  const { last, missing } = useDetail<Detail>('nodes', name);
   if (!last) {
     return (
       <Section title="Checks, handlers and log">
-        <p class="quiet">{missing ? sentence(missing) : `Asking ${name}…`}</p>
+        <p class="quiet">{missing ? sentence(missing) : `Querying ${name}…`}</p>
       </Section>
     );
   }
@@ -111,7 +138,7 @@ function Inside({ name }: { name: string }) {
           {sentence(missing)} What follows is from {exactTime(last.at)}.
         </p>
       )}
-      <Checks services={last.services} at={last.at} />
+      <Checks checks={last.checks} at={last.at} />
       <Handlers handlers={last.handlers} />
       <Metrics handlers={last.handlers} />
       <Log lines={last.log} />
@@ -120,7 +147,8 @@ function Inside({ name }: { name: string }) {
 }
 
 function About({ member }: { member: Member }) {
-  const { status, since, releases, load, cores } = member;
+  const { name, status, since, instances, releases, load, cores, memory, disk, maintenance } =
+    member;
   const tags = pairs(member.tags).map((tag) => <TagLink key={tag} tag={tag} />);
   return (
     <Section title="About">
@@ -128,7 +156,27 @@ function About({ member }: { member: Member }) {
         <Fact name="Tags">
           <span class="tags">{tags.length > 0 ? tags : 'none'}</span>
         </Fact>
-        <Fact name="Address">{hostAndPort(member)}</Fact>
+        {member.address && (
+          <Fact name="Address">
+            {hostAndPort(member)}
+            {status === 'alive' && (
+              <>
+                , <a href={linkTo('map', { from: name })}>on the map</a>
+              </>
+            )}
+          </Fact>
+        )}
+        {instances.length > 0 && (
+          <Fact name="Services">
+            {instances.map(({ service, instance }) => (
+              <p key={service.name}>
+                <ServiceLink name={service.name} />{' '}
+                <span class="quiet">{instanceLooks[instance.state].word}</span>
+              </p>
+            ))}
+          </Fact>
+        )}
+        {maintenance && <Fact name="Maintenance">started by {maintenance.by}</Fact>}
         {releases.map(({ resource, here: { version, state, desired, problem } }) => (
           <Fact key={keyOf(resource)} name={capital(resource.kind.noun)}>
             <a href={linkTo('releases', { resource: resource.name })}>
@@ -143,6 +191,8 @@ function About({ member }: { member: Member }) {
             {load.map((value) => value.toFixed(2)).join(', ')} on {count(cores, 'core')}
           </Fact>
         )}
+        {memory && <Fact name="Memory">{usageText(memory)}</Fact>}
+        {disk && <Fact name="Disk">{usageText(disk)}</Fact>}
         {since !== undefined && (
           <Fact name={status === 'alive' ? 'Up since' : 'Away since'}>
             {exactTime(since)},<Ago at={since} />

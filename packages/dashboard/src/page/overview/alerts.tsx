@@ -1,79 +1,122 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Resource } from '../../api/schemas.js';
-import { now, resources } from '../agent/state.js';
-import { isPhone } from '../browser/media.js';
+import { now, resources, services } from '../agent/state.js';
 import { linkTo } from '../browser/route.js';
-import { dayMs, figure } from '../format/words.js';
+import { figure, listed } from '../format/words.js';
 import { type MarkName, urgentFirst } from '../model/marks.js';
-import { failed, liveMembers, namesOf, problemText } from '../model/members.js';
+import { type Member, members, namesOf, problemText } from '../model/members.js';
 import {
   activityText,
-  brokenRollout,
   failuresOf,
   progressText,
+  recentFailure,
   resultWords,
   runningRollout,
   subjectOf,
+  wasRolledBack,
 } from '../model/rollouts.js';
+import { isOutageCause } from '../model/services.js';
 import { commonTag } from '../model/tags.js';
 import { Button } from '../parts/controls.js';
 import { Marked } from '../parts/marks.js';
-import { Ago, NodeLinks, TagLink } from '../parts/text.js';
+import { Ago, MaintenanceText, NodeLink, NodeLinks, Section, TagLink } from '../parts/text.js';
 
 interface Alert {
   readonly key: string;
   readonly mark: MarkName;
   readonly text: ComponentChildren;
+  /** What it means for users. */
+  readonly impact?: ComponentChildren;
   readonly at: number | undefined;
 }
 
-/** What needs a look, one line for each cause. */
+/** What needs attention apart from the services themselves, one line for each cause. */
 export function Alerts() {
-  const [limit, setLimit] = useState(6);
+  const [limit, setLimit] = useState(5);
   const all = [
-    ...commonCause(),
+    ...ofMissingNodes(),
+    ...ofMaintenance(),
     ...resources.value.flatMap((resource) => [...ofRollout(resource)]),
     ...ofNodes(),
   ].sort(urgentFirst);
   if (all.length === 0) return null;
   return (
-    <ul class="alerts" aria-label="Alerts">
-      {all.slice(0, limit).map(({ key, mark, text, at }) => (
-        <li key={key}>
-          <Marked mark={mark}>{text}</Marked>
-          <span class="quiet">
-            <Ago at={at} isShort={isPhone.value} />
-          </span>
-        </li>
-      ))}
-      {all.length > limit && (
-        <li>
-          <Button look="link" onClick={() => setLimit(all.length)}>
-            Show {figure(all.length - limit)} more
-          </Button>
-        </li>
-      )}
-    </ul>
+    <Section title={services.value[0]?.state === 'outage' ? 'Other alerts' : 'Alerts'}>
+      <ul class="alerts">
+        {all.slice(0, limit).map(({ key, mark, text, impact, at }) => (
+          <li key={key}>
+            <Marked mark={mark}>
+              {text} {impact && <span class="hint quiet">{impact}</span>}
+            </Marked>
+            <span class="quiet">
+              <Ago at={at} isShort />
+            </span>
+          </li>
+        ))}
+        {all.length > limit && (
+          <li>
+            <Button look="link" onClick={() => setLimit(all.length)}>
+              Show {figure(all.length - limit)} more
+            </Button>
+          </li>
+        )}
+      </ul>
+    </Section>
   );
 }
 
-function* commonCause(): Generator<Alert> {
-  const tag = commonTag(failed.value);
-  if (tag === undefined) return;
-  const text = (
-    <>
-      All failed nodes have the tag <TagLink tag={tag} />:{' '}
-      <NodeLinks names={namesOf(failed.value)} />.
-    </>
+/** Nodes whose absence causes an outage get a line of their own. */
+function* ofMissingNodes(): Generator<Alert> {
+  const all = members.value.filter(({ state }) => state === 'failed' || state === 'stopped');
+  for (const [key, missing] of Map.groupBy(all, ({ state, mark }) => `${state} ${mark}`)) {
+    const { state, mark } = missing[0] as Member;
+    const tag = commonTag(missing);
+    const text = (
+      <>
+        <NodeLinks names={namesOf(missing)} /> {state === 'failed' ? 'failed' : 'shut down'}
+        {missing.every(({ isOverdue }) => isOverdue) && ' and did not come back'}.{' '}
+        {tag && (
+          <>
+            All of them have the tag <TagLink tag={tag} />.
+          </>
+        )}
+      </>
+    );
+    const at = Math.max(...missing.map(({ since }) => since ?? 0)) || undefined;
+    yield { key, mark, text, impact: impactOf(missing), at };
+  }
+}
+
+/** What the absence of some nodes means for their services. */
+function impactOf(missing: readonly Member[]): string | undefined {
+  const instances = missing.flatMap((member) => member.instances);
+  const say = (some: typeof instances, predicate: string) => {
+    const names = [...new Set(some.map(({ service }) => service.name))];
+    if (names.length === 0) return undefined;
+    return `${listed(names).join('')} ${names.length === 1 ? 'is' : 'are'} ${predicate}.`;
+  };
+  const served = instances.filter(({ service }) => service.serving > 0);
+  return (
+    say(instances.filter(isOutageCause), 'down') ?? say(served, 'still serving on other nodes')
   );
-  yield { key: 'cause', mark: 'failed', text, at: failed.value[0]?.since };
+}
+
+function* ofMaintenance(): Generator<Alert> {
+  for (const { name, maintenance } of members.value) {
+    if (!maintenance) continue;
+    const text = (
+      <>
+        <NodeLink name={name} /> is in <MaintenanceText maintenance={maintenance} />
+      </>
+    );
+    yield { key: `maintenance ${name}`, mark: 'paused', text, at: undefined };
+  }
 }
 
 function* ofRollout(resource: Resource): Generator<Alert> {
-  const rollout = runningRollout(resource) ?? brokenRollout(resource);
-  // After a day, only the view of the releases shows a failure.
-  if (!rollout || (rollout.end && now.value - rollout.end.at > dayMs)) return;
+  const rollout = runningRollout(resource) ?? recentFailure(resource, now.value);
+  if (!rollout) return;
   const { id, end, at } = rollout;
   const release = subjectOf(resource.name, rollout);
   const link = linkTo('releases', { resource: resource.name });
@@ -93,7 +136,11 @@ function* ofRollout(resource: Resource): Generator<Alert> {
         {release} {result}. <a href={link}>See why</a>
       </>
     );
-    yield { key: `${id} failed`, mark: 'problem', text, at: end?.at };
+    const impact =
+      rollout.action !== 'restart' &&
+      wasRolledBack(rollout) &&
+      `It was rolled back${resource.spec ? ` to ${resource.spec.version}` : ''}.`;
+    yield { key: `${id} failed`, mark: 'problem', text, impact, at: end?.at };
   }
   if (!end) {
     const text = (
@@ -106,9 +153,10 @@ function* ofRollout(resource: Resource): Generator<Alert> {
 }
 
 function* ofNodes(): Generator<Alert> {
-  const all = liveMembers.value.flatMap(({ name, problems }) =>
-    problems.map((problem) => ({ name, problem })),
-  );
+  const all = members.value
+    .filter(({ state }) => state === 'alive')
+    .flatMap(({ name, problems }) => problems.map((problem) => ({ name, problem })))
+    .filter(({ problem }) => problem.kind !== 'service');
   for (const [key, cases] of Map.groupBy(all, ({ problem }) => problemText(problem))) {
     const [reason, ...others] = new Set(cases.map(({ problem }) => problem.reason?.split('\n')[0]));
     const times = cases.flatMap(({ problem }) => problem.since ?? []);

@@ -4,13 +4,24 @@ import { parameter, setParameter } from '../browser/route.js';
 import { useWidth } from '../browser/width.js';
 import { count, figure } from '../format/words.js';
 import { filterFor, filterOf, memberHas } from '../model/filter.js';
-import { urgentFirst } from '../model/marks.js';
-import { type Member, members, stateWord } from '../model/members.js';
+import { type MarkName, urgentFirst } from '../model/marks.js';
+import { type Member, members } from '../model/members.js';
 import { roleKey, siteKey, tagKeys, tagOf } from '../model/tags.js';
 import { type Cell, Cells, SampleCell } from '../parts/cells.js';
 import { Button, Choice, FilterField } from '../parts/controls.js';
 import { MemberTable } from '../parts/member-table.js';
 import { nodeColumns } from './node-columns.js';
+
+const legendEntries: readonly (readonly [MarkName, string])[] = [
+  ['up', 'up'],
+  ['updating', 'updating'],
+  ['paused', 'drained or in maintenance'],
+  ['problem', 'problem'],
+  ['stopped', 'shut down'],
+  ['failed', 'failed'],
+  ['outage', 'part of an outage'],
+  ['hollow', 'removed'],
+];
 
 /** All nodes twice: as cells for a glance, and as a table. One filter applies to both. */
 export function NodeList() {
@@ -23,9 +34,7 @@ export function NodeList() {
   const tag = [parameter('by'), roleKey.value, siteKey.value, firstKey].find(
     (key) => key && keys.includes(key),
   );
-  const legend = (['up', 'updating', 'problem', 'failed', 'hollow'] as const).filter((mark) =>
-    all.some((member) => member.mark === mark),
-  );
+  const legend = legendEntries.filter(([mark]) => all.some((member) => member.mark === mark));
   return (
     <div class="node-list">
       <div class="toolbar">
@@ -34,10 +43,10 @@ export function NodeList() {
       </div>
       <Groups tag={tag} found={new Set(shown)} />
       <p class="legend">
-        {legend.map((mark) => (
+        {legend.map(([mark, text]) => (
           <span key={mark}>
             <SampleCell mark={mark} />
-            {stateWord(mark)}
+            {text}
           </span>
         ))}
         <span role="status">
@@ -74,7 +83,7 @@ function Groups({ tag, found }: { tag: string | undefined; found: ReadonlySet<Me
   const cellOf = (member: Member): Cell => ({
     name: member.name,
     mark: found.has(member) ? member.mark : 'dimmed',
-    text: member.mark === 'problem' ? member.troubles.join(', ') : stateWord(member.mark),
+    text: member.condition === 'problem' ? member.troubles.join(', ') : member.condition,
   });
   return (
     <div class="groups" ref={box}>
@@ -105,7 +114,7 @@ function GroupTitle({
 }) {
   const filter = value === undefined ? `!${filterFor(`${tag}=`)}` : filterFor(`${tag}=${value}`);
   const isChosen = parameter('q') === filter;
-  const failures = group.filter(({ status }) => status === 'failed').length;
+  const failures = group.filter(({ state }) => state === 'failed').length;
   return (
     <button
       type="button"
@@ -118,7 +127,7 @@ function GroupTitle({
         {figure(group.length)}
         {failures > 0 && ', '}
       </span>
-      {failures > 0 && <span class="failed">{failures} failed</span>}
+      {failures > 0 && <span class="problem">{failures} failed</span>}
     </button>
   );
 }

@@ -1,91 +1,67 @@
-import { ownName } from '../agent/state.js';
+import { ownName, services } from '../agent/state.js';
 import { hasTwoColumns } from '../browser/media.js';
 import { linkTo } from '../browser/route.js';
 import { commandLine } from '../format/commands.js';
-import { capital, figure, share } from '../format/words.js';
 import { SmallMap } from '../map/map-view.js';
-import {
-  failed,
-  hostAndPort,
-  liveMembers,
-  type Member,
-  members,
-  namesOf,
-} from '../model/members.js';
-import { Ago, Command, Headline, NodeLinks, Section } from '../parts/text.js';
+import { hostAndPort, type Member, members } from '../model/members.js';
+import { Command, Headline, Section } from '../parts/text.js';
 import { Latest } from '../timeline/entries.js';
 import { Alerts } from './alerts.js';
 import { NodeList } from './node-list.js';
+import { ServiceList } from './service-list.js';
+import { Summary } from './summary.js';
 
-/** Is all well? If not: what is wrong, and since when? */
+/** Is everything OK for users? If not: what is wrong, and since when? */
 export function Overview() {
+  return services.value.length > 0 ? <WithServices /> : <WithoutServices />;
+}
+
+function WithServices() {
+  return (
+    <div class="overview">
+      <Summary />
+      <div class="columns">
+        <ServiceList />
+        <div>
+          <Alerts />
+          {hasTwoColumns.value && <LatestEntries />}
+        </div>
+      </div>
+      <Section title="Nodes">
+        <NodeList />
+      </Section>
+    </div>
+  );
+}
+
+function WithoutServices() {
+  const [first, second] = members.value;
   return (
     <div class="columns">
       <div>
-        <Summary />
+        {first && !second ? <Alone member={first} /> : <Summary />}
         <Alerts />
         <NodeList />
       </div>
       {hasTwoColumns.value && (
         <div class="sticky">
           <SmallMap />
-          <Section title="Latest" extra={<a href={linkTo('timeline')}>Timeline</a>}>
-            <Latest />
-          </Section>
+          <LatestEntries />
         </div>
       )}
     </div>
   );
 }
 
-function Summary() {
-  const [first, second] = members.value;
-  if (first && !second) return <Alone member={first} />;
-  const up = liveMembers.value.length;
-  const troubled = liveMembers.value.filter(({ mark }) => mark === 'problem').length;
+function LatestEntries() {
   return (
-    <Headline>
-      {capital(share(up, up + failed.value.length))} {up === 1 ? 'is' : 'are'} up.{' '}
-      {failed.value.length > 0 ? (
-        <span class="failed phrase">
-          <Failures />
-        </span>
-      ) : (
-        troubled > 0 && (
-          <span class="problem phrase">
-            {figure(troubled)} {troubled === 1 ? 'has' : 'have'} a problem.
-          </span>
-        )
-      )}
-    </Headline>
+    <Section title="Latest" extra={<a href={linkTo('timeline')}>Timeline</a>}>
+      <Latest />
+    </Section>
   );
 }
 
-function Failures() {
-  const names = namesOf(failed.value);
-  const at = failed.value[0]?.since;
-  if (names.length === 1)
-    return (
-      <>
-        <NodeLinks names={names} /> failed
-        <Ago at={at} />.
-      </>
-    );
-  if (names.length <= 3)
-    return (
-      <>
-        <NodeLinks names={names} /> have failed.
-      </>
-    );
-  return (
-    <>
-      {figure(names.length)} failed{at !== undefined && ', the last one'}
-      <Ago at={at} />.
-    </>
-  );
-}
-
-function Alone({ member: { address, port } }: { member: Member }) {
+function Alone({ member: { address = '', port } }: { member: Member }) {
   return (
     <div class="advice">
       <Headline>This agent is alone.</Headline>

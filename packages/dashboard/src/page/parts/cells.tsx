@@ -12,6 +12,9 @@ const pitch = 24;
 const square = 'm3 0h14q3 0 3 3v14q0 3-3 3h-14q-3 0-3-3v-14q0-3 3-3z';
 const holes: Partial<Record<Cell['mark'], string>> = {
   hollow: 'm-1 2h16v16h-16z',
+  stopped: 'm0 3h14v14h-14z',
+  paused: 'm2 5h3.5v10h-3.5zm6.5 0h3.5v10h-3.5z',
+  outage: 'm1 8h12v4h-12z',
   updating: 'm-1 2h16v8h-16z',
   problem: 'm-1 2h16l-16 16z',
   failed: 'm2 3l5 5 5-5 2 2-5 5 5 5-2 2-5-5-5 5-2-2 5-5-5-5z',

@@ -17,6 +17,9 @@ export interface Column {
   readonly descends?: boolean;
 }
 
+/** The cell of a value that is not known. */
+export const dash = <span class="quiet">–</span>;
+
 const nameColumn: Column = {
   id: 'node',
   title: 'Node',

@@ -1,7 +1,8 @@
 import type { ComponentChildren, Ref } from 'preact';
+import type { Node } from '../../api/schemas.js';
 import { connection, now } from '../agent/state.js';
-import { linkTo, linkToNode } from '../browser/route.js';
-import { duration, exactTime, listed } from '../format/words.js';
+import { linkTo, linkToNode, linkToService } from '../browser/route.js';
+import { duration, exactTime, listed, shortTime } from '../format/words.js';
 import { filterFor } from '../model/filter.js';
 
 /** The sentence that answers the question of a view. It steps back while the agent is lost. */
@@ -33,6 +34,29 @@ export function Ago({ at, isShort = false }: { at: number | undefined; isShort?:
   return <span title={exactTime(at)}> {ageMs < 3_000 ? 'just now' : age}</span>;
 }
 
+/** `maintenance until 16:00: kernel upgrade` */
+export function MaintenanceText({
+  maintenance,
+}: {
+  maintenance: NonNullable<Node['maintenance']>;
+}) {
+  const { untilMs, reason } = maintenance;
+  return (
+    <>
+      maintenance until {shortTime(untilMs, now.value)}
+      {reason && `: ${reason}`}
+    </>
+  );
+}
+
+export function ServiceLink({ name }: { name: string }) {
+  return (
+    <a class="name" href={linkToService(name)}>
+      {name}
+    </a>
+  );
+}
+
 export function NodeLink({ name }: { name: string }) {
   return (
     <a class="name" href={linkToNode(name)}>
@@ -62,6 +86,16 @@ export function Fact({ name, children }: { name: string; children: ComponentChil
 
 export function Command({ children }: { children: string }) {
   return <code class="command">{children}</code>;
+}
+
+/** A command, and what it is good for. */
+export function Remedy({ command, children }: { command: string; children: ComponentChildren }) {
+  return (
+    <li>
+      <p>{children}</p>
+      <Command>{command}</Command>
+    </li>
+  );
 }
 
 /** What a program has printed, or the text of a file. */

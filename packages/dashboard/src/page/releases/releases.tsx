@@ -1,7 +1,7 @@
 import { Fragment } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import type { Resource } from '../../api/schemas.js';
-import { isComplete, kinds, resources } from '../agent/state.js';
+import { isComplete, kinds, now, resources } from '../agent/state.js';
 import { parameter } from '../browser/route.js';
 import { kindCommand } from '../format/commands.js';
 import { count, pairs } from '../format/words.js';
@@ -12,6 +12,7 @@ import {
   keyOf,
   nounOf,
   progressText,
+  recentFailure,
   resultWords,
   runningRollout,
   subjectOf,
@@ -25,7 +26,7 @@ import { Progress } from './progress.js';
 export function Releases() {
   const sorted = resources.value.toSorted((a, b) => rank(a) - rank(b));
   if (!sorted[0])
-    return isComplete.value ? <NoResources /> : <Headline>Asking the nodes…</Headline>;
+    return isComplete.value ? <NoResources /> : <Headline>Querying the nodes…</Headline>;
   return (
     <>
       <Headline>
@@ -40,7 +41,7 @@ export function Releases() {
 
 function rank(resource: Resource): number {
   if (runningRollout(resource)) return 0;
-  if (brokenRollout(resource)) return 1;
+  if (recentFailure(resource, now.peek())) return 1;
   return troubledNodes(resource).length > 0 ? 2 : 3;
 }
 
@@ -57,7 +58,7 @@ function Summary({ resource }: { resource: Resource }) {
       </>
     );
   }
-  const broken = brokenRollout(resource);
+  const broken = recentFailure(resource, now.value);
   if (broken)
     return (
       <>
@@ -78,7 +79,7 @@ function Summary({ resource }: { resource: Resource }) {
   const isKnown = resources.value.every(({ nodes }) =>
     nodes.every(({ state }) => state !== 'unknown'),
   );
-  return <>Every node {!isKnown && 'that answers '}runs what it should.</>;
+  return <>Every node {!isKnown && 'that answers '}runs the desired version.</>;
 }
 
 function ResourceSection({ resource }: { resource: Resource }) {

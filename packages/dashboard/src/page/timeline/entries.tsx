@@ -51,11 +51,14 @@ export function Details({ entry }: { entry: Entry }) {
 
 const latestCount = 6;
 
-/** The last few entries of the cluster, or of one node. */
-export function Latest({ node }: { node?: string }) {
-  const missing = useHistory({ limit: String(latestCount), ...(node && { node }) });
+/** The last few entries of the cluster, of one node, or of one service. */
+export function Latest({ node, service }: { node?: string; service?: string }) {
+  // The search by text also finds entries about other things.
+  const search = service ? { text: service, limit: '100' } : { limit: String(latestCount) };
+  const missing = useHistory({ ...search, ...(node && { node }) });
   const shown = entries.value
     .filter(({ nodes }) => !node || nodes.includes(node))
+    .filter(({ name }) => !service || name === service)
     .slice(0, latestCount);
   if (shown.length === 0) return <p class="quiet">{missing ?? 'Nothing has been recorded.'}</p>;
   return (

@@ -130,7 +130,7 @@ function Summary({ all, period }: { all: readonly Entry[]; period: string }) {
       new Set(having('node', 'failed').flatMap(({ nodes }) => nodes)).size,
       'node',
       'failed',
-      'failed',
+      'problem',
     ),
     ...part(
       new Set(having('node', 'down').map(({ name }) => name)).size,
@@ -143,7 +143,7 @@ function Summary({ all, period }: { all: readonly Entry[]; period: string }) {
       new Set(having('plugin', 'error').map(({ name }) => name)).size,
       'plugin',
       'reported an error',
-      'failed',
+      'problem',
     ),
   ];
   return parts.length > 0 ? (

@@ -11,24 +11,35 @@ import {
   nodeSchema,
   type Resource,
   type State,
+  serviceDetailSchema,
   stateSchema,
+  statusSchema,
 } from '../../api/schemas.js';
 import { searchHistory } from '../timeline/search.js';
+import type { ClusterView } from '../view/cluster-view.js';
 import { nodeDetail } from '../view/node-detail.js';
 import { sendEvent } from './bodies.js';
 import { refusalsOf } from './refusals.js';
 import { type Call, defineRoute } from './route.js';
 
 export const readRoutes = {
+  status: defineRoute({
+    method: 'GET',
+    path: '/api/status',
+    summary: 'The state of all services and nodes. It sends no queries, so it is cheap to poll.',
+    output: statusSchema,
+    run: ({ host }) => host.status(),
+  }),
+
   state: defineRoute({
     method: 'GET',
     path: '/api/state',
     summary:
-      'All nodes and resources. The first request can take two seconds, because the nodes are queried.',
+      'All services, nodes and resources. The first request can take two seconds, because the nodes are queried.',
     output: stateSchema,
     async run(call) {
-      await call.viewers.completeView();
-      return stateFor(call, await refusalsOf(call));
+      const view = await call.viewers.completeView();
+      return stateFor(call, view, await refusalsOf(call));
     },
   }),
 
@@ -40,13 +51,14 @@ export const readRoutes = {
     async run(call) {
       const { viewers, client, response } = call;
       const refusals = await refusalsOf(call);
-      const stop = viewers.listen((change) => {
+      const view = await viewers.view();
+      const stop = viewers.listen(view, (change) => {
         if (!client.hasPermission('read')) return void response.destroy();
         const entries = change.entries && visible(change.entries, client);
         const resources = change.resources?.map((resource) => visibleResource(resource, client));
         sendEvent(response, 'change', { ...change, entries, resources });
       });
-      sendEvent(response, 'state', stateFor(call, refusals));
+      sendEvent(response, 'state', stateFor(call, view, refusals));
       await closed(response);
       stop();
     },
@@ -73,10 +85,24 @@ export const readRoutes = {
     },
   }),
 
+  service: defineRoute({
+    method: 'GET',
+    path: '/api/services/{name}',
+    summary: 'The health checks of a service on each of its nodes.',
+    input: nodeSchema.pick({ name: true }),
+    output: serviceDetailSchema,
+    async run({ viewers }, { name }) {
+      const detail = (await viewers.completeView()).serviceDetail(name);
+      if (detail === undefined) throw new HttpError(404, `there is no service "${name}"`);
+      return detail;
+    },
+  }),
+
   node: defineRoute({
     method: 'GET',
     path: '/api/nodes/{name}',
-    summary: 'The services, handlers and log of any node. The log needs the permission `monitor`.',
+    summary:
+      'The health checks, handlers and log of any node. The log needs the permission `monitor`.',
     input: nodeSchema.pick({ name: true }),
     output: detailSchema,
     async run({ host, client }, { name }) {
@@ -87,8 +113,12 @@ export const readRoutes = {
   }),
 };
 
-function stateFor({ viewers, client }: Call, refusals: State['refusals']): State {
-  const state = viewers.state();
+function stateFor(
+  { viewers, client }: Call,
+  view: ClusterView,
+  refusals: State['refusals'],
+): State {
+  const state = viewers.state(view);
   return {
     ...state,
     resources: state.resources.map((resource) => visibleResource(resource, client)),

@@ -1,6 +1,8 @@
 import { downServices, type HttpHost } from '@tserf/agent/http';
 import {
+  type ClusterStatus,
   type NodeReport,
+  type NodeSummary,
   nodeReportQuery,
   servicesQuery,
   warningNames,
@@ -8,8 +10,18 @@ import {
 } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import { pause, within } from '@tserf/core/internal';
-import type { Entry, Kind, Node, Problem, Resource } from '../../api/schemas.js';
+import type {
+  Entry,
+  Headline,
+  Kind,
+  Node,
+  Problem,
+  Resource,
+  Service,
+  ServiceDetail,
+} from '../../api/schemas.js';
 import type { Recorder } from '../timeline/recorder.js';
+import { summarizeChecks } from './check-summary.js';
 import { KindView } from './kind-view.js';
 import { PluginEntries } from './plugin-entries.js';
 import { rolloutPlugins } from './rollout-plugins.js';
@@ -20,7 +32,7 @@ const tickMs = 500;
 /** Interval of the queries to all nodes: 2 seconds, and longer in a large cluster, where each query brings many replies. */
 const roundMs = (members: number) => Math.max(2_000, members * 15);
 
-/** Interval of the queries for the reasons why services are down, and for warnings. */
+/** Interval of the queries for the results of health checks, and for warnings. */
 const servicesMs = 15_000;
 
 /** How long each of the first three rounds of queries waits for slow nodes. */
@@ -35,6 +47,12 @@ interface ResourceProblem {
   readonly reason: string;
 }
 
+/** The members, and the status that was computed from them. */
+interface Snapshot {
+  readonly members: readonly SerfMember[];
+  readonly status: ClusterStatus;
+}
+
 /** The whole cluster as this agent sees it. It polls the other nodes, so it exists only while clients read it. */
 export class ClusterView {
   /** Resolves when the first replies have arrived. */
@@ -46,6 +64,9 @@ export class ClusterView {
   readonly #services;
   readonly #warnings;
   readonly #pluginEntries: PluginEntries;
+  #snapshot: Snapshot;
+  /** By the name of the service. */
+  #checks = new Map<string, ServiceDetail['checks']>();
   /** By the name of the plugin. */
   #kindViews = new Map<string, KindView>();
   #coordinates = new Map<string, Node['coordinate']>();
@@ -53,9 +74,25 @@ export class ClusterView {
   #troubles = new Map<string, string>();
   readonly #dueMs = { nodes: 0, kinds: 0, services: 0 };
 
-  /** Calls `onUpdate` twice a second, until `signal` is aborted. */
-  constructor(host: HttpHost, recorder: Recorder, onUpdate: () => void, signal: AbortSignal) {
+  /** Resolves as soon as the status is known. The view then calls `onUpdate` twice a second, until `signal` is aborted. */
+  static async open(
+    host: HttpHost,
+    recorder: Recorder,
+    onUpdate: (view: ClusterView) => void,
+    signal: AbortSignal,
+  ): Promise<ClusterView> {
+    return new ClusterView(host, recorder, await takeSnapshot(host), onUpdate, signal);
+  }
+
+  private constructor(
+    host: HttpHost,
+    recorder: Recorder,
+    snapshot: Snapshot,
+    onUpdate: (view: ClusterView) => void,
+    signal: AbortSignal,
+  ) {
     this.#host = host;
+    this.#snapshot = snapshot;
     this.#recorder = recorder;
     this.#reports = new Survey(host, nodeReportQuery, {});
     this.#services = new Survey(host, servicesQuery, {});
@@ -68,9 +105,26 @@ export class ClusterView {
         void this.#pollKinds();
         void this.#fetchEntries();
         await this.#update();
-        onUpdate();
+        onUpdate(this);
       }
     });
+  }
+
+  get headline(): Headline {
+    return this.#snapshot.status.headline;
+  }
+
+  get services(): Service[] {
+    return this.#snapshot.status.services.map((service) => ({
+      ...service,
+      checks: summarizeChecks(this.#checks.get(service.name) ?? []),
+    }));
+  }
+
+  /** Undefined if there is no such service. */
+  serviceDetail(name: string): ServiceDetail | undefined {
+    const exists = this.#snapshot.status.services.some((service) => service.name === name);
+    return exists ? { checks: this.#checks.get(name) ?? [] } : undefined;
   }
 
   get kinds(): Kind[] {
@@ -93,12 +147,27 @@ export class ClusterView {
     return recorded.filter((entry) => !views.some((view) => view.isAnnouncement(entry)));
   }
 
+  /** All members, and the nodes that are no longer members but still expected. */
   get nodes(): Node[] {
-    const problems = new Map<string, ResourceProblem[]>();
+    const { members, status } = this.#snapshot;
+    const ofResources = new Map<string, ResourceProblem[]>();
     for (const resource of this.resources)
       for (const { name, problem: reason } of resource.nodes)
-        if (reason) problems.set(name, [...(problems.get(name) ?? []), { resource, reason }]);
-    return this.#host.members().map((member) => this.#nodeOf(member, problems.get(member.name)));
+        if (reason) append(ofResources, name, { resource, reason });
+    const down = new Map<string, string[]>();
+    for (const service of status.services)
+      for (const { node, state } of service.nodes)
+        if (state === 'down') append(down, node, service.name);
+    const summaries = new Map(status.nodes.map((summary) => [summary.name, summary]));
+    const memberNames = new Set(members.map(({ name }) => name));
+    const ofMembers = members.map((member) => {
+      const { name } = member;
+      return this.#nodeOf(member, summaries.get(name), down.get(name), ofResources.get(name));
+    });
+    return [
+      ...ofMembers,
+      ...status.nodes.filter(({ name }) => !memberNames.has(name)).map(formerMember),
+    ];
   }
 
   /** Reads a resource again from this node and from the coordinator of its rollout. */
@@ -120,6 +189,11 @@ export class ClusterView {
 
   async #update(): Promise<void> {
     for (const view of this.#kindViews.values()) await view.update();
+    // It rejects only while the agent shuts down.
+    this.#snapshot = await takeSnapshot(this.#host).catch(() => this.#snapshot);
+    this.#checks = new Map();
+    for (const [node, checks] of this.#services.live())
+      for (const check of checks) append(this.#checks, check.name, { ...check, node });
   }
 
   /** Queries all nodes periodically, and at once those that have joined or whose services have changed. */
@@ -137,13 +211,14 @@ export class ClusterView {
     const intervalMs = roundMs(live.length);
     const isRoundDue = this.#isDue('nodes', intervalMs);
     const servicesIntervalMs = Math.max(servicesMs, intervalMs);
-    const candidates = this.#isDue('services', servicesIntervalMs) ? [...down.keys()] : changed;
+    const areServicesDue = this.#isDue('services', servicesIntervalMs);
+    const candidates = areServicesDue ? [...down.keys()] : changed;
     this.#reports.forgetOlderThan(3 * servicesIntervalMs);
     this.#services.forgetOlderThan(3 * servicesIntervalMs);
     this.#warnings.forgetOlderThan(3 * servicesIntervalMs);
     await Promise.all([
       this.#reports.ask(isRoundDue ? undefined : changed.slice(0, directLimit)),
-      this.#services.ask(candidates.filter((name) => down.get(name) !== '').slice(0, directLimit)),
+      this.#services.ask(areServicesDue ? undefined : changed.slice(0, directLimit)),
       this.#warnings.ask(
         candidates.filter((name) => warned.get(name) !== '').slice(0, directLimit),
       ),
@@ -201,14 +276,18 @@ export class ClusterView {
     this.#coordinates = new Map(await Promise.all(reading));
   }
 
-  #nodeOf(member: SerfMember, ofResources: readonly ResourceProblem[] = []): Node {
-    const { name, address, port, tags } = member;
-    const status = member.status === 'none' ? 'left' : member.status;
-    const node = { name, address, port, status, tags, coordinate: this.#coordinates.get(name) };
-    const since = this.#recorder.since(member);
+  #nodeOf(
+    member: SerfMember,
+    summary: NodeSummary | undefined,
+    down: readonly string[] = [],
+    ofResources: readonly ResourceProblem[] = [],
+  ): Node {
+    const { name, address, port, status, tags } = member;
+    const coordinate = this.#coordinates.get(name);
+    const node = { name, address, port, status, ...stateOf(summary), tags, coordinate };
+    const since = awaySince(summary) ?? this.#recorder.since(member);
     if (status !== 'alive') return { ...node, since, problems: [] };
     const report = this.#reports.of(name);
-    const down = downServices(tags);
     return {
       ...node,
       since: Math.max(since ?? 0, report?.startedAtMs ?? 0) || undefined,
@@ -225,7 +304,7 @@ export class ClusterView {
             ({ resource, reason }): Problem => ({ kind: 'resource', name: resource.name, reason }),
           ),
         ...handlerProblems(report, ofResources),
-        ...warningNames(tags).map((warning) => this.#warningProblem(name, warning)),
+        ...(summary?.warnings ?? []).map((warning) => this.#warningProblem(name, warning)),
       ],
     };
   }
@@ -245,6 +324,34 @@ export class ClusterView {
     if (warning === undefined || receivedAt === undefined) return { kind: 'warning', name };
     return { kind: 'warning', name, reason: warning.message, since: receivedAt - warning.forMs };
   }
+}
+
+async function takeSnapshot(host: HttpHost): Promise<Snapshot> {
+  const members = host.members();
+  return { members, status: await host.status() };
+}
+
+function append<Value>(lists: Map<string, Value[]>, key: string, value: Value): void {
+  const list = lists.get(key) ?? [];
+  list.push(value);
+  lists.set(key, list);
+}
+
+function formerMember(summary: NodeSummary): Node {
+  const since = awaySince(summary);
+  return { name: summary.name, status: 'none', ...stateOf(summary), since, tags: {}, problems: [] };
+}
+
+function stateOf(summary: NodeSummary | undefined) {
+  return {
+    state: summary?.state,
+    isOverdue: summary?.isOverdue ?? false,
+    maintenance: summary?.maintenance,
+  };
+}
+
+function awaySince(summary: NodeSummary | undefined): number | undefined {
+  return summary?.state === 'failed' || summary?.state === 'stopped' ? summary.sinceMs : undefined;
 }
 
 /** Leaves out the problems in which a rollout plugin only repeats those of its own resources. */

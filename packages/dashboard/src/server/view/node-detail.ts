@@ -4,7 +4,7 @@ import type { SerfMember } from '@tserf/core';
 import type { Detail } from '../../api/schemas.js';
 import { askNode } from './survey.js';
 
-/** Queries any node for its services and handlers, and for its log if `withLog` is set. */
+/** Queries any node for its health checks and handlers, and for its log if `withLog` is set. */
 export async function nodeDetail(
   host: HttpHost,
   { name, status }: SerfMember,
@@ -13,16 +13,16 @@ export async function nodeDetail(
   if (status === 'failed' || status === 'left') return emptyDetail(`${name} has ${status}`);
   const readLog = () =>
     name === host.local.name ? host.recentLog() : askNode(host, logQuery, {}, name);
-  const [services = [], handlers, log = []] = await Promise.all([
+  const [checks = [], handlers, log = []] = await Promise.all([
     askNode(host, servicesQuery, {}, name),
     askNode(host, handlerSummariesQuery, {}, name),
     withLog ? readLog() : [],
   ]);
   if (handlers === undefined)
     return emptyDetail(`${name} does not answer, or is not a tserf agent`);
-  return { services, handlers, log };
+  return { checks, handlers, log };
 }
 
 function emptyDetail(missing: string): Detail {
-  return { missing, services: [], handlers: [], log: [] };
+  return { missing, checks: [], handlers: [], log: [] };
 }

@@ -21,6 +21,8 @@ function nothingSent() {
   return {
     nodes,
     fetched,
+    headline: '',
+    services: '',
     kinds: '',
     resources: '',
     runs: '',
@@ -36,7 +38,7 @@ export class Viewers {
   readonly #recorder: Recorder;
   readonly #runs: Runs;
   readonly #listeners = new Set<(change: Change) => void>();
-  #open: { readonly view: ClusterView; readonly closing: AbortController } | undefined;
+  #open: { readonly view: Promise<ClusterView>; readonly closing: AbortController } | undefined;
   #usedMs = 0;
   #sent = nothingSent();
 
@@ -48,21 +50,21 @@ export class Viewers {
 
   /** Resolves when the nodes have had time to reply. */
   async completeView(): Promise<ClusterView> {
-    const view = this.#view();
+    const view = await this.view();
     await view.complete;
     return view;
   }
 
-  state(): Omit<State, 'refusals'> {
-    const { isComplete, nodes, kinds, resources } = this.#view();
+  state(view: ClusterView): Omit<State, 'refusals'> {
+    const { isComplete, headline, services, nodes, kinds, resources } = view;
     const self = this.#host.local.name;
     const runs = this.#runs.latest;
-    return { self, at: Date.now(), isComplete, nodes, kinds, resources, runs };
+    return { self, at: Date.now(), isComplete, headline, services, nodes, kinds, resources, runs };
   }
 
-  /** Calls `listener` with all changes after the current `state()`, until the returned function is called. */
-  listen(listener: (change: Change) => void): () => void {
-    this.#publish();
+  /** Calls `listener` with all changes after the current `state`, until the returned function is called. */
+  listen(view: ClusterView, listener: (change: Change) => void): () => void {
+    this.#publish(view);
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
   }
@@ -74,16 +76,19 @@ export class Viewers {
     this.#sent = nothingSent();
   }
 
-  #view(): ClusterView {
+  /** Resolves before the nodes have replied. */
+  view(): Promise<ClusterView> {
     this.#usedMs = performance.now();
     if (this.#open !== undefined) return this.#open.view;
     const closing = new AbortController();
-    const onUpdate = () => {
+    const onUpdate = (view: ClusterView) => {
       if (closing.signal.aborted) return;
-      if (this.#listeners.size > 0) this.#publish();
+      if (this.#listeners.size > 0) this.#publish(view);
       else if (performance.now() - this.#usedMs > lingerMs) this.close();
     };
-    const view = new ClusterView(this.#host, this.#recorder, onUpdate, closing.signal);
+    const view = ClusterView.open(this.#host, this.#recorder, onUpdate, closing.signal);
+    // The callers get the error, and the next one tries again.
+    view.catch(() => this.close());
     this.#recorder.onEntry = (entry) => {
       if (this.#sent.entries.push(entry) > entriesLimit) this.#sent.entries.shift();
     };
@@ -91,14 +96,16 @@ export class Viewers {
     return view;
   }
 
-  #publish(): void {
-    const { at, isComplete, nodes, kinds, resources, runs } = this.state();
-    const view = this.#view();
+  #publish(view: ClusterView): void {
+    this.#usedMs = performance.now();
+    const { at, isComplete, headline, services, nodes, kinds, resources, runs } = this.state(view);
     const fetched = view.entries;
     const old = this.#sent;
     const now = {
       nodes: new Map(nodes.map((node) => [node.name, JSON.stringify(node)])),
       fetched: new Set(fetched.map(({ id }) => id)),
+      headline: JSON.stringify(headline),
+      services: JSON.stringify(services),
       kinds: JSON.stringify(kinds),
       resources: JSON.stringify(resources),
       runs: JSON.stringify(runs),
@@ -113,6 +120,8 @@ export class Viewers {
     const parts = {
       nodes: ifAny(nodes.filter(({ name }) => old.nodes.get(name) !== now.nodes.get(name))),
       removed: ifAny([...old.nodes.keys()].filter((name) => !now.nodes.has(name))),
+      headline: old.headline === now.headline ? undefined : headline,
+      services: old.services === now.services ? undefined : services,
       kinds: old.kinds === now.kinds ? undefined : kinds,
       resources: old.resources === now.resources ? undefined : resources,
       runs: old.runs === now.runs ? undefined : runs,

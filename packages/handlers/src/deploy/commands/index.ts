@@ -44,7 +44,6 @@ export const command = defineRolloutCommand(kind, {
       : undefined;
   },
   exampleResource: 'shop',
-  canRestart: true,
   commands: commandTable({
     remove: [
       'Stops an app everywhere, and deletes its releases',

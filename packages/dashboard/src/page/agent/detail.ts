@@ -1,23 +1,23 @@
 import { useEffect, useState } from 'preact/hooks';
-import type { Detail } from '../../api/schemas.js';
-import { errorText, request } from '../agent/request.js';
-import { connection, now } from '../agent/state.js';
+import { errorText, request } from './request.js';
+import { connection, now } from './state.js';
 
 const refreshMs = 3_000;
 
-/** Asks a node for its details again and again. When it stops answering, `last` stays, and `missing` says why. */
-export function useDetail(name: string) {
+/** Polls the details of a node or a service. When they stop arriving, `last` stays, and `missing` says why. */
+export function useDetail<Detail extends object>(collection: 'nodes' | 'services', name: string) {
   const [last, setLast] = useState<Detail & { at: number }>();
   const [missing, setMissing] = useState<string | undefined>();
   const isLive = connection.value === 'live';
+  const path = `${collection}/${encodeURIComponent(name)}`;
   useEffect(() => {
     if (!isLive) return undefined;
-    const asking = new AbortController();
-    const { signal } = asking;
+    const polling = new AbortController();
+    const { signal } = polling;
     const follow = async () => {
       while (!signal.aborted) {
         try {
-          const detail = await request<Detail>(`nodes/${encodeURIComponent(name)}`, { signal });
+          const detail = await request<Detail & { missing?: string }>(path, { signal });
           setMissing(detail.missing);
           if (detail.missing === undefined) setLast({ ...detail, at: now.value });
         } catch (error) {
@@ -27,7 +27,7 @@ export function useDetail(name: string) {
       }
     };
     void follow();
-    return () => asking.abort();
-  }, [name, isLive]);
+    return () => polling.abort();
+  }, [path, isLive]);
   return { last, missing };
 }

@@ -1,19 +1,16 @@
-import { linkTo } from '../browser/route.js';
 import { figure, latency } from '../format/words.js';
-import { logScale } from '../map/scale.js';
 import { distancesFrom, liveMembers, type Member } from '../model/members.js';
 import { siteKey, tagOf } from '../model/tags.js';
 import { Section } from '../parts/text.js';
+import { logScale } from './scale.js';
 
+/** How the round-trip times from a node are distributed, and their range for each site. */
 export function RoundTrips({ from }: { from: Member }) {
   const others = distancesFrom(from, liveMembers.value).sort((a, b) => a.ms - b.ms);
   if (others.length === 0) return null;
   const sites = Map.groupBy(others, ({ member }) => tagOf(member, siteKey.value) ?? '–');
   return (
-    <Section
-      title="Round trips from here"
-      extra={<a href={linkTo('map', { from: from.name })}>On the map</a>}
-    >
+    <Section title="Round trips by site">
       <Histogram timesMs={others.map(({ ms }) => ms)} />
       <table class="table">
         <thead>

@@ -1,0 +1,63 @@
+import { computed } from '@preact/signals';
+import type { Service } from '../../api/schemas.js';
+import { resources, services } from '../agent/state.js';
+import type { MarkName } from './marks.js';
+
+// The agent decides every state. This file only says how each one looks.
+
+/** One service on one node. */
+export type Instance = Service['nodes'][number];
+
+export interface NodeInstance {
+  readonly service: Service;
+  readonly instance: Instance;
+}
+
+interface Look {
+  readonly mark: MarkName;
+  readonly word: string;
+  /** The class of its text. */
+  readonly color: 'failed' | 'problem' | 'updating' | 'quiet';
+}
+
+export const serviceLooks: Readonly<Record<Service['state'], Look>> = {
+  outage: { mark: 'outage', word: 'down', color: 'failed' },
+  degraded: { mark: 'problem', word: 'degraded', color: 'problem' },
+  starting: { mark: 'updating', word: 'starting', color: 'updating' },
+  maintenance: { mark: 'paused', word: 'in maintenance', color: 'updating' },
+  undeployed: { mark: 'hollow', word: 'not deployed', color: 'quiet' },
+  ok: { mark: 'up', word: 'up', color: 'quiet' },
+};
+
+export const instanceLooks: Readonly<Record<Instance['state'], Look>> = {
+  down: { mark: 'problem', word: 'down', color: 'problem' },
+  offline: { mark: 'failed', word: 'offline', color: 'problem' },
+  starting: { mark: 'updating', word: 'starting', color: 'updating' },
+  drained: { mark: 'paused', word: 'drained', color: 'updating' },
+  maintenance: { mark: 'paused', word: 'in maintenance', color: 'updating' },
+  empty: { mark: 'hollow', word: 'no release', color: 'quiet' },
+  serving: { mark: 'up', word: 'serving', color: 'quiet' },
+};
+
+export const instancesByNode = computed(() => {
+  const all = services.value.flatMap((service) =>
+    service.nodes.map((instance): NodeInstance => ({ service, instance })),
+  );
+  return Map.groupBy(all, ({ instance }) => instance.node);
+});
+
+/** Whether a service has an outage that this node could end. */
+export const isOutageCause = ({ service, instance }: NodeInstance) =>
+  service.state === 'outage' && ['down', 'offline', 'drained'].includes(instance.state);
+
+/** The names of the nodes on which a service has this state. */
+export const nodesThatAre = (state: Instance['state'], { nodes }: Service) =>
+  nodes.filter((instance) => instance.state === state).map(({ node }) => node);
+
+/** The resource whose rollouts deploy a service, if there is one. */
+export const resourceOf = (service: Service) =>
+  resources.value.find(({ name }) => name === service.name);
+
+/** `2.8.0`, `2.8.1, 2.8.0`, or `4 versions` */
+export const versionsText = ({ versions }: Service) =>
+  versions.length > 2 ? `${versions.length} versions` : versions.join(', ');

@@ -1,0 +1,80 @@
+import { useState } from 'preact/hooks';
+import type { Service } from '../../api/schemas.js';
+import { services } from '../agent/state.js';
+import { isPhone } from '../browser/media.js';
+import { linkToService } from '../browser/route.js';
+import { capital, figure, latency, percent } from '../format/words.js';
+import { serviceLooks, versionsText } from '../model/services.js';
+import { Button } from '../parts/controls.js';
+import { Marked } from '../parts/marks.js';
+import { Minutes } from '../parts/minutes.js';
+import { Section } from '../parts/text.js';
+import { Causes } from '../service/causes.js';
+
+/** More services would push the alerts and the nodes out of sight. */
+const limits = { phone: 6, desktop: 10 };
+
+/** They stand above the last columns of the rows, which have fixed widths. */
+const captions = (
+  <p class="service-captions" aria-hidden="true">
+    <span class="hour">Last hour</span>
+    <span>24 hours</span>
+    <span>Response</span>
+  </p>
+);
+
+/** A row for each service, worst first. */
+export function ServiceList() {
+  const [showsAll, setShowsAll] = useState(false);
+  const all = services.value;
+  const limit = showsAll ? all.length : limits[isPhone.value ? 'phone' : 'desktop'];
+  return (
+    <Section title="Services" extra={captions}>
+      <ul class="services">
+        {all.slice(0, limit).map((service) => (
+          <Row key={service.name} service={service} />
+        ))}
+      </ul>
+      {all.length > limit && (
+        <p class="more-services">
+          <Button look="link" onClick={() => setShowsAll(true)}>
+            Show {figure(all.length - limit)} more
+          </Button>
+        </p>
+      )}
+    </Section>
+  );
+}
+
+function Row({ service }: { service: Service }) {
+  const { name, state, serving, total, checks } = service;
+  const { mark, word, color } = serviceLooks[state];
+  return (
+    <li class={state === 'outage' ? 'outage' : ''}>
+      <p class="service">
+        <Marked mark={mark}>
+          <a href={linkToService(name)}>{name}</a>
+        </Marked>
+      </p>
+      <p class={`state ${color}`}>{capital(word)}</p>
+      <p class="serving">
+        {figure(serving)}/{figure(total)} serving
+      </p>
+      <p class="version quiet">{versionsText(service)}</p>
+      <p class="hour" title="Health checks in the last hour">
+        {checks && <Minutes results={checks.lastHour} />}
+      </p>
+      <p class="number" title="Availability in the last 24 hours">
+        {checks?.day !== undefined && percent(checks.day)}
+      </p>
+      <p class="number" title="Median response time">
+        {checks?.responseMs !== undefined && latency(checks.responseMs)}
+      </p>
+      {serving < total && state !== 'undeployed' && (
+        <p class="causes">
+          <Causes service={service} />
+        </p>
+      )}
+    </li>
+  );
+}

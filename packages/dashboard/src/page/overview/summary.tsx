@@ -1,0 +1,65 @@
+import type { Headline } from '../../api/schemas.js';
+import { headline, services } from '../agent/state.js';
+import { linkToService } from '../browser/route.js';
+import { capital, share } from '../format/words.js';
+import type { MarkName } from '../model/marks.js';
+import { members } from '../model/members.js';
+import { Banner } from '../parts/banner.js';
+import { Downtime } from '../service/causes.js';
+
+const levelMarks: Readonly<Record<Headline['level'], MarkName>> = {
+  critical: 'outage',
+  warning: 'problem',
+  notice: 'notice',
+  ok: 'up',
+};
+
+/** The agent's headline, and what it means for users. */
+export function Summary() {
+  if (!headline.value) return null;
+  const { level, text } = headline.value;
+  return (
+    <Banner mark={levelMarks[level]} title={text}>
+      <Impact />
+    </Banner>
+  );
+}
+
+function Impact() {
+  const [worst, second] = services.value;
+  if (!worst)
+    return <>No services yet. Add a health check or deploy an app, and it appears here.</>;
+  if (worst.state !== 'outage')
+    return (
+      <>
+        {headline.value?.level !== 'ok' &&
+          isEveryServiceServed() &&
+          'Every service is still serving. '}
+        {nodesText()}
+      </>
+    );
+  return (
+    <>
+      <b>Users are affected.</b>{' '}
+      {second?.state === 'outage' ? (
+        'No node serves them.'
+      ) : (
+        <>
+          <Downtime service={worst} />{' '}
+          <a class="phrase" href={linkToService(worst.name)}>
+            See why
+          </a>
+        </>
+      )}
+    </>
+  );
+}
+
+const isEveryServiceServed = () =>
+  services.value.every(({ state, serving }) => serving > 0 || state === 'undeployed');
+
+function nodesText(): string {
+  const expected = members.value.filter(({ state }) => state !== undefined);
+  const up = expected.filter(({ status }) => status === 'alive').length;
+  return `${capital(share(up, expected.length))} ${up === 1 ? 'is' : 'are'} up.`;
+}

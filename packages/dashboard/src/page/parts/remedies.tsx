@@ -1,0 +1,27 @@
+import { commandLine } from '../format/commands.js';
+import { Remedy } from './text.js';
+
+// Items of a `<ul class="remedies">`, which the pages of nodes and services share.
+
+/** For a node that has failed or shut down. */
+export function MissingNodeRemedies({ node }: { node: string }) {
+  return (
+    <>
+      <Remedy command="systemctl status tserf">
+        Check that {node} is on and reachable. Then run on {node}:
+      </Remedy>
+      <Remedy command={commandLine('maintenance', ['-for', '1h'], node)}>
+        If the downtime is planned, silence its alerts:
+      </Remedy>
+      <Remedy command={commandLine('retire', [], node)}>If it is gone for good, remove it:</Remedy>
+    </>
+  );
+}
+
+export function MaintenanceEnd({ node }: { node: string }) {
+  return (
+    <Remedy command={commandLine('maintenance end', [], node)}>
+      When the work on {node} is done, put it back into service:
+    </Remedy>
+  );
+}

@@ -1,0 +1,84 @@
+import type { ComponentChildren } from 'preact';
+import type { Service } from '../../api/schemas.js';
+import { now } from '../agent/state.js';
+import { duration } from '../format/words.js';
+import { membersByName } from '../model/members.js';
+import { nodesThatAre } from '../model/services.js';
+import { Ago, NodeLinks } from '../parts/text.js';
+
+/** `No node has served it for 4 minutes.` */
+export function Downtime({ service }: { service: Service }) {
+  return <>No node has served it for {duration(now.value - service.sinceMs)}.</>;
+}
+
+/** The reason why the check of a service fails on a node, if the node has reported it. */
+export const failureOn = (node: string, service: Service) =>
+  membersByName.value
+    .get(node)
+    ?.problems.find(({ kind, name }) => kind === 'service' && name === service.name);
+
+/** One sentence for each reason why nodes don't serve a service. */
+export function Causes({ service }: { service: Service }) {
+  return (
+    <>
+      <FailingChecks service={service} />
+      <OtherCauses service={service} />
+    </>
+  );
+}
+
+function FailingChecks({ service }: { service: Service }) {
+  const down = nodesThatAre('down', service);
+  if (down.length === 0) return null;
+  const reasons = new Set(down.map((node) => failureOn(node, service)?.reason?.split('\n')[0]));
+  const [reason] = reasons;
+  return (
+    <>
+      Its check fails on <NodeLinks names={down} />
+      {reason && reasons.size === 1 && `: ${reason.replace(/\.$/, '')}`}.{' '}
+    </>
+  );
+}
+
+/** The causes other than a failing check. */
+export function OtherCauses({ service }: { service: Service }) {
+  const offline = service.nodes.filter(({ state }) => state === 'offline');
+  const away = (state: 'failed' | 'stopped') =>
+    offline
+      .map(({ node }) => node)
+      .filter((node) => membersByName.value.get(node)?.state === state);
+  const ago = offline.length === 1 && <Ago at={offline[0]?.sinceMs} />;
+  return (
+    <>
+      <Cause names={away('failed')}>failed{ago}</Cause>
+      <Cause names={away('stopped')}>shut down{ago}</Cause>
+      <Cause names={nodesThatAre('starting', service)} hasCopula>
+        starting
+      </Cause>
+      <Cause names={nodesThatAre('drained', service)} hasCopula>
+        drained
+      </Cause>
+      <Cause names={nodesThatAre('maintenance', service)} hasCopula>
+        in maintenance
+      </Cause>
+      <Cause names={service.state === 'undeployed' ? [] : nodesThatAre('empty', service)} hasCopula>
+        without a release
+      </Cause>
+    </>
+  );
+}
+
+function Cause(props: {
+  names: readonly string[];
+  hasCopula?: boolean;
+  children: ComponentChildren;
+}) {
+  const { names, hasCopula, children } = props;
+  if (names.length === 0) return null;
+  return (
+    <>
+      <NodeLinks names={names} /> {hasCopula && (names.length === 1 ? 'is ' : 'are ')}
+      {children}.{' '}
+    </>
+  );
+}

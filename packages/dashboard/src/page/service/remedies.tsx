@@ -1,0 +1,89 @@
+import type { Resource, Service } from '../../api/schemas.js';
+import {
+  commandLine,
+  kindCommand,
+  literalPattern,
+  systemctlStatus,
+  toFlags,
+} from '../format/commands.js';
+import { hourMs } from '../format/words.js';
+import { runningRollout } from '../model/rollouts.js';
+import { nodesThatAre, resourceOf } from '../model/services.js';
+import { MaintenanceEnd, MissingNodeRemedies } from '../parts/remedies.js';
+import { Ago, Remedy, Section } from '../parts/text.js';
+
+/** The commands that help with the present state of a service. Where several nodes have one problem, they name the first. */
+export function Remedies({ service }: { service: Service }) {
+  const resource = resourceOf(service);
+  const [down] = nodesThatAre('down', service);
+  const [offline] = nodesThatAre('offline', service);
+  const [drained] = nodesThatAre('drained', service);
+  const [inMaintenance] = nodesThatAre('maintenance', service);
+  const isDrainedByHand = drained !== undefined && !(resource && runningRollout(resource));
+  const isUndeployed = service.state === 'undeployed';
+  if (!(down || offline || isDrainedByHand || inMaintenance || (resource && isUndeployed)))
+    return null;
+  return (
+    <Section title="What to do">
+      <ul class="remedies">
+        {down && resource && <ReleaseRemedies service={service} resource={resource} node={down} />}
+        {down && !resource?.kind.canRestart && <RepairRemedies service={service} node={down} />}
+        {offline && <MissingNodeRemedies node={offline} />}
+        {isDrainedByHand && (
+          <Remedy command="tserf tags -delete drain">
+            If {drained} was drained by hand, run this on it to undo that:
+          </Remedy>
+        )}
+        {inMaintenance && <MaintenanceEnd node={inMaintenance} />}
+        {resource && isUndeployed && (
+          <Remedy command={kindCommand(resource.kind.command, ['-help'])}>
+            Roll out its first release:
+          </Remedy>
+        )}
+      </ul>
+    </Section>
+  );
+}
+
+/** For a failing service that tserf deploys. */
+function ReleaseRemedies(props: { service: Service; resource: Resource; node: string }) {
+  const { service, resource, node } = props;
+  const { name, kind, spec } = resource;
+  const isEverywhere = service.nodes.every(({ state }) => state === 'down');
+  const to = isEverywhere ? [] : toFlags({ name: literalPattern(node) });
+  const where = isEverywhere ? '' : ` on ${node}`;
+  // A release is a suspect only if the trouble began soon after it.
+  const isSuspect = spec !== undefined && spec.at > service.sinceMs - hourMs;
+  return (
+    <>
+      {kind.logsCommand && (
+        <Remedy command={kindCommand(kind.logsCommand, to, name)}>Read its output{where}:</Remedy>
+      )}
+      {kind.canRestart && (
+        <Remedy command={kindCommand(kind.command, ['restart', ...to], name)}>
+          Restart it{where}:
+        </Remedy>
+      )}
+      {isSuspect && spec.previous !== undefined && (
+        <Remedy command={kindCommand(kind.command, ['rollback'], name, spec.previous)}>
+          {spec.version} was rolled out
+          <Ago at={spec.at} />. If that is the cause, roll back:
+        </Remedy>
+      )}
+    </>
+  );
+}
+
+/** For a failing service that tserf only checks. */
+function RepairRemedies({ service, node }: { service: Service; node: string }) {
+  return (
+    <>
+      <Remedy command={systemctlStatus(service.name)}>
+        If it is a systemd unit with this name, run on {node}:
+      </Remedy>
+      <Remedy command={commandLine('maintenance', ['-for', '1h'], node)}>
+        Drain {node} and silence it during the repair:
+      </Remedy>
+    </>
+  );
+}

@@ -1,0 +1,95 @@
+import type { NodeRecord } from '@tserf/agent/plugin';
+import type { Node, Resource, Rollout } from '@tserf/dashboard/api';
+import { entry, minutesAgo, type Sample, sampleCluster } from './sample-cluster.ts';
+import { statusOf } from './sample-status.ts';
+
+// Variations of the sample cluster, in which no rollout runs.
+
+/** Nothing is wrong, except for what `changes` says about some nodes. */
+export function clusterWith(
+  changes: Readonly<Record<string, Partial<Node>>>,
+  records: readonly NodeRecord[] = [],
+): Sample {
+  const sample = sampleCluster();
+  const resources = sample.state.resources.map(withoutRollout);
+  const nodes = sample.state.nodes.map(
+    (node): Node => ({ ...node, status: 'alive', problems: [], ...changes[node.name] }),
+  );
+  const status = statusOf({ ...sample.state, nodes, resources }, records);
+  return { ...sample, state: { ...sample.state, ...status, resources } };
+}
+
+/** A node on which the check of a service has failed for some minutes. */
+export const failing = (name: string, reason: string, minutes: number): Partial<Node> => ({
+  problems: [{ kind: 'service', name, reason, since: minutesAgo(minutes) }],
+});
+
+/** No node serves postgres, web-7 has failed, and a rollout of api failed and was rolled back. Only the first affects users. */
+export function threeFaults(rollbackMinutes = 12): Sample {
+  const reason = 'exit status 2: /var/run/postgresql:5432 - no response';
+  const sample = clusterWith({
+    'db-1': failing('postgres', reason, 7),
+    'db-2': failing('postgres', reason, 22),
+    'db-3': failing('postgres', reason, 7),
+    'web-7': { status: 'failed' },
+  });
+  const rollout = sampleCluster().state.resources[0]?.rollout as Rollout;
+  (sample.state.resources[0] as Resource).rollout = {
+    ...rollout,
+    at: minutesAgo(rollbackMinutes + 1),
+    end: { at: minutesAgo(rollbackMinutes), result: 'failed' },
+  };
+  const entries = [
+    entry(4, 'node', 'failed', { nodes: ['web-7'] }),
+    entry(7, 'node', 'down', { name: 'postgres', nodes: ['db-1', 'db-3'] }),
+    entry(rollbackMinutes, 'release', 'failed', { name: 'api', version: '5.13' }),
+    entry(rollbackMinutes + 1, 'release', 'started', { name: 'api', version: '5.13' }),
+    entry(22, 'node', 'down', { name: 'postgres', nodes: ['db-2'] }),
+  ];
+  return { ...sample, entries };
+}
+
+/** web-2 is in maintenance, web-3 is drained, web-7 has shut down, shop fails on web-5, and the disk of web-1 is almost full. */
+export function plannedWork(): Sample {
+  const reason = 'the disk of / is 94 % full; the threshold is 90 %';
+  return clusterWith(
+    {
+      'web-1': {
+        disk: { used: 75 * 2 ** 30, total: 80 * 2 ** 30 },
+        problems: [{ kind: 'warning', name: 'disk', reason, since: minutesAgo(50) }],
+      },
+      'web-3': { tags: { role: 'web', dc: 'ams1', drain: 'shop' } },
+      'web-5': failing('shop', 'status 503', 3),
+      'web-7': { status: 'left', since: minutesAgo(9) },
+    },
+    [
+      {
+        type: 'maintenance',
+        node: 'web-2',
+        by: 'ada@laptop',
+        atMs: minutesAgo(10),
+        untilMs: minutesAgo(-50),
+        reason: 'kernel upgrade',
+      },
+    ],
+  );
+}
+
+/** Three agents without plugins, as after `npm start`. */
+export function withoutServices(): Sample {
+  const sample = sampleCluster();
+  const nodes = sample.state.nodes
+    .slice(0, 3)
+    .map((node) => ({ ...node, tags: { dc: node.tags['dc'] as string } }));
+  const facts = { ...sample.state, nodes, kinds: [], resources: [], runs: [] };
+  const entries = [entry(1, 'node', 'joined', { nodes: ['lb-2', 'web-1'] })];
+  return { ...sample, entries, state: { ...facts, ...statusOf(facts) } };
+}
+
+function withoutRollout({ rollout: _, ...resource }: Resource): Resource {
+  const version = resource.spec?.version;
+  return {
+    ...resource,
+    nodes: resource.nodes.map((node) => ({ ...node, version, state: 'current' })),
+  };
+}

@@ -1,0 +1,142 @@
+import type { Page } from 'playwright-core';
+import { expect, test } from 'vitest';
+import { SampleAgent } from './sample-agent.ts';
+import { minutesAgo, type Sample } from './sample-cluster.ts';
+import { clusterWith, failing, plannedWork, threeFaults } from './sample-faults.ts';
+import { expectText, patience, withChromium } from './tabs.ts';
+
+const newTab = withChromium();
+
+async function open(view: string, sample: Sample) {
+  const page = await newTab();
+  const agent = await SampleAgent.start(page, sample);
+  await page.goto(agent.url(view));
+  await page.locator('h1').waitFor();
+  return { page, agent };
+}
+
+/** Waits for the title and the icon of the browser's tab. */
+const expectTab = (page: Page) =>
+  expect.poll(
+    async () => [await page.title(), await page.locator('link[rel=icon]').getAttribute('href')],
+    patience,
+  );
+
+const redParts = (page: Page) =>
+  page.locator('main :is(.outage, .failed, [fill="var(--failed-fill)"]:not([d=""]))');
+
+const commands = (page: Page) => page.locator('.command').allTextContents();
+
+test('of three faults, only the outage is red, and it comes first', async () => {
+  const { page } = await open('overview', threeFaults());
+
+  await expectText(page.locator('.banner.outage')).toBe(
+    'postgres is down. Users are affected. No node has served it for 7 minutes. See why',
+  );
+  await expectText(page.locator('.services li')).toMatch(
+    /^postgres Down 0\/3 serving .* no response\. shop Degraded 7\/8 serving .* api Up 5\/5/,
+  );
+  await expectText(page.locator('.alerts')).toMatch(
+    /^web-7 failed\. shop is still serving .* api 5\.13 failed .* rolled back to 5\.12/,
+  );
+  await expectText(page.locator('.services .outage .service')).toBe('postgres');
+  await expectTab(page).toEqual(['postgres is down · Overview · tserf', 'icon-critical.svg']);
+});
+
+test('a dead machine is red only if it was the last one of a service', async () => {
+  const dead = { status: 'failed', since: minutesAgo(4) } as const;
+  const { page, agent } = await open('overview', clusterWith({ 'lb-2': dead }));
+
+  await expectText(page.locator('.banner')).toBe(
+    'haproxy is degraded. Every service is still serving. 23 of 24 nodes are up.',
+  );
+  expect(await redParts(page).count()).toBe(0);
+  await expectTab(page).toEqual(['haproxy is degraded · Overview · tserf', 'icon-warning.svg']);
+
+  agent.change(changeTo(clusterWith({ 'lb-1': dead, 'lb-2': dead })));
+
+  await expectText(page.locator('.alerts')).toContain('haproxy is down.');
+  expect(await redParts(page).count()).toBeGreaterThan(0);
+});
+
+test('a deploy that was rolled back is neither an alert nor a headline after an hour', async () => {
+  const { page } = await open('overview', threeFaults(61));
+
+  await expectText(page.locator('.alerts')).toMatch(/^web-7 failed\..* 4 min$/);
+  await page.getByRole('link', { name: 'Releases' }).click();
+
+  await expectText(page.locator('h1')).toBe('Every node runs the desired version.');
+});
+
+test('the node table shows memory, disk, drain, maintenance and shutdowns', async () => {
+  const { page } = await open('overview?q=role=web&sort=node', plannedWork());
+  await page.evaluate('scrollTo(0, document.body.scrollHeight)');
+
+  await expectText(page.locator('tbody tr').first()).toMatch(/^web-1 .* 29 % 94 %$/);
+  await expectText(page.locator('tbody .health')).toBe(
+    [
+      'disk needs attention',
+      'maintenance until 15:54: kernel upgrade',
+      'shop is drained',
+      'up',
+      'shop is down',
+      'up',
+      'shut down 9 minutes ago, overdue',
+      'up',
+    ].join(' '),
+  );
+});
+
+test("a service's page has the output, the warnings, and a command for each problem", async () => {
+  const { page } = await open('overview', plannedWork());
+
+  await page.getByRole('link', { name: 'shop', exact: true }).click();
+
+  await expectText(page.locator('.output')).toBe('status 503');
+  await expectText(page.locator('main')).toContain('web-1: The disk of / is 94 % full');
+  expect(await commands(page)).toEqual([
+    'tserf logs -to name=web-5 shop',
+    'tserf deploy restart -to name=web-5 shop',
+    'systemctl status tserf',
+    'tserf maintenance -for 1h web-7',
+    'tserf retire web-7',
+    'tserf tags -delete drain',
+    'tserf maintenance end web-2',
+  ]);
+});
+
+test('a service that tserf does not deploy gets no commands for apps, and a healthy one none at all', async () => {
+  const sample = clusterWith({ 'db-2': failing('postgres', 'timeout', 2) });
+  const { page, agent } = await open('service?name=postgres', sample);
+
+  expect(await commands(page)).toEqual([
+    'systemctl status postgres',
+    'tserf maintenance -for 1h db-2',
+  ]);
+  await page.goto(agent.url('service?name=shop'));
+
+  await expectText(page.locator('h1')).toBe('shop is up.');
+  expect(await commands(page)).toEqual([]);
+});
+
+test('the title of a hidden tab follows the headline, and says when the agent is lost', async () => {
+  const sample = clusterWith({});
+  const { page, agent } = await open('map', sample);
+  const hide = () =>
+    page.evaluate(`
+      Object.defineProperty(document, 'hidden', { value: true, configurable: true });
+      document.dispatchEvent(new Event('visibilitychange'))`);
+  await expectTab(page).toEqual(['Map · tserf', 'icon.svg']);
+
+  sample.state.headline = { level: 'critical', text: 'shop is down.' };
+  await hide();
+  await expectTab(page).toEqual(['shop is down · Map · tserf', 'icon-critical.svg']);
+
+  agent.stop();
+  await hide();
+  await expectTab(page).toEqual(['No answer · Map · tserf', 'icon-warning.svg']);
+});
+
+function changeTo({ state: { headline, services, nodes } }: Sample) {
+  return { headline, services, nodes };
+}
