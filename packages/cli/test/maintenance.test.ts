@@ -68,7 +68,26 @@ test('a maintenance drains a node across restarts, costs no availability, and ca
   expect(broken?.lastHour).not.toContain('0');
   expect(broken?.day ?? 1).toBe(1);
 
-  expect(await run('end', 'web-2')).toMatchObject({ code: 0 });
+  const time = expect.stringMatching(/Z$/);
+  expect(JSON.parse((await run('list', '-format=json')).stdout)).toEqual([
+    {
+      node: 'web-2',
+      type: 'maintenance',
+      by: 'ada',
+      at: time,
+      until: time,
+      reason: 'kernel upgrade',
+    },
+  ]);
+  expect(JSON.parse((await run('end', 'web-2', '-format=json')).stdout)).toEqual({
+    ok: true,
+    node: 'web-2',
+    live: true,
+    drained: false,
+    stored_on: 2,
+    problems: [],
+    unreached: [],
+  });
   expect(seenBy(one, 'web-2')?.tags['drain']).toBeUndefined();
   await waitFor(async () => (await two.services())[0]?.lastHour.includes('0'));
 });

@@ -72,8 +72,9 @@ export class DryRuns {
     const sources = await this.#host.locate(spec);
     if (sources?.length === 0)
       throw new Error(`no live member has the content of ${spec.version}: send it again`);
-    const previewOf = async ({ name, role, silence }: Census['nodes'][number]) => {
+    const previewOf = async ({ name, role, silence, isInMaintenance }: Census['nodes'][number]) => {
       if (role === 'target') return this.#preview(name, spec, key, sources ?? []);
+      if (isInMaintenance) return bareResult('skipped', 'it is in maintenance');
       return silence ? bareResult('unreachable', silence) : bareResult('skipped', 'it has failed');
     };
     const targets = nodes.filter(({ role }) => role !== 'bystander');
