@@ -29,6 +29,7 @@ export class Convergence {
   }
 
   reported({ end, spec }: Progress): void {
+    if (spec.isRestart) return;
     if (end?.result === 'succeeded' && end.code === undefined) this.#promised.push(spec);
   }
 
