@@ -30,6 +30,8 @@ const secret = testsIn('packages/handlers/test/shared/secrets');
 const knownHosts = testsIn('packages/handlers/test/shared/recipients/known-hosts');
 const severalFiles = testsIn('packages/handlers/test/config-push/several-files');
 const trustFile = testsIn('packages/handlers/test/config-push/trust-file');
+const logs = testsIn('packages/handlers/test/deploy/logs');
+const removal = testsIn('packages/handlers/test/deploy/removal');
 const releaseFiles = testsIn('packages/handlers/test/deploy/release-files');
 const signing = testsIn('packages/handlers/test/rollout-commands/signed');
 const contentStore = testsIn('packages/rollout/test/content/content-store');
@@ -40,6 +42,7 @@ const hostileMember = testsIn('packages/rollout/test/engine/hostile-member');
 const verifyCommand = testsIn('packages/signing/test/verify-command');
 const browser = testsIn('test/browser/real-agent');
 const debian = testsIn('test/debian/debian');
+const containers = testsIn('test/docker/deploy');
 const signedEvents = testsIn('test/interop/signed-events');
 const attacks = testsIn('test/real/rollout-attacks');
 const secrets = testsIn('test/real/secrets');
@@ -115,6 +118,8 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
         'a replayed command does not revive a maintenance that has ended, also after a restart',
       ),
     ],
+  'start `tserf logs`, or take over a session of it': [logs("a member can read an app's logs neither without a signature nor with a command that it has seen")],
+  "choose the image of a container's deploy": [containers('a target refuses a digest that the tag does not lead to, unless an operator has chosen it'), signing('a digest from the agent is signed as new only if the targets will compare it with the tag')],
 
   'change the resource, version, content or targets of what you sign': [
     signing('an agent cannot change what is signed (%#)'),
@@ -134,6 +139,7 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
   'crowd out the commands of other operators': [
     operators('a forgotten order counts as used, but no signer can crowd out the orders of others'),
   ],
+  'use `logs` or `deploy remove -delete-data` with only the role for deploys': [logs('reading logs needs its own role, is audited, and names the nodes that fail'), removal("deleting an app's data needs a confirmation and a role of its own")],
   "start a rollout, or change `operators`, `revoked_keys` or the agent's configuration, after it has expired":
     [
       expiredSigners('an agent does not coordinate a backdated spec'),

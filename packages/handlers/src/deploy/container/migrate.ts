@@ -44,7 +44,7 @@ async function startAndWait(docker: Docker, name: string, signal: AbortSignal): 
   try {
     await docker.run(['start', '--attach', name], signal, { name: "the hook 'migrate'" });
   } catch (error) {
-    const hasExited = error instanceof ShellCommandError && error.failure.startsWith('exit status');
+    const hasExited = error instanceof ShellCommandError && !error.wasKilled;
     if (hasExited && !(await docker.isRunning(name, noSignal).catch(() => true))) throw error;
     const { message, output } = stepError(error);
     throw new InterruptedStepError(message, output);
