@@ -118,8 +118,19 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
         'a replayed command does not revive a maintenance that has ended, also after a restart',
       ),
     ],
-  'start `tserf logs`, or take over a session of it': [logs("a member can read an app's logs neither without a signature nor with a command that it has seen")],
-  "choose the image of a container's deploy": [containers('a target refuses a digest that the tag does not lead to, unless an operator has chosen it'), signing('a digest from the agent is signed as new only if the targets will compare it with the tag')],
+  'start `tserf logs`, or take over a session of it': [
+    logs(
+      "a member can read an app's logs neither without a signature nor with a command that it has seen",
+    ),
+  ],
+  "choose the image of a container's deploy": [
+    containers(
+      'a target refuses a digest that the tag does not lead to, unless an operator has chosen it',
+    ),
+    signing(
+      'a digest from the agent is signed as new only if the targets will compare it with the tag',
+    ),
+  ],
 
   'change the resource, version, content or targets of what you sign': [
     signing('an agent cannot change what is signed (%#)'),
@@ -139,7 +150,10 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
   'crowd out the commands of other operators': [
     operators('a forgotten order counts as used, but no signer can crowd out the orders of others'),
   ],
-  'use `logs` or `deploy remove -delete-data` with only the role for deploys': [logs('reading logs needs its own role, is audited, and names the nodes that fail'), removal("deleting an app's data needs a confirmation and a role of its own")],
+  'use `logs` or `deploy remove -delete-data` with only the role for deploys': [
+    logs('reading logs needs its own role, is audited, and names the nodes that fail'),
+    removal("deleting an app's data and secrets needs a confirmation and a role of its own"),
+  ],
   "start a rollout, or change `operators`, `revoked_keys` or the agent's configuration, after it has expired":
     [
       expiredSigners('an agent does not coordinate a backdated spec'),

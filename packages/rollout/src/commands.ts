@@ -10,7 +10,6 @@ export type {
 } from './commands/definition.js';
 export { restartFlags } from './commands/flags.js';
 export { rolloutResult, watchRollout } from './commands/follow.js';
-export { prepareForget } from './commands/forget.js';
 export { resultText } from './commands/progress-text.js';
 export { restartPlan, restartProblem } from './commands/restart.js';
 export { Submitter } from './commands/submit.js';

@@ -1,9 +1,12 @@
 // @module-tag slow
+import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { TestCluster, TestOperator } from '@tserf/agent/testing';
+import { invokeCommand } from '@tserf/command/testing';
 import { newTickets } from '@tserf/signing';
 import { expect, test, vi } from 'vitest';
+import { command as secretCommand } from '../../src/deploy/commands/secret/index.js';
 import deploy from '../../src/deploy/index.js';
 import { removalProtocol } from '../../src/deploy/removal/protocol.js';
 import { run } from '../rollout-commands/run.js';
@@ -76,7 +79,7 @@ test('removing an app keeps its data, is no outage, and allows a later deploy', 
   expect(existsSync(pathIn('a', 'current/uploads/photo'))).toBe(true);
 }, 120_000);
 
-test("deleting an app's data needs a confirmation and a role of its own", async () => {
+test("deleting an app's data and secrets needs a confirmation and a role of its own", async () => {
   await using site = await deployed(['a']);
   const { cluster, command, pathIn } = site;
   const { ticketKey, ticketFor } = newTickets();
@@ -94,10 +97,21 @@ test("deleting an app's data needs a confirmation and a role of its own", async 
   expect(await command(ada, 'remove', 'shop', '-delete-data')).toMatchObject(failure('-yes'));
   expect(await command(ci, 'status', 'shop')).toMatchObject({ code: 0 });
 
+  const secret = (...args: string[]) =>
+    invokeCommand(secretCommand, args, {
+      env: cluster.node('lb').env(ada),
+      input: Buffer.from('swordfish'),
+    });
+  expect(await secret('set', 'shop', 'TOKEN', '-new-recipients=accept')).toMatchObject({ code: 0 });
+  const filesWithSecret = () =>
+    spawnSync('grep', ['-rl', 'swordfish', cluster.node('a').dir]).stdout.toString();
+  expect(filesWithSecret()).not.toBe('');
+
   const { stdout } = await command(ada, 'remove', 'shop', '-delete-data', '-yes', '-format=json');
 
   expect(JSON.parse(stdout)).toMatchObject({ ok: true, nodes: [{ name: 'a', kept_data: null }] });
   expect(existsSync(pathIn('a', 'shared'))).toBe(false);
+  await vi.waitFor(() => expect(filesWithSecret()).toBe(''), patience);
 }, 120_000);
 
 test('names a node that is away or has lost the entry, and finishes when it is repeated', async () => {

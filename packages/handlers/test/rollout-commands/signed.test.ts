@@ -75,11 +75,26 @@ test.for(['deploy shop 1.2', 'deploy rollback shop'])(
   },
 );
 
-test('an agent can choose neither the digest of an image nor a later time', async () => {
-  const image = await give('deploy shop 1.2', { content: { digest: 'evil' } });
+test('a digest from the agent is signed as new only if the targets will compare it with the tag', async () => {
+  const digest = `sha256:${'e'.repeat(64)}`;
+  const chosen = `sha256:${'a'.repeat(64)}`;
+  const offer = async (content: object, flag = '') =>
+    (await give(`deploy shop 1.2${flag}`, { content })).given;
+
+  const fromTag = await offer({ digest, isFromTag: true });
+
+  expect(fromTag).toHaveProperty('content', { digest, isFromTag: true });
+  expect(fromTag).not.toHaveProperty('isKept');
+  expect(await offer({ digest })).toHaveProperty('isKept', true);
+  expect(await offer({ digest, isFromTag: true, more: 1 })).toHaveProperty('isKept', true);
+  expect(await offer({ digest }, ` -checksum=${chosen}`)).toHaveProperty('content', {
+    digest: chosen,
+  });
+});
+
+test('an agent cannot choose a later time', async () => {
   const later = await give('deploy shop 1.2', { earliestMs: Date.now() + 3_600_000 });
 
-  expect(image.given).toHaveProperty('content', {});
   expect(later).toMatchObject({
     given: undefined,
     stdout: expect.stringContaining('in the future'),

@@ -90,7 +90,8 @@ export async function runCommand(
       ? `timed out after ${formatGoDuration(timeoutMs)}`
       : failureText(result.end, program.file);
     if (failure === undefined) return output;
-    const wasKilled = result.end.type === 'signalled' || result.end.type === 'aborted';
+    // A command that handles SIGTERM exits with a status, although it has not finished.
+    const wasKilled = limited.aborted || result.end.type === 'signalled';
     throw new ShellCommandError(name ?? quotedName(script), failure, output, { wasKilled });
   });
 }

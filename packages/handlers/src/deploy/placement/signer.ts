@@ -20,7 +20,8 @@ export async function findSessionSigner(
   subject: Subject,
 ): Promise<SessionSigner> {
   const rule = await client.call(kind.protocol.requests.signing, { resource: subject.resource });
-  const sign = rule === null ? undefined : await findSigner(context, client, subject);
+  const sign =
+    rule === null ? undefined : await findSigner(context, client, subject, { checksRole: true });
   return async (terms, to) => {
     const { ticketKey, ticketFor } = newTickets();
     const fields = { ...terms, ...subject, to, ticketKey };

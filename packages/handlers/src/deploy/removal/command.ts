@@ -9,11 +9,12 @@ import {
   memberAsker,
   type Result,
   type RpcClient,
+  type SignerContext,
   showValue,
   signerFlags,
   yesFlag,
 } from '@tserf/command';
-import { prepareForget } from '@tserf/rollout/commands';
+import { Submitter } from '@tserf/rollout/commands';
 import { readStatus } from '@tserf/rollout/protocol';
 import { follow, type SessionCommand } from '../../shared/sessions/follow.js';
 import type { Removal } from '../app/app.js';
@@ -21,6 +22,8 @@ import { agentApp } from '../app/options.js';
 import { type AppNodes, findAppNodes } from '../placement/find-nodes.js';
 import { findSessionSigner } from '../placement/signer.js';
 import { kind } from '../protocol.js';
+import { grantName, resourceOf, secretAction } from '../secrets/names.js';
+import { secretsProtocol } from '../secrets/protocol.js';
 import {
   type RemovalRequest,
   type RemovalTerms,
@@ -39,12 +42,15 @@ const outputLimit = 16_384;
 export const removeCommand = defineAgentCommand({
   usage: 'deploy remove [options] app',
   description: [
-    "Takes an app out of its load balancers, stops it on all nodes for good, and deletes its releases. Its data in 'shared' stays, and the command says where. Afterwards, you can delete the app's entry from the nodes' configuration, or deploy it again.",
-    'Your SSH key needs the role deploy.APP@tserf, and with -delete-data also delete-data.APP@tserf.',
+    "Takes an app out of its load balancers, stops it on all nodes for good, and deletes its releases. Its secrets and its data in 'shared' stay, and the command says where. Afterwards, you can delete the app's entry from the nodes' configuration, or deploy it again.",
+    'Your SSH key needs the role deploy.APP@tserf, and with -delete-data also delete-data.APP@tserf and, if it has secrets, secret.APP/*@tserf.',
     'Exits with 1 if the app may still be on a node, such as one that is down. Repeating the command is harmless.',
   ],
   flags: {
-    'delete-data': bool("Also delete the data in 'shared', or the container's volumes.", false),
+    'delete-data': bool(
+      "Also delete its secrets, and the data in 'shared' or the container's volumes.",
+      false,
+    ),
     ...yesFlag,
     ...signerFlags,
   },
@@ -67,14 +73,17 @@ export const removeCommand = defineAgentCommand({
       throw new CommandError(
         '-delete-data needs a confirmation, and there is no terminal: add -yes',
       );
+    // This also brings the agent's list of secrets up to date.
+    await refuseDuringRollout(client, app);
     // A missing role must show before anything has changed.
     const sign = await findSessionSigner(context, client, removalSubject(request));
-    const forget = await prepareForget(context, client, kind, app);
-    const question = `Delete ${app} and all its data on ${countNodes(nodes.configured.length)}? This cannot be undone.`;
+    const submitters = await openSubmitters(context, client, request);
+    const question = `Delete ${app} with all its data and secrets on ${countNodes(nodes.configured.length)}? This cannot be undone.`;
     if (request.deletesData && !(await isConfirmed(io, question, flags.yes))) return 1;
 
-    await refuseDuringRollout(client, app);
-    await forget();
+    // A rollout may have begun while the user was asked.
+    if (request.deletesData) await refuseDuringRollout(client, app);
+    for (const submitter of submitters) await submitter.forget({ mayBeUnknown: true });
     const signed = await sign({ verb: 'remove' } satisfies RemovalTerms, {});
     const outcomes = skippedNodes(app, nodes);
     const ask = memberAsker(client, removalProtocol.queries.remove);
@@ -90,6 +99,27 @@ export const removeCommand = defineAgentCommand({
     return resultOf(request, outcomes);
   },
 });
+
+/** One for each resource that is forgotten. The app comes first, so that no node restarts it without its secrets. */
+async function openSubmitters(
+  context: SignerContext,
+  client: RpcClient,
+  { app, deletesData }: RemovalRequest,
+): Promise<Submitter[]> {
+  const secrets = deletesData ? await secretNames(client, app) : [];
+  const names = secrets.length > 0 ? [...secrets, grantName] : [];
+  const submitters: Submitter[] = [];
+  for (const resource of [app, ...names.map((name) => resourceOf(app, name))]) {
+    const options = { resource, otherActions: [secretAction], checksRole: true };
+    submitters.push(await Submitter.open({ context, client, kind, ...options }));
+  }
+  return submitters;
+}
+
+async function secretNames(client: RpcClient, app: string): Promise<string[]> {
+  const secrets = await client.call(secretsProtocol.requests.secrets, { app });
+  return secrets.map(({ name }) => name);
+}
 
 async function removeFrom(
   node: string,
