@@ -46,6 +46,7 @@ const lines = [
   'reachability -early',
   'rtt one',
   'simulate -nodes=3 -events=1 -kill=1',
+  'status',
   'tags -set=role=web',
   'token new ci -permissions=read',
   'token temporary',

@@ -48,6 +48,7 @@ export {
   formatTable,
   type Value,
 } from './output/columns.js';
+export { fitTable, wrapWords } from './output/fit-table.js';
 export { type Io, onStopSignal, type Signal, type TextSink } from './output/io.js';
 export { formatJson, formatJsonLine, type JsonValue, toJson } from './output/json.js';
 export { countNodes, groupNodes } from './output/node-groups.js';

@@ -66,6 +66,7 @@ export const ownCommands = (catalog: () => Catalog): readonly CommandEntry[] =>
       'Simulates a cluster of any size, to plan it',
       () => import('../commands/simulate.js'),
     ],
+    status: ['Shows whether all services and nodes are OK', () => import('../commands/status.js')],
     tags: ["Changes the agent's tags", () => import('../commands/tags.js')],
     token: ['Makes tokens for the clients of an agent', () => import('../commands/token.js')],
     unit: ['Reloads or restarts an allowed systemd service', () => import('../commands/unit.js')],

@@ -1,4 +1,5 @@
 import { nearestWord } from '@tserf/core/internal';
+import { wrapWords } from '../output/fit-table.js';
 import { sortedByName } from '../output/order.js';
 import type { CommandEntry, CommandGroupDefinition, CommandText } from './command-types.js';
 import type { FlagTable } from './flags.js';
@@ -87,15 +88,7 @@ function formatParagraphs(description: CommandText['description']): string[] {
 }
 
 function wrap(paragraph: string, indent: string): string {
-  const lines: string[] = [];
-  let line = '';
-  for (const word of paragraph.split(' ')) {
-    if (line !== '' && indent.length + line.length + 1 + word.length > WIDTH) {
-      lines.push(indent + line);
-      line = word;
-    } else {
-      line = line === '' ? word : `${line} ${word}`;
-    }
-  }
-  return [...lines, indent + line].join('\n');
+  return wrapWords(paragraph, WIDTH - indent.length)
+    .map((line) => indent + line)
+    .join('\n');
 }

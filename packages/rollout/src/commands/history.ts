@@ -1,10 +1,10 @@
 import {
   agentFlags,
-  alignColumns,
   CommandError,
   countNodes,
   defineCommand,
   duration,
+  fitTable,
   type Result,
   type RpcClient,
   showValue,
@@ -51,11 +51,17 @@ export const command = defineCommand({
     const { verify, since = verify ? Number.POSITIVE_INFINITY : weekMs } = context.flags;
     const sinceMs = Date.now() - since;
     if (verify) return (await import('./audit/verify.js')).verifyHistory(context, sinceMs);
-    return withAgent(context, 'Error asking for the history', (client) => show(client, sinceMs));
+    return withAgent(context, 'Error asking for the history', (client) =>
+      show(client, sinceMs, context.io.stdout.columns),
+    );
   },
 });
 
-async function show(client: RpcClient, sinceMs: number): Promise<Result> {
+async function show(
+  client: RpcClient,
+  sinceMs: number,
+  columns: number | undefined,
+): Promise<Result> {
   const requests = (await client.handlers()).flatMap(({ name, plugin, traits }) =>
     plugin !== undefined && traits.includes(rolloutTrait)
       ? client.call(rolloutProtocol(plugin).requests.history, { sinceMs }, { handler: name })
@@ -70,7 +76,9 @@ async function show(client: RpcClient, sinceMs: number): Promise<Result> {
       entries.map((entry) => ({ ...entry, command: commandOf(entry, kind) })),
     )
     .sort((one, other) => one.endedMs - other.endedMs);
-  const text = alignColumns(entries.map(lineOf)) || 'Nothing was changed in this time';
+  const text =
+    fitTable(entries.map(lineOf), { columns }).flat().join('\n') ||
+    'Nothing was changed in this time';
   const json = entries.map((entry) => historyJson(entry, entry.command));
   if (omitted === 0) return { text, json };
   return {

@@ -1,0 +1,92 @@
+import { type ClusterStatus, leasesQuery, readStatus } from '@tserf/agent/plugin';
+import type { RpcClient } from '@tserf/command';
+import { bool, defineAgentCommand, onStopSignal, printResult, toJson } from '@tserf/command';
+import { choosePaint, watch } from '@tserf/command/terminal';
+import { abortable } from '@tserf/core/internal';
+import { type RunningRollout, type StatusReport, statusLines } from '../format/status-text.js';
+
+const exitCodes = { ok: 0, notice: 0, warning: 1, critical: 2 } as const;
+
+/** How long a node that doesn't answer may delay the output. */
+const leasesTimeoutMs = 1_500;
+
+/** Up to this many nodes are asked directly, which is faster than gossip. */
+const directLimit = 50;
+
+export const command = defineAgentCommand({
+  usage: 'status [options]',
+  description: [
+    'Shows whether everything is OK: each service with its version and how many nodes serve it, then the nodes that need attention, then running rollouts. "tserf uptime" has the details for each node.',
+    'Exits with 2 when a service is down on all its nodes. Exits with 1 when a service is degraded or starting, a node has failed or shut down, or the agent cannot be asked. Maintenance and warnings leave the exit code 0.',
+  ],
+  flags: {
+    watch: bool(
+      'Keep running until Ctrl-C: live on a terminal, and otherwise print after each change.',
+      false,
+    ),
+  },
+  examples: [
+    ['tserf status -watch', 'Follow a reboot or a deploy.'],
+    [
+      `tserf status -format=json | jq -r '.services[] | select(.state == "outage") | .name'`,
+      'The services that are down.',
+    ],
+  ],
+  failure: 'Error asking for the status',
+  async run(context, client) {
+    const { flags, io } = context;
+    let exitCode = 1;
+    const read = async (signal?: AbortSignal) => {
+      const report = await abortable(signal, () => readReport(client));
+      exitCode = exitCodes[report.status.headline.level];
+      return report;
+    };
+    const text = (report: StatusReport) =>
+      statusLines(report, io.stdout.columns, choosePaint(io)).join('\n');
+    if (!flags.watch) {
+      const report = await read();
+      printResult(context, text(report), jsonOf(report));
+      return exitCode;
+    }
+    const stopping = new AbortController();
+    onStopSignal(io, () => stopping.abort());
+    await watch(context, stopping.signal, {
+      read,
+      render: ({ look, clock }, { columns, rows }, paint) => [
+        ...statusLines(look.status, columns, paint).slice(0, rows - 1),
+        paint.dim(clock),
+      ],
+      text,
+      json: jsonOf,
+      keyOf: (report) =>
+        JSON.stringify(report, (key, value) => (key === 'atMs' || key === 'sinceMs' ? 0 : value)),
+    });
+    return exitCode;
+  },
+});
+
+async function readReport(client: RpcClient): Promise<StatusReport> {
+  const { status, isSerfAgent } = await readStatus(client);
+  return { status, isSerfAgent, rollouts: isSerfAgent ? [] : await readRollouts(client, status) };
+}
+
+/** Every kind of rollout holds leases on its targets, so no plugin has to be asked. */
+async function readRollouts(client: RpcClient, status: ClusterStatus): Promise<RunningRollout[]> {
+  const live = status.nodes.filter(({ isAlive }) => isAlive).map(({ name }) => name);
+  const nodes = live.length <= directLimit ? live : undefined;
+  const byId = new Map<string, RunningRollout>();
+  for await (const reply of client.ask(leasesQuery, {}, { nodes, timeoutMs: leasesTimeoutMs }))
+    for (const { holder, services } of reply.status === 'ok' ? reply.output : []) {
+      // Such a lease belongs to a single node that reconciles.
+      if (holder.isPreemptible) continue;
+      const { id, description, coordinator, sinceMs } = holder;
+      const all = new Set([...(byId.get(id)?.services ?? []), ...services]);
+      byId.set(id, { description, coordinator, sinceMs, services: [...all].sort() });
+    }
+  return [...byId.values()].sort((a, b) => a.sinceMs - b.sinceMs);
+}
+
+function jsonOf({ status, rollouts }: StatusReport) {
+  const { atMs, headline, services, nodes } = status;
+  return toJson({ atMs, headline, services, nodes, rollouts });
+}

@@ -1,0 +1,161 @@
+import type { ClusterStatus, NodeSummary, ServiceSummary } from '@tserf/agent/plugin';
+import { countNodes, fitTable, showDuration, showValue, wrapWords } from '@tserf/command';
+import type { Paint } from '@tserf/command/terminal';
+import { shellWord } from '@tserf/core/internal';
+
+export interface StatusReport {
+  readonly status: ClusterStatus;
+  readonly isSerfAgent: boolean;
+  readonly rollouts: readonly RunningRollout[];
+}
+
+export interface RunningRollout {
+  readonly description: string;
+  readonly coordinator: string;
+  /** By the coordinator's clock. */
+  readonly sinceMs: number;
+  readonly services: readonly string[];
+}
+
+/** Further nodes that need attention are only counted, so that the status fits on one screen. */
+const nodeLimit = 10;
+
+/** More nodes in the same state are counted instead of named, and further versions are left out. */
+const nameLimit = 3;
+
+const serfNote =
+  'This agent runs Serf, which knows only failed nodes and the services in "down" tags. Ask a tserf agent for the rest.';
+
+const noServicesNote =
+  'No services: deploy an app, or add "checks" to the handler "@tserf/handlers/uptime".';
+
+type Color = 'red' | 'yellow' | 'green' | 'cyan' | 'dim';
+
+interface Row {
+  readonly cells: readonly string[];
+  readonly color?: Color | undefined;
+}
+
+const levelColors = { critical: 'red', warning: 'yellow', notice: 'cyan', ok: 'green' } as const;
+
+const serviceColors: Record<ServiceSummary['state'], Color | undefined> = {
+  outage: 'red',
+  degraded: 'yellow',
+  starting: 'yellow',
+  maintenance: 'cyan',
+  undeployed: 'dim',
+  ok: undefined,
+};
+
+/** The output of `tserf status`, for a terminal of this width. */
+export function statusLines(
+  report: StatusReport,
+  columns: number | undefined,
+  paint: Paint,
+): string[] {
+  const { status, isSerfAgent, rollouts } = report;
+  const paragraph = (text: string, color: Color) =>
+    wrapWords(showValue(text), columns || Number.POSITIVE_INFINITY).map(paint[color]);
+  const table = (rows: readonly Row[]) =>
+    fitTable(
+      rows.map(({ cells }) => cells.map(showValue)),
+      { columns },
+    ).flatMap((lines, index) => {
+      const color = rows[index]?.color;
+      return color === undefined ? lines : lines.map(paint[color]);
+    });
+
+  const hasVersions = status.services.some(({ versions }) => versions.length > 0);
+  const attention = attentionRows(report);
+  const unlisted = attention.length - nodeLimit;
+  const sections = [
+    paragraph(status.headline.text, levelColors[status.headline.level]).map(paint.bold),
+    table(status.services.map((service) => serviceRow(service, hasVersions))),
+    [
+      ...table(attention.slice(0, nodeLimit)),
+      ...(unlisted > 0 ? paragraph(`and ${unlisted} more: tserf uptime`, 'dim') : []),
+    ],
+    rollouts.flatMap((rollout) => paragraph(rolloutText(rollout, status.atMs), 'cyan')),
+    isSerfAgent ? paragraph(serfNote, 'dim') : [],
+    !isSerfAgent && status.services.length === 0 ? paragraph(noServicesNote, 'dim') : [],
+  ];
+  return sections.flatMap((lines) => (lines.length === 0 ? [] : ['', ...lines])).slice(1);
+}
+
+function serviceRow(service: ServiceSummary, hasVersions: boolean): Row {
+  const { name, state, serving, total, versions } = service;
+  const shown = [...versions.slice(0, nameLimit), ...(versions.length > nameLimit ? ['…'] : [])];
+  const version = hasVersions ? [shown.join(', ') || '-'] : [];
+  return {
+    cells: [name, ...version, `${serving}/${total} serving`, exceptionsOf(service)],
+    color: serviceColors[state],
+  };
+}
+
+/** Why the other nodes don't serve, such as `down on web-2; offline on web-3`. */
+function exceptionsOf({ state, nodes }: ServiceSummary): string {
+  if (state === 'undeployed') return 'not deployed';
+  const states = new Set(nodes.map(({ state }) => state).filter((each) => each !== 'serving'));
+  const parts = [...states].map((each) => {
+    const names = nodes.filter(({ state }) => state === each).map(({ node }) => node);
+    const where = names.length > nameLimit ? countNodes(names.length) : names.join(', ');
+    return `${each === 'empty' ? 'no release' : each} on ${where}`;
+  });
+  return parts.join('; ');
+}
+
+/** Each row has a node, what is wrong with it, and the command that helps. Those with a service that is down come first. */
+function attentionRows({ status, isSerfAgent }: StatusReport): Row[] {
+  const { services, nodes, atMs } = status;
+  const down = new Map<string, string[]>();
+  const lastNodes = new Map<string, number>();
+  const listed = new Set(nodes.map(({ name }) => name));
+  for (const service of services)
+    for (const { node, state, sinceMs } of service.nodes) {
+      if (state === 'down') down.set(node, [...(down.get(node) ?? []), service.name]);
+      if (!listed.has(node)) lastNodes.set(node, sinceMs);
+    }
+  const remove = (node: string) => command(isSerfAgent ? 'force-leave' : 'retire', node);
+  // A Serf agent cannot tell since when.
+  const ago = (sinceMs: number) => (isSerfAgent ? '' : ` ${showDuration(atMs - sinceMs)} ago`);
+
+  const downRows = [...down].map(([node, names]): Row => {
+    const what = names.length === 1 ? `${names[0]} is down` : `${names.length} services are down`;
+    return { cells: [node, what, command('uptime', node)], color: 'yellow' };
+  });
+  const lastNodeRows = [...lastNodes].map(([node, sinceMs]): Row => {
+    const remedy = `start a new node, or to remove its services: ${remove(node)}`;
+    return { cells: [node, `gone${ago(sinceMs)}`, remedy], color: 'yellow' };
+  });
+  const nodeRows = nodes.flatMap((node): Row[] => {
+    const { name, state, sinceMs, isOverdue, warnings } = node;
+    if (state === 'maintenance') return [maintenanceRow(node, atMs)];
+    if (state === 'alive') {
+      const cells = [name, `warning: ${warnings.join(', ')}`, command('uptime', name)];
+      return warnings.length === 0 ? [] : [{ cells }];
+    }
+    const what = `${state === 'failed' ? 'failed' : 'shut down'}${ago(sinceMs)}`;
+    const remedy = `start it, or: ${remove(name)}`;
+    return [{ cells: [name, isOverdue ? `${what}, overdue` : what, remedy], color: 'yellow' }];
+  });
+  return [...downRows, ...lastNodeRows, ...nodeRows];
+}
+
+function maintenanceRow({ name, maintenance }: NodeSummary, nowMs: number): Row {
+  const { by, untilMs = nowMs, reason } = maintenance ?? {};
+  const why = reason === undefined ? `by ${by}` : `${reason}, by ${by}`;
+  const left = `maintenance, ${showDuration(untilMs - nowMs)} left`;
+  return {
+    cells: [name, left, `${why}; when done: ${command('maintenance end', name)}`],
+    color: 'cyan',
+  };
+}
+
+function rolloutText({ description, coordinator, sinceMs }: RunningRollout, nowMs: number): string {
+  return `Running: ${description}, for ${showDuration(nowMs - sinceMs)}, from ${coordinator}`;
+}
+
+/** Any member can choose its name, and the line is meant to be pasted into a shell. */
+function command(words: string, node: string): string {
+  return `tserf ${words} ${node.startsWith('-') ? '-- ' : ''}${shellWord(node)}`;
+}

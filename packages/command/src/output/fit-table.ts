@@ -1,0 +1,64 @@
+import { alignCells, type Cell, joinCells } from './cells.js';
+
+/** The last column is wrapped only if it gets at least this many characters. */
+const narrowestColumn = 24;
+
+/** For a last column that has to go below its row. */
+const indent = '    ';
+
+/**
+ * Aligns a table for a terminal, without breaking words. If it is too wide, its last column is wrapped. If that one would get too narrow, the
+ * `optional` columns are left out, in their order, and if that is not enough, the last column goes below its row.
+ *
+ * @param rows Cells without control characters, the same number in each row.
+ * @param options.columns The width of the terminal, such as `io.stdout.columns`. Without it, each row is one line.
+ * @param options.optional The indexes of the columns that may be left out.
+ * @returns The lines of each row.
+ */
+export function fitTable(
+  rows: readonly (readonly string[])[],
+  options: { readonly columns?: number | undefined; readonly optional?: readonly number[] } = {},
+): string[][] {
+  const { columns, optional = [] } = options;
+  const lasts = rows.map((row) => row.at(-1) ?? '');
+  // An empty last cell keeps the padding of the others.
+  const heads = alignCells(
+    rows.map((row) => [...row.slice(0, -1), ''].map((text): Cell => [text])),
+  ).map((row) => joinCells(row));
+  const headWidth = heads.reduce((widest, head) => Math.max(widest, lengthOf(head)), 0);
+  const room = (columns || Number.POSITIVE_INFINITY) - headWidth;
+  const isTooNarrow = room < narrowestColumn && lasts.some((last) => lengthOf(last) > room);
+  const [dropped, ...others] = optional;
+  if (isTooNarrow && dropped !== undefined)
+    return fitTable(
+      rows.map((row) => row.filter((_, column) => column !== dropped)),
+      { columns, optional: others.map((column) => (column > dropped ? column - 1 : column)) },
+    );
+
+  return heads.map((head, index) => {
+    const last = lasts[index] ?? '';
+    if (lengthOf(last) <= room) return [(head + last).trimEnd()];
+    const lines = wrapWords(last, room);
+    if (!isTooNarrow && lines.every((line) => lengthOf(line) <= room))
+      return lines.map((line, at) => (at === 0 ? head : ' '.repeat(headWidth)) + line);
+    const width = room + headWidth;
+    const below = last === '' ? [] : wrapWords(last, width - indent.length);
+    return [...wrapWords(head.trimEnd(), width), ...below.map((line) => indent + line)];
+  });
+}
+
+/** Breaks a text at spaces into lines of at most `width` characters. A longer word gets a line of its own. */
+export function wrapWords(text: string, width: number): string[] {
+  const lines: string[] = [];
+  let line = '';
+  for (const [, spaces = '', word = ''] of text.matchAll(/( *)([^ ]+)/g)) {
+    const isFull = line !== '' && lengthOf(line + spaces + word) > width;
+    if (isFull) lines.push(line);
+    line = isFull ? word : line + spaces + word;
+  }
+  return [...lines, line];
+}
+
+function lengthOf(text: string): number {
+  return [...text].length;
+}

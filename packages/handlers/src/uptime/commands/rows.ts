@@ -1,0 +1,158 @@
+import {
+  byCodePoint,
+  type ClusterStatus,
+  type NodeSummary,
+  readStatus,
+  type ServiceInstance,
+  type ServiceStatus,
+  servicesQuery,
+  warningsQuery,
+} from '@tserf/agent/plugin';
+import type { InputOf, OutputOf } from '@tserf/client';
+import { CommandError, type RpcClient } from '@tserf/command';
+import { isSerfAgentRefusal } from '../serf-agent.js';
+
+export interface Row extends Partial<Omit<ServiceStatus, 'name' | 'state'>> {
+  readonly state: ServiceStatus['state'] | 'drained' | 'empty' | 'maintenance' | 'warning';
+  readonly node: string;
+  /** Undefined for a node without services that is missing or in maintenance. */
+  readonly service?: string;
+  /** The name of a warning, whose message is in `reason`. Such a row has no `service`. */
+  readonly warning?: string;
+}
+
+export interface Uptime {
+  /** Those that are down come first, and warnings last. */
+  readonly rows: readonly Row[];
+  /** Whether one of the rows is down. For the whole cluster, also whenever `tserf status` fails. */
+  readonly hasProblem: boolean;
+}
+
+/** The services of these nodes, or of all. Their states are those of `tserf status`, and the nodes themselves add the details. */
+export async function readUptime(client: RpcClient, names: readonly string[]): Promise<Uptime> {
+  const { status } = await readStatus(client);
+  const instances = instancesByNode(status);
+  const summaries = new Map(status.nodes.map((node) => [node.name, node]));
+  const known = new Set([...summaries.keys(), ...instances.keys()]);
+  const missing = names.find((name) => !known.has(name));
+  if (missing !== undefined) throw new CommandError(`there is no member "${missing}"`);
+  const shown = names.length === 0 ? known : new Set(names);
+  const nodes = status.nodes.filter(({ name }) => shown.has(name));
+  const live = nodes.filter(({ isAlive }) => isAlive).map(({ name }) => name);
+  const [answers, warnings] = await Promise.all([
+    askNodes(client, servicesQuery, names.length === 0 ? undefined : live),
+    readWarnings(client, nodes),
+  ]);
+  const rows = [...shown].flatMap((node) => {
+    const summary = summaries.get(node);
+    const own = instances.get(node) ?? new Map<string, ServiceInstance>();
+    const checked = answers.get(node) ?? [];
+    const found = summary?.isAlive
+      ? liveRows(node, own, checked)
+      : absentRows(node, summary, own, status.atMs);
+    if (summary?.maintenance === undefined) return found;
+    const { by, reason = `by ${by}` } = summary.maintenance;
+    const change = { state: 'maintenance', forMs: status.atMs - summary.sinceMs, reason } as const;
+    return (found.length === 0 ? [{ node }] : found).map((row): Row => ({ ...row, ...change }));
+  });
+  const rank = ({ state, node, service = '' }: Row) =>
+    `${state === 'down' ? 0 : 1} ${node} ${service}`;
+  rows.sort((one, other) => byCodePoint(rank(one), rank(other)));
+  const isClusterFailing =
+    names.length === 0 && ['warning', 'critical'].includes(status.headline.level);
+  return {
+    rows: [...rows, ...warnings],
+    hasProblem: isClusterFailing || rows.some(({ state }) => state === 'down'),
+  };
+}
+
+/** The services of one node, by their names. */
+type Instances = ReadonlyMap<string, ServiceInstance>;
+
+function instancesByNode({ services }: ClusterStatus): Map<string, Instances> {
+  const byNode = new Map<string, Map<string, ServiceInstance>>();
+  for (const { name, nodes } of services)
+    for (const instance of nodes)
+      byNode.set(instance.node, (byNode.get(instance.node) ?? new Map()).set(name, instance));
+  return byNode;
+}
+
+function liveRows(node: string, instances: Instances, checked: readonly ServiceStatus[]): Row[] {
+  const reported = checked.map(
+    ({ name, ...details }): Row => ({ node, service: name, ...details }),
+  );
+  const names = new Set(checked.map(({ name }) => name));
+  // The service has no check, the node has not answered, or a script has set the tag `down`.
+  const others = [...instances.keys()].filter((service) => !names.has(service));
+  return [...reported, ...others.map((service): Row => ({ node, service, state: 'unknown' }))].map(
+    (row) => {
+      const { state } = instances.get(row.service ?? '') ?? {};
+      if (row.state === 'down') return row;
+      if (state === 'down') return { ...row, state, reason: 'the node names it in its tag "down"' };
+      const isOut = state === 'drained' || state === 'empty' || state === 'starting';
+      return isOut ? { ...row, state, forMs: undefined } : row;
+    },
+  );
+}
+
+/** @param summary Undefined for an ephemeral node that was the last one of a service. */
+function absentRows(
+  node: string,
+  summary: NodeSummary | undefined,
+  instances: Instances,
+  nowMs: number,
+): Row[] {
+  const reason = summary?.state === 'failed' ? 'the node has failed' : 'the node has shut down';
+  const down = (sinceMs: number): Row => ({
+    node,
+    state: 'down',
+    forMs: nowMs - sinceMs || undefined,
+    reason,
+  });
+  if (instances.size === 0) return [down(summary?.sinceMs ?? nowMs)];
+  return [...instances].map(([service, { sinceMs }]) => ({
+    ...down(summary?.sinceMs ?? sinceMs),
+    service,
+  }));
+}
+
+async function readWarnings(client: RpcClient, nodes: readonly NodeSummary[]): Promise<Row[]> {
+  const warned = nodes
+    .filter(({ warnings }) => warnings.length > 0)
+    .sort((one, other) => byCodePoint(one.name, other.name));
+  if (warned.length === 0) return [];
+  const answers = await askNodes(
+    client,
+    warningsQuery,
+    warned.map(({ name }) => name),
+  );
+  return warned.flatMap(({ name: node, warnings }): Row[] => {
+    const known = answers.get(node);
+    if (known !== undefined)
+      return known.map(({ name, message, forMs }) => ({
+        node,
+        warning: name,
+        state: 'warning',
+        reason: message,
+        forMs,
+      }));
+    const reason = 'the node names it in its tag "warn"';
+    return warnings.map((warning) => ({ node, warning, state: 'warning', reason }));
+  });
+}
+
+/** A member that sends no valid reply is left out. Its tags still say what is wrong. */
+async function askNodes<Query extends typeof servicesQuery | typeof warningsQuery>(
+  client: RpcClient,
+  query: Query,
+  nodes: readonly string[] | undefined,
+) {
+  const outputs = new Map<string, OutputOf<Query>>();
+  try {
+    for await (const reply of client.ask(query, {} as InputOf<Query>, { nodes }))
+      if (reply.status === 'ok') outputs.set(reply.from, reply.output);
+  } catch (error) {
+    if (!isSerfAgentRefusal(error)) throw error;
+  }
+  return outputs;
+}

@@ -1,0 +1,65 @@
+import { fitTable, showDuration, showValue, wrapWords } from '@tserf/command';
+import type { Paint } from '@tserf/command/terminal';
+import type { Row } from './rows.js';
+
+const titles = ['NODE', 'SERVICE', 'STATE', 'FOR', 'DAY', 'WEEK', 'MONTH', 'LAST FAILURE'];
+
+/** What a narrow terminal does without, in this order. */
+const optional = ['WEEK', 'MONTH', 'DAY'].map((title) => titles.indexOf(title));
+
+const noServices =
+  'No services: add "checks" to the handler "@tserf/handlers/uptime" of the agents.';
+
+/** The output of `tserf uptime`, for a terminal of this width. */
+export function uptimeLines(
+  rows: readonly Row[],
+  columns: number | undefined,
+  paint: Paint,
+): string[] {
+  const services = rows.filter(({ state }) => state !== 'warning');
+  const warnings = rows.filter(({ state }) => state === 'warning');
+  const lines = serviceTable(services, columns, paint);
+  return warnings.length === 0 ? lines : [...lines, '', ...warningTable(warnings, columns, paint)];
+}
+
+function serviceTable(rows: readonly Row[], columns: number | undefined, paint: Paint): string[] {
+  if (rows.length === 0) return wrapWords(noServices, columns || Number.POSITIVE_INFINITY);
+  const cells = rows.map(({ node, service, state, isFlapping, forMs, reason, ...shares }) =>
+    [
+      node,
+      service,
+      isFlapping ? `${state}, flapping` : state,
+      duration(forMs),
+      ...[shares.day, shares.week, shares.month].map(percent),
+      reason,
+    ].map(cell),
+  );
+  const [heading = [], ...body] = fitTable([titles, ...cells], { columns, optional });
+  return [
+    ...heading.map(paint.dim),
+    ...body.flatMap((lines, at) => (rows[at]?.state === 'down' ? lines.map(paint.red) : lines)),
+  ];
+}
+
+function warningTable(rows: readonly Row[], columns: number | undefined, paint: Paint): string[] {
+  const cells = rows.map(({ node, warning, forMs, reason }) =>
+    [node, warning, duration(forMs), reason].map(cell),
+  );
+  const [heading = [], ...body] = fitTable([['NODE', 'WARNING', 'FOR', 'DETAILS'], ...cells], {
+    columns,
+  });
+  return [...heading.map(paint.dim), ...body.flat().map(paint.yellow)];
+}
+
+function cell(text: string | undefined): string {
+  return text ? showValue(text) : '-';
+}
+
+function duration(ms: number | undefined): string | undefined {
+  return ms === undefined ? undefined : showDuration(ms);
+}
+
+/** Rounded down: only a service that never failed has 100 %. */
+function percent(share: number | undefined): string | undefined {
+  return share === undefined ? undefined : `${Math.floor(share * 10_000) / 100} %`;
+}
