@@ -1,3 +1,4 @@
+import { tmpdir } from 'node:os';
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -54,6 +55,9 @@ export interface ListedMember {
   readonly tags: Readonly<Record<string, string>>;
 }
 
+/** One for each test file, so that an agent without `data_dir` doesn't miss the nodes of another cluster that had its name. */
+const stateDir = join(tmpdir(), `tserf-state-${process.pid}`);
+
 /** A running tserf or Serf agent. */
 export class Agent {
   readonly line: CommandLine;
@@ -92,7 +96,7 @@ export class Agent {
       ...Object.entries(settings.tags ?? {}).flatMap(([key, value]) => ['-tag', `${key}=${value}`]),
       ...(settings.flags ?? []),
     ];
-    const running = new Running(line.command, args, settings.environment);
+    const running = new Running(line.command, args, { XDG_STATE_HOME: stateDir, ...settings.environment });
     const agent = new Agent(line, settings.node, settings.advertise ?? bind, rpc, running);
     await running.printed(/Log data will now stream in/);
     // Serf installs its signal handlers after it has printed this line. Until then, SIGHUP or SIGINT kills it.

@@ -237,6 +237,8 @@ export class Site {
     const config = {
       profile,
       data_dir: join(root, 'data'),
+      // Nothing starts a shop after a power cut unless the test does, so there is nothing to wait for.
+      startup_grace: '0s',
       operators,
       trust_domain: 'test',
       signatures,

@@ -1,3 +1,4 @@
+import { clusterStatus, type StatusFacts } from '@tserf/agent/plugin';
 import { fakeAgent, fakeMember, recordIo } from '@tserf/command/testing';
 import { expect, test } from 'vitest';
 import { main } from '../../src/main/main.js';
@@ -29,10 +30,14 @@ function agentWith(
   members: Parameters<typeof fakeMember>[0][],
   ...answers: ReturnType<typeof answer>[]
 ) {
+  return agentKnowing({ members: members.map(fakeMember) }, ...answers);
+}
+
+function agentKnowing(facts: Partial<StatusFacts>, ...answers: ReturnType<typeof answer>[]) {
+  const none = { nowMs: 100_000, graceMs: 300_000, members: [], inventory: [], records: [] };
   return fakeAgent({
-    members: members.map(fakeMember),
+    call: () => clusterStatus({ ...none, ...facts }),
     ask: () => Object.fromEntries(answers),
-    call: () => [],
   });
 }
 
@@ -51,20 +56,6 @@ test('services that are down come first, and make the exit code 1', async () => 
     ['b', 'web', 'up', '2.3 d', '100 %', '99.99 %', '-', '-'],
     [''],
   ]);
-});
-
-test('nodes in maintenance are shown as such, and leave the exit code 0', async () => {
-  const inMaintenance = { type: 'maintenance', by: 'ada', atMs: Date.now(), untilMs: Date.now() };
-  const agent = fakeAgent({
-    members: [fakeMember({ name: 'a' }), fakeMember({ name: 'b', status: 'failed' })],
-    ask: () => Object.fromEntries([answer('a', redis)]),
-    call: () => ['a', 'b'].map((node) => ({ ...inMaintenance, node })),
-  });
-
-  const { code, stdout } = await run(['uptime'], agent);
-
-  expect(code).toBe(0);
-  expect(stdout).toMatch(/^a +redis +maintenance .*\nb +- +maintenance .* the node is off$/m);
 });
 
 test('warnings follow the services, and leave the exit code 0', async () => {
@@ -103,6 +94,41 @@ test('a node that has failed is down', async () => {
   ]);
 });
 
+const services = [{ name: 'web', condition: 'ready' }] as const;
+
+test('the services of a node that has shut down are down', async () => {
+  const absence = { cause: 'stopped', sinceMs: 40_000 } as const;
+  const agent = agentKnowing({ inventory: [{ node: 'b', services, absence }] });
+
+  const { code, stdout } = await run(['uptime', 'b'], agent);
+
+  expect(code).toBe(1);
+  expect(stdout).toMatch(/\nb +web +down +60 s .* the node has shut down\n$/);
+});
+
+test('a service that is down during maintenance leaves the exit code 0', async () => {
+  const facts = {
+    members: [fakeMember({ name: 'a', tags: { down: 'web' } })],
+    inventory: [{ node: 'a', services }],
+    records: [{ type: 'maintenance', node: 'a', by: 'ada', atMs: 0, untilMs: 200_000 }],
+  } as const;
+
+  const { code, stdout } = await run(['uptime'], agentKnowing(facts, answer('a', { ...web, state: 'down' })));
+
+  expect(code).toBe(0);
+  expect(stdout).toMatch(/\na +web +maintenance +100 s +100 % .* by ada\n$/);
+});
+
+test.each([100, 60, 30])('the table fits into %i columns, and no word is broken', async (columns) => {
+  const reason = 'http://127.0.0.1:80/up: the response has status 503, but 2xx was expected';
+  const agent = agentWith([{ name: 'frankfurt-web-1' }], answer('frankfurt-web-1', { ...redis, reason }));
+
+  const { stdout } = await run(['uptime'], { ...agent, size: { columns, rows: 24 }, env: { NO_COLOR: '1' } });
+
+  expect(stdout.split('\n').filter(({ length }) => length > columns)).toEqual([]);
+  expect(stdout.replace(/\s+/g, ' ')).toContain(reason);
+});
+
 test('an answer that cannot be read does not hide others', async () => {
   const agent = agentWith(
     [{ name: 'a' }, { name: 'b' }],
@@ -131,6 +157,7 @@ test('an agent of Serf knows what the tags say', async () => {
   const { connect } = fakeAgent({
     members: [fakeMember({ name: 'a', tags: { down: 'web' } })],
     isSerf: true,
+    stats: { runtime: { version: 'go1.22' } },
   });
 
   expect((await run(['uptime'], { connect })).stdout).toMatch(/\na +web +down/);

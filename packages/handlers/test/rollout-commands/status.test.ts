@@ -161,6 +161,9 @@ test('the history is sorted by time, in columns', async () => {
     'Dec 26 02:10  ada@laptop  deploy shop 1.7      canceled by bob',
     '',
   ]);
+  const narrow = await run(['history'], { ...agent, size: { columns: 60, rows: 24 } });
+  expect(narrow.stdout.split('\n').filter(({ length }) => length > 60)).toEqual([]);
+  expect(narrow.stdout.split(/\s+/)).toEqual(stdout.split(/\s+/));
 });
 
 test('the JSON of the history has the documented fields, and omitted entries make it exit with 1', async () => {

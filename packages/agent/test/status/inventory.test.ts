@@ -1,0 +1,284 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { Asker } from '@tserf/client';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import type { LocalService } from '../../src/health/service-report.js';
+import { clusterStatus } from '../../src/status/cluster-status.js';
+import { Inventory } from '../../src/status/inventory/inventory.js';
+import { inventoryLimits, inventoryProtocol } from '../../src/status/inventory/protocol.js';
+import { InventoryTable } from '../../src/status/inventory/table.js';
+
+const minuteMs = 60_000;
+const graceMs = 5 * minuteMs;
+const notes: LocalService = { name: 'notes', condition: 'ready', version: '1.7' };
+const { announce, sync } = inventoryProtocol.queries;
+
+interface TestAgent {
+  readonly inventory: Inventory;
+  readonly stopping: AbortController;
+  readonly own: { services: readonly LocalService[]; arePluginsRunning: boolean };
+}
+
+/** Inventories on a network that exists only in the test, with one member list for all. */
+class Network {
+  readonly dir = mkdtempSync(join(tmpdir(), 'tserf-inventory-'));
+  readonly agents = new Map<string, TestAgent>();
+  readonly statuses = new Map<string, string>();
+  readonly warnings: string[] = [];
+  losesGossip = false;
+  transferredEntries = 0;
+
+  async start(self: string, services: readonly LocalService[], isEphemeral = false) {
+    const stopping = new AbortController();
+    const own = { services, arePluginsRunning: true };
+    let hasJoined = false;
+    const inventory = await Inventory.open(join(this.dir, self), {
+      ...this.#askerOf(self),
+      self,
+      log: (level, text) => level === 'WARN' && this.warnings.push(text),
+      signal: stopping.signal,
+      leaving: stopping.signal,
+      config: () => ({ isEphemeral, shutdownGraceMs: graceMs, startupGraceMs: 0 }),
+      members: () => (hasJoined ? this.#members : []),
+      records: () => [],
+      services: () => own.services,
+      arePluginsRunning: () => own.arePluginsRunning,
+    });
+    hasJoined = true;
+    this.statuses.set(self, 'alive');
+    inventory.replicator.greet([...this.agents.keys()]);
+    for (const agent of this.agents.values()) agent.inventory.replicator.greet([self]);
+    this.agents.set(self, { inventory, stopping, own });
+    await this.pass(1_000);
+  }
+
+  async stop(name: string, status: 'left' | 'failed'): Promise<void> {
+    const { inventory, stopping } = this.agent(name);
+    stopping.abort();
+    await inventory.stop();
+    this.agents.delete(name);
+    this.statuses.set(name, status);
+    await this.pass(1_000);
+  }
+
+  async change(name: string, own: Partial<TestAgent['own']>): Promise<void> {
+    Object.assign(this.agent(name).own, own);
+    await this.pass(1_000);
+  }
+
+  async pass(ms: number): Promise<void> {
+    for (const { inventory } of this.agents.values()) inventory.changed();
+    await vi.advanceTimersByTimeAsync(ms);
+  }
+
+  agent(name: string): TestAgent {
+    const agent = this.agents.get(name);
+    if (agent === undefined) throw new Error(`${name} is not running`);
+    return agent;
+  }
+
+  statusOn(name: string) {
+    const inventory = this.agent(name).inventory.nodes();
+    const members = this.#members;
+    return clusterStatus({ nowMs: Date.now(), graceMs, members, inventory, records: [] });
+  }
+
+  get #members() {
+    return [...this.statuses].map(([name, status]) => ({ name, status, tags: {} }));
+  }
+
+  #askerOf(from: string): Asker {
+    const tell = async (_: unknown, input: unknown) => {
+      if (JSON.stringify(input).length > 900) throw new Error('query exceeds limit');
+      for (const { inventory } of this.losesGossip ? [] : this.agents.values())
+        inventory.replicator.onAnnounce(announce.input.parse(input), from);
+    };
+    const answer = (node: string, input: unknown) => {
+      const output = this.agents.get(node)?.inventory.replicator.onSync(sync.input.parse(input), from);
+      this.transferredEntries += output?.entries.length ?? 0;
+      return output ? [{ from: node, status: 'ok', output: sync.output.parse(output) }] : [];
+    };
+    async function* ask(_: unknown, input: unknown, { nodes }: { nodes: string[] }) {
+      yield* nodes.flatMap((node) => answer(node, input));
+    }
+    return { tell, ask } as Asker;
+  }
+}
+
+let network: Network;
+
+beforeEach(async () => {
+  vi.useFakeTimers();
+  network = new Network();
+  await network.start('monitor', []);
+  await network.start('web-1', [notes]);
+  await network.start('web-2', [notes]);
+});
+
+afterEach(async () => {
+  for (const name of [...network.agents.keys()]) await network.stop(name, 'left');
+  vi.useRealTimers();
+  rmSync(network.dir, { recursive: true });
+});
+
+const services = (on = 'monitor') => network.statusOn(on).services;
+
+test('every agent learns of a new version, and agents that agree transfer nothing', async () => {
+  await network.change('web-2', { services: [{ ...notes, version: '1.8' }] });
+  expect(services()).toMatchObject([{ serving: 2, versions: ['1.7', '1.8'] }]);
+
+  await network.pass(minuteMs);
+  network.transferredEntries = 0;
+  await network.pass(10 * minuteMs);
+  expect(network.transferredEntries).toBe(0);
+});
+
+test('an entry that is too large for gossip arrives as fast', async () => {
+  const many = Array.from({ length: 500 }, (_, index) => ({ ...notes, name: `app-${index}` }));
+
+  await network.change('web-2', { services: many });
+
+  expect(services()).toHaveLength(501);
+});
+
+test('anti-entropy makes up for lost gossip', async () => {
+  network.losesGossip = true;
+  await network.change('web-2', { services: [] });
+
+  await network.pass(10 * minuteMs);
+
+  expect(services()).toMatchObject([{ total: 1 }]);
+});
+
+test('a node that joins later learns how and since when a reaped node is away', async () => {
+  await network.stop('web-2', 'failed');
+  const [missing] = network.statusOn('monitor').nodes;
+  network.statuses.delete('web-2');
+  await network.pass(60 * minuteMs);
+
+  await network.start('web-3', []);
+
+  expect(missing).toMatchObject({ name: 'web-2', state: 'failed' });
+  expect(network.statusOn('web-3').nodes[0]).toEqual(missing);
+});
+
+test('an agent that was away itself learns since when a node is missing', async () => {
+  await network.stop('monitor', 'left');
+  await network.stop('web-2', 'left');
+  await network.pass(graceMs);
+
+  await network.start('monitor', []);
+
+  expect(network.statusOn('monitor').nodes[0]).toMatchObject({ name: 'web-2', isOverdue: true });
+});
+
+test('an agent remembers missing nodes across its restart, without any peer', async () => {
+  await network.stop('web-1', 'failed');
+  await network.stop('web-2', 'left');
+  await network.stop('monitor', 'left');
+  network.statuses.clear();
+  await network.pass(graceMs);
+
+  await network.start('monitor', []);
+
+  expect(network.statusOn('monitor').nodes).toMatchObject([
+    { name: 'web-1', state: 'failed' },
+    { name: 'web-2', state: 'stopped', isOverdue: true },
+    { name: 'monitor' },
+  ]);
+  expect(network.agent('monitor').inventory.isSettled).toBe(false);
+  await network.pass(15_000);
+  expect(network.agent('monitor').inventory.isSettled).toBe(true);
+});
+
+test('a removed node stays removed when an agent returns that missed the removal', async () => {
+  await network.stop('web-2', 'left');
+  await network.stop('web-1', 'left');
+  await network.agent('monitor').inventory.remove('web-2');
+
+  await network.start('web-1', [notes]);
+
+  expect([services(), services('web-1')]).toMatchObject([[{ total: 1 }], [{ total: 1 }]]);
+});
+
+test('a live node refutes its removal', async () => {
+  await network.agent('monitor').inventory.remove('web-2');
+  await network.pass(1_000);
+
+  expect(services()).toMatchObject([{ serving: 2 }]);
+});
+
+test('a node whose file is damaged says so, and replaces the entry of its last run', async () => {
+  await network.change('web-2', { services: [{ ...notes, version: '1.6' }] });
+  await network.stop('web-2', 'failed');
+  const file = join(network.dir, 'web-2');
+  writeFileSync(file, readFileSync(file).subarray(0, 50));
+
+  await network.start('web-2', [notes]);
+
+  expect(network.warnings).toEqual([expect.stringContaining('the file is damaged')]);
+  expect(services()).toMatchObject([{ serving: 2, versions: ['1.7'] }]);
+});
+
+test.each<[string, LocalService[], string[]]>([
+  ['the configuration', [], []],
+  ['the disk', [{ name: 'notes', condition: 'empty' }], ['undeployed']],
+])('a service that is removed from %s while a node is away is no outage', async (_, rest, states) => {
+  await network.stop('web-2', 'failed');
+
+  await network.change('web-1', { services: rest });
+
+  expect(services().map(({ state }) => state)).toEqual(states);
+});
+
+test('moving a service off one node does not hide a later outage', async () => {
+  await network.stop('web-1', 'left');
+  await network.start('web-1', []);
+  expect(services()).toMatchObject([{ serving: 1, total: 1 }]);
+
+  await network.stop('web-2', 'failed');
+
+  expect(services()).toMatchObject([{ state: 'outage' }]);
+});
+
+test('the services of a plugin that has crashed are not taken for removed', async () => {
+  await network.change('web-2', { services: [], arePluginsRunning: false });
+
+  expect(services()).toMatchObject([{ total: 2 }]);
+});
+
+test('of ephemeral nodes that are gone, one is kept for a service without nodes until it is removed', async () => {
+  const jobs = { ...notes, name: 'jobs' };
+  for (const name of ['job-1', 'job-2', 'job-3']) await network.start(name, [jobs], true);
+  for (const name of ['job-2', 'job-1', 'job-3']) await network.stop(name, 'left');
+
+  await network.pass(graceMs + minuteMs);
+  expect(services()[0]).toMatchObject({ state: 'outage', nodes: [{ node: 'job-1' }] });
+
+  await network.agent('web-1').inventory.remove('job-1');
+  expect(services()).toMatchObject([{ name: 'notes' }]);
+});
+
+const entry = { node: 'other', revision: 1, isEphemeral: false, isRemoved: false, services: [] };
+
+test.each([
+  { revision: 0 },
+  { services: [notes, notes] },
+  { services: [{ ...notes, name: 'a b' }] },
+  { services: [{ ...notes, version: '\u001b[2J' }] },
+])('an entry with %j is invalid', (fields) => {
+  const isValid = (changed: object) => announce.input.safeParse({ changed: { entry: changed } }).success;
+
+  expect([isValid(entry), isValid({ ...entry, ...fields })]).toEqual([true, false]);
+});
+
+test('a table refuses a revision that could not be refuted, and more services than its limit', () => {
+  const table = new InventoryTable('self');
+  const merge = (fields: object) => table.merge({ entry: { ...entry, ...fields } }, Date.now());
+  const services = Array.from({ length: 1_000 }, (_, index) => ({ ...notes, name: `s${index}` }));
+
+  expect(merge({ revision: Number.MAX_SAFE_INTEGER })).toBe('ignored');
+  for (let index = 0; index < 110; index++) merge({ node: `node-${index}`, services });
+  expect(table.nodes).toHaveLength(inventoryLimits.services / 1_000);
+});
