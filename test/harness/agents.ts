@@ -1,5 +1,5 @@
-import { tmpdir } from 'node:os';
 import { readFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { serfBinaries } from '../../tools/components.mjs';
@@ -96,7 +96,10 @@ export class Agent {
       ...Object.entries(settings.tags ?? {}).flatMap(([key, value]) => ['-tag', `${key}=${value}`]),
       ...(settings.flags ?? []),
     ];
-    const running = new Running(line.command, args, { XDG_STATE_HOME: stateDir, ...settings.environment });
+    const running = new Running(line.command, args, {
+      XDG_STATE_HOME: stateDir,
+      ...settings.environment,
+    });
     const agent = new Agent(line, settings.node, settings.advertise ?? bind, rpc, running);
     await running.printed(/Log data will now stream in/);
     // Serf installs its signal handlers after it has printed this line. Until then, SIGHUP or SIGINT kills it.

@@ -23,7 +23,9 @@ afterEach(async () => {
 
 /** Starts an agent, which joins all that were started before. One that has run before keeps its address and its data. */
 async function start(node: string, config: object = {}, environment = {}): Promise<Agent> {
-  const seeds = [...gossipPorts].flatMap(([name, port]) => (name === node ? [] : `127.0.0.1:${port}`));
+  const seeds = [...gossipPorts].flatMap(([name, port]) =>
+    name === node ? [] : `127.0.0.1:${port}`,
+  );
   const gossipPort = gossipPorts.get(node) ?? (await freePort());
   gossipPorts.set(node, gossipPort);
   const file = join(dir, `${node}.json`);
@@ -42,7 +44,10 @@ const run = (agent: Agent, ...args: string[]) => call(tserf, ...args, `-rpc-addr
 
 async function shows(agent: Agent, text: RegExp, code: number): Promise<void> {
   const expected = { stdout: expect.stringMatching(text), code };
-  await eventually(async () => expect(await run(agent, 'status')).toMatchObject(expected), patiently);
+  await eventually(
+    async () => expect(await run(agent, 'status')).toMatchObject(expected),
+    patiently,
+  );
 }
 
 /** Does what systemd does at a poweroff. */
@@ -89,10 +94,17 @@ test('after a boot, a service is drained and starting until it is healthy, and a
   const healthy = join(dir, 'healthy');
   const created = await call(tserf, 'token', 'new', 'reader', '-format=json');
   const { token, entry } = JSON.parse(created.stdout);
-  const web = await start('web-1', { ...checking('notes', healthy), startup_grace: '1h', tokens: [entry] });
+  const web = await start('web-1', {
+    ...checking('notes', healthy),
+    startup_grace: '1h',
+    tokens: [entry],
+  });
   const read = (...args: string[]) => run(web, ...args, `-rpc-auth=${token}`);
 
-  await eventually(async () => expect((await read('status')).stdout).toMatch(/^notes is starting/), patiently);
+  await eventually(
+    async () => expect((await read('status')).stdout).toMatch(/^notes is starting/),
+    patiently,
+  );
   expect((await read('members')).stdout).toMatch(/alive +drain=notes\n/);
 
   writeFileSync(healthy, '');

@@ -38,7 +38,10 @@ async function startAgent(check: ServiceCheck, everyMs = 5_000) {
   });
   const log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
   const changed = () => node.checksChanged();
-  const tracker = new ServiceTracker({ dir, log, gauge: ignore, problem: ignore, setTag, changed }, node);
+  const tracker = new ServiceTracker(
+    { dir, log, gauge: ignore, problem: ignore, setTag, changed },
+    node,
+  );
   running.push(tracker);
   node.beginStartup(graceMs);
   tracker.watch('web', check, { everyMs });

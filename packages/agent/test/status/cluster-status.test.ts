@@ -56,7 +56,12 @@ test.each([
   ['one node has failed', [serving, failed], 'degraded', false],
   ['one node reboots', [serving, rebooting], 'degraded', true],
   ['one node is powered off', [serving, poweredOff], 'degraded', false],
-  ['one node reboots and another is powered off', [serving, rebooting, poweredOff], 'degraded', false],
+  [
+    'one node reboots and another is powered off',
+    [serving, rebooting, poweredOff],
+    'degraded',
+    false,
+  ],
   ['it is down everywhere', [down, down], 'outage', false],
   ['it is down on the node that does not reboot', [down, rebooting], 'outage', false],
   ['its last node reboots', [poweredOff, rebooting], 'outage', true],
@@ -84,7 +89,12 @@ test('an outage is the headline and comes first, and one dead machine is less se
 });
 
 test('versions are listed by how many nodes have them', () => {
-  const { services } = statusOf([{ version: '1.7' }, { version: '1.8' }, { version: '1.8' }, empty]);
+  const { services } = statusOf([
+    { version: '1.7' },
+    { version: '1.8' },
+    { version: '1.8' },
+    empty,
+  ]);
 
   expect(services).toMatchObject([{ versions: ['1.8', '1.7'], serving: 3, total: 4 }]);
 });

@@ -95,7 +95,9 @@ class Network {
         inventory.replicator.onAnnounce(announce.input.parse(input), from);
     };
     const answer = (node: string, input: unknown) => {
-      const output = this.agents.get(node)?.inventory.replicator.onSync(sync.input.parse(input), from);
+      const output = this.agents
+        .get(node)
+        ?.inventory.replicator.onSync(sync.input.parse(input), from);
       this.transferredEntries += output?.entries.length ?? 0;
       return output ? [{ from: node, status: 'ok', output: sync.output.parse(output) }] : [];
     };
@@ -224,13 +226,16 @@ test('a node whose file is damaged says so, and replaces the entry of its last r
 test.each<[string, LocalService[], string[]]>([
   ['the configuration', [], []],
   ['the disk', [{ name: 'notes', condition: 'empty' }], ['undeployed']],
-])('a service that is removed from %s while a node is away is no outage', async (_, rest, states) => {
-  await network.stop('web-2', 'failed');
+])(
+  'a service that is removed from %s while a node is away is no outage',
+  async (_, rest, states) => {
+    await network.stop('web-2', 'failed');
 
-  await network.change('web-1', { services: rest });
+    await network.change('web-1', { services: rest });
 
-  expect(services().map(({ state }) => state)).toEqual(states);
-});
+    expect(services().map(({ state }) => state)).toEqual(states);
+  },
+);
 
 test('moving a service off one node does not hide a later outage', async () => {
   await network.stop('web-1', 'left');
@@ -268,7 +273,8 @@ test.each([
   { services: [{ ...notes, name: 'a b' }] },
   { services: [{ ...notes, version: '\u001b[2J' }] },
 ])('an entry with %j is invalid', (fields) => {
-  const isValid = (changed: object) => announce.input.safeParse({ changed: { entry: changed } }).success;
+  const isValid = (changed: object) =>
+    announce.input.safeParse({ changed: { entry: changed } }).success;
 
   expect([isValid(entry), isValid({ ...entry, ...fields })]).toEqual([true, false]);
 });

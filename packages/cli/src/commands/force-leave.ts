@@ -3,7 +3,7 @@ import { bool, defineAgentCommand, showValue } from '@tserf/command';
 export const command = defineAgentCommand({
   usage: 'force-leave [options] name',
   description: [
-    'Marks a failed member as left, so that the cluster stops trying to reach it. A member that is alive rejoins at once: use "tserf leave" on its own agent instead.',
+    'Marks a failed member as left, so that the cluster stops trying to reach it. Neither it nor a member that has shut down is missed afterwards. A member that is alive rejoins at once: use "tserf leave" on its own agent instead.',
     'Prints nothing on success, even when there is no such member.',
   ],
   argument: 'node',

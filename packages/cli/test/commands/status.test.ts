@@ -36,7 +36,14 @@ const troubled = () =>
     {
       inventory: [web('web-1', '1.8'), web('web-2'), { ...web('web-3'), absence }, db],
       records: [
-        { type: 'maintenance', node: 'web-2', by: 'ada', reason: 'kernel', atMs: 0, untilMs: nowMs + 30 * minuteMs },
+        {
+          type: 'maintenance',
+          node: 'web-2',
+          by: 'ada',
+          reason: 'kernel',
+          atMs: 0,
+          untilMs: nowMs + 30 * minuteMs,
+        },
       ],
     },
     {
@@ -97,7 +104,12 @@ test('-format=json has the services, the nodes and the rollouts', async () => {
   expect(JSON.parse(stdout)).toMatchObject({
     headline: { level: 'warning' },
     services: [{ name: 'notes', state: 'degraded', in_grace: false, serving: 1, total: 3 }, {}],
-    nodes: [{ name: 'web-3', state: 'stopped', overdue: true, since_ms: absence.sinceMs }, {}, {}, {}],
+    nodes: [
+      { name: 'web-3', state: 'stopped', overdue: true, since_ms: absence.sinceMs },
+      {},
+      {},
+      {},
+    ],
     rollouts: [{ coordinator: 'web-1', services: ['notes'] }],
   });
 });

@@ -106,28 +106,41 @@ test('the services of a node that has shut down are down', async () => {
   expect(stdout).toMatch(/\nb +web +down +60 s .* the node has shut down\n$/);
 });
 
-test('a service that is down during maintenance leaves the exit code 0', async () => {
+test('nodes in maintenance are shown as such, and leave the exit code 0', async () => {
+  const inMaintenance = { type: 'maintenance', by: 'ada', atMs: 0, untilMs: 200_000 } as const;
   const facts = {
-    members: [fakeMember({ name: 'a', tags: { down: 'web' } })],
-    inventory: [{ node: 'a', services }],
-    records: [{ type: 'maintenance', node: 'a', by: 'ada', atMs: 0, untilMs: 200_000 }],
-  } as const;
+    members: [
+      fakeMember({ name: 'a', tags: { down: 'redis' } }),
+      fakeMember({ name: 'b', status: 'failed' }),
+    ],
+    records: ['a', 'b'].map((node) => ({ ...inMaintenance, node })),
+  };
 
-  const { code, stdout } = await run(['uptime'], agentKnowing(facts, answer('a', { ...web, state: 'down' })));
+  const { code, stdout } = await run(['uptime'], agentKnowing(facts, answer('a', redis)));
 
   expect(code).toBe(0);
-  expect(stdout).toMatch(/\na +web +maintenance +100 s +100 % .* by ada\n$/);
+  expect(stdout).toMatch(/^a +redis +maintenance .*\nb +- +maintenance .* the node is off$/m);
 });
 
-test.each([100, 60, 30])('the table fits into %i columns, and no word is broken', async (columns) => {
-  const reason = 'http://127.0.0.1:80/up: the response has status 503, but 2xx was expected';
-  const agent = agentWith([{ name: 'frankfurt-web-1' }], answer('frankfurt-web-1', { ...redis, reason }));
+test.each([100, 60, 30])(
+  'the table fits into %i columns, and no word is broken',
+  async (columns) => {
+    const reason = 'http://127.0.0.1:80/up: the response has status 503, but 2xx was expected';
+    const agent = agentWith(
+      [{ name: 'frankfurt-web-1' }],
+      answer('frankfurt-web-1', { ...redis, reason }),
+    );
 
-  const { stdout } = await run(['uptime'], { ...agent, size: { columns, rows: 24 }, env: { NO_COLOR: '1' } });
+    const { stdout } = await run(['uptime'], {
+      ...agent,
+      size: { columns, rows: 24 },
+      env: { NO_COLOR: '1' },
+    });
 
-  expect(stdout.split('\n').filter(({ length }) => length > columns)).toEqual([]);
-  expect(stdout.replace(/\s+/g, ' ')).toContain(reason);
-});
+    expect(stdout.split('\n').filter(({ length }) => length > columns)).toEqual([]);
+    expect(stdout.replace(/\s+/g, ' ')).toContain(reason);
+  },
+);
 
 test('an answer that cannot be read does not hide others', async () => {
   const agent = agentWith(

@@ -38,5 +38,7 @@ test('without enough room, the last column goes below its row', () => {
 test('a word that is longer than its column goes below the row, and is not broken', () => {
   const url = 'https://example.com/a/very/long/path';
 
-  expect(fitTable([['frankfurt-1', url]], { columns: 40 })).toEqual([['frankfurt-1', `    ${url}`]]);
+  expect(fitTable([['frankfurt-1', url]], { columns: 40 })).toEqual([
+    ['frankfurt-1', `    ${url}`],
+  ]);
 });

@@ -50,9 +50,8 @@ export async function readUptime(client: RpcClient, names: readonly string[]): P
     const found = summary?.isAlive
       ? liveRows(node, own, checked)
       : absentRows(node, summary, own, status.atMs);
-    if (summary?.maintenance === undefined) return found;
-    const { by, reason = `by ${by}` } = summary.maintenance;
-    const change = { state: 'maintenance', forMs: status.atMs - summary.sinceMs, reason } as const;
+    if (summary?.state !== 'maintenance') return found;
+    const change = { state: 'maintenance', forMs: status.atMs - summary.sinceMs } as const;
     return (found.length === 0 ? [{ node }] : found).map((row): Row => ({ ...row, ...change }));
   });
   const rank = ({ state, node, service = '' }: Row) =>
@@ -95,6 +94,12 @@ function liveRows(node: string, instances: Instances, checked: readonly ServiceS
   );
 }
 
+const absenceReasons: Partial<Record<NodeSummary['state'], string>> = {
+  failed: 'the node has failed',
+  stopped: 'the node has shut down',
+  maintenance: 'the node is off',
+};
+
 /** @param summary Undefined for an ephemeral node that was the last one of a service. */
 function absentRows(
   node: string,
@@ -102,7 +107,7 @@ function absentRows(
   instances: Instances,
   nowMs: number,
 ): Row[] {
-  const reason = summary?.state === 'failed' ? 'the node has failed' : 'the node has shut down';
+  const reason = absenceReasons[summary?.state ?? 'stopped'];
   const down = (sinceMs: number): Row => ({
     node,
     state: 'down',
