@@ -173,6 +173,20 @@ test('a node that was cut off from the channel too has nothing to say afterwards
   expect(cluster.news()).toEqual(['balancer failed 1 minute ago', 'balancer is back']);
 });
 
+test('a peer with an entry from the far future cannot silence the others', async () => {
+  const cluster = await VirtualCluster.start();
+  await cluster.stopAgent('web-3');
+  const entry = { subject: { type: 'outage', service: 'db' }, atMs: Number.MAX_SAFE_INTEGER };
+  cluster.node('web-3').disk = JSON.stringify({ entries: [entry], notices: [] });
+  await cluster.boot('web-3');
+  await seconds(10);
+  await cluster.stopAgent('web-3');
+
+  cluster.setTags('db-1', { down: 'db' });
+  await minutes(2);
+  expect(cluster.news()).toEqual([dbDown]);
+});
+
 test('a member without the channel gets no ledger, has few guesses, and cannot break up the senders', async () => {
   const cluster = await VirtualCluster.start((node) => (node === 'web-3' ? undefined : 'secret'));
   const respond = (text: string) =>

@@ -195,6 +195,7 @@ export class VirtualCluster {
     return {
       type: 'test',
       name: 'test',
+      isIncident: false,
       identity,
       send: async (report) => {
         if (node.routeError !== undefined) throw node.routeError;

@@ -11,11 +11,11 @@ export const sentNoticeLimit = 2_000;
 const keepClosedMs = 30 * 24 * 3_600_000;
 const keepNoticesMs = 24 * 3_600_000;
 
-/** Milliseconds since the epoch. The limit leaves room to supersede any entry. */
-const time = z
-  .int()
-  .min(0)
-  .max(2 ** 52);
+/** A peer whose clock is further ahead is not believed, so that there is always a later time that supersedes its entries. */
+const futureLimitMs = 365 * 24 * 3_600_000;
+
+/** Milliseconds since the epoch. */
+const time = z.int().min(0);
 
 const entrySchema = z.object({
   subject: subjectSchema,
@@ -42,6 +42,15 @@ export const ledgerSchema = z.object({
 });
 
 export type LedgerData = z.output<typeof ledgerSchema>;
+
+/** The plausible part of a peer's ledger. */
+export function withoutFuture({ entries, notices }: LedgerData, wallMs: number): LedgerData {
+  const isPlausible = (atMs: number) => atMs - wallMs < futureLimitMs;
+  return {
+    entries: entries.filter(({ atMs }) => isPlausible(atMs)),
+    notices: notices.filter(([, atMs]) => isPlausible(atMs)),
+  };
+}
 
 /**
  * What a channel has been told, by any node. The newest entry for each subject wins, so ledgers can be merged in any order and any number

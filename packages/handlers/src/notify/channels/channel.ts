@@ -20,6 +20,8 @@ export interface Channel {
   readonly type: string;
   /** For the log, without secrets. */
   readonly name: string;
+  /** Whether it gets the incidents of a report instead of its lines. */
+  readonly isIncident: boolean;
   /** Equal on the nodes that send to the same destination. It contains secrets. */
   readonly identity: string;
   /** Rejects with a `RefusedError` when another attempt makes no sense, except with a short message. */

@@ -50,6 +50,7 @@ export function mail(options: MailOptions, node: string): Channel {
   return {
     type: 'mail',
     name: `mail (${host.includes(':') ? `[${host}]` : host}:${port})`,
+    isIncident: false,
     identity: JSON.stringify([host, port, user, password, [to].flat().sort()]),
     async send({ lines }, { isShort = false, signal }) {
       const message = messageOf(lines, { limit: isShort ? shortBytes : undefined });

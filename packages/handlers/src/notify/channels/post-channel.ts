@@ -47,6 +47,7 @@ export function webhook(type: string, post: Post, node: string): Channel {
   return {
     type,
     name: `${type} (${host})`,
+    isIncident,
     // The body has a part of the destination, such as a topic or a chat.
     identity: JSON.stringify([url, headers, post.body({ title: '', text: '', node: '' })]),
     async send({ lines, incidents }, { isShort = false, signal }) {

@@ -194,11 +194,8 @@ export class Peers {
     let share = before?.type === 'peer' ? before.share : (await this.#request(name, {})).share;
     let wrongShare = before?.type === 'stranger' ? before.share : undefined;
     // The second attempt is for a peer that has restarted, and has a new share.
-    for (
-      let attempt = 0;
-      attempt < 2 && share !== undefined && share !== wrongShare;
-      attempt += 1
-    ) {
+    for (let attempt = 0; attempt < 2; attempt += 1) {
+      if (share === undefined || share === wrongShare) break;
       const result = await this.#exchange(name, share, isInReturn);
       if ('fitness' in result) return peerContact(name, share, result);
       wrongShare = share;

@@ -9,6 +9,7 @@ import {
 import { Alerter, type Changes, noChanges } from '../alerts/alerter.js';
 import { assess, isInMaintenance } from '../alerts/assessment.js';
 import { effectsOf } from '../alerts/incidents.js';
+import { withoutFuture } from '../alerts/ledger.js';
 import { type Notice, type NoticeBatch, NoticeQueue } from '../alerts/notices.js';
 import type { Now, Periods } from '../alerts/periods.js';
 import { Stopwatches } from '../alerts/stopwatches.js';
@@ -89,7 +90,7 @@ export class Sender {
         digest: ledger.digest,
       }),
       ledger: () => ledger.toJSON(),
-      merge: (data) => ledger.merge(data, Date.now()),
+      merge: (data) => ledger.merge(withoutFuture(data, Date.now()), Date.now()),
     });
     host.context.onRequest(host.requestName, (request) => this.#peers.respond(request));
     this.#running = this.#run();
@@ -100,7 +101,7 @@ export class Sender {
   }
 
   add(notice: Notice): void {
-    this.#notices.add(notice, now());
+    if (!this.#channel.isIncident) this.#notices.add(notice, now());
   }
 
   /** Sends a message from this node right away. Once it is accepted, the node no longer counts as failing. */
@@ -115,7 +116,7 @@ export class Sender {
     this.#stopping.abort();
     // A delivery in progress must reach the ledger. A request that hangs doesn't matter.
     if (this.#isSending) await within(farewell.sendMs, this.#running, undefined);
-    else await this.#sendLastNotices();
+    if (!this.#isSending) await this.#sendLastNotices();
     await this.#ledger.save();
   }
 
