@@ -7,4 +7,3 @@ handlers:
     with:
       webhook: { url: "http://10.0.0.5:8080/alerts" } # a webhook of Slack, for example
       collect: 1s # how long a message waits for further failures
-      failed_for: 2s # by default 1m, in which a machine can reboot

@@ -31,6 +31,8 @@ for (const machine of [web1, web2]) {
   machine.replaceCommand('systemctl', 'kill $(cat /run/web.pid)');
 }
 await Promise.all([web1.agent('web.yaml'), web2.agent('web.yaml')]);
+const countUp = async () => (await monitor.read('tserf uptime || true')).match(/ up /g)?.length;
+await until('both web servers are up', async () => (await countUp()) === 2);
 await monitor.run('tserf top');
 await monitor.run('tserf query -node=web-1 -early versions');
 
@@ -43,7 +45,7 @@ console.log('\nweb-2 crashes:');
 web2.crash();
 await until('an alert arrives', () => alerts.length === 1);
 await until('statsd shows it', () => metrics.get('dead') === '1');
-console.log(`  message in the chat: ${alerts}`);
+console.log(`  message in the chat: ${alerts[0].replaceAll('\n', '\n    ')}`);
 console.log(`  statsd: ${metrics.get('alive')} alive, ${metrics.get('dead')} dead`);
 await monitor.run('tserf top');
 process.exit();

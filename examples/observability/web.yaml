@@ -10,4 +10,3 @@ handlers:
     with:
       webhook: { url: "http://10.0.0.5:8080/alerts" }
       collect: 1s
-      failed_for: 2s
