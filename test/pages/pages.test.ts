@@ -160,6 +160,7 @@ const readElsewhere = {
   'docs/embedding.md': 'test/quick/embedding.test.ts',
   'docs/dashboard.md': 'test/browser/real-agent.test.ts',
   'packages/dashboard/README.md': 'test/packages/install.test.ts',
+  'docs/secrets.md': 'test/real/app-secrets.test.ts',
   'docs/rpc.md': 'test/system/rpc-page.test.ts',
   'examples/README.md': 'test/examples/examples.test.ts',
   'examples/cache-pool/README.md': 'test/examples/examples.test.ts',

@@ -91,7 +91,7 @@ test('secrets precede the first release, change with one restart, and appear in 
   expect(new Set(modes)).toEqual(new Set([0o100600]));
 });
 
-test('a new server waits, drained, for a grant that restarts no other', async () => {
+test('a new server waits, drained, for a grant', { tags: ['nightly'] }, async () => {
   await succeeds(set('TOKEN=swordfish\nOTHER=marlin', accept));
   await succeeds(deploy());
   await startWeb('web-3');

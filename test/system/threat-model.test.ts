@@ -32,6 +32,8 @@ const severalFiles = testsIn('packages/handlers/test/config-push/several-files')
 const trustFile = testsIn('packages/handlers/test/config-push/trust-file');
 const logs = testsIn('packages/handlers/test/deploy/logs');
 const removal = testsIn('packages/handlers/test/deploy/removal');
+const appSecrets = testsIn('packages/handlers/test/deploy/secrets/node-secrets');
+const secretCommands = testsIn('packages/handlers/test/deploy/secrets/commands');
 const releaseFiles = testsIn('packages/handlers/test/deploy/release-files');
 const signing = testsIn('packages/handlers/test/rollout-commands/signed');
 const contentStore = testsIn('packages/rollout/test/content/content-store');
@@ -185,6 +187,23 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
     knownHosts('a signature of another machine, or for another node, cluster or key, is false'),
   ],
   'have it written to another path': [secret('a secret cannot be ordered to another path')],
+  "get an app's secret from another node without a grant for its key that is newer than the secret":
+    [
+      appSecrets(
+        'a node passes on a file key only under a valid grant that is newer than the secret',
+      ),
+    ],
+  'give an app a value of its own, or the secret of another app': [
+    appSecrets('a new node ignores the file keys that a hostile member makes up'),
+    appSecrets('the ciphertext of another app is not stored, and its file key not passed on'),
+  ],
+  'use an expired key to grant secrets, or to add one on nodes that were running and know the app':
+    [
+      appSecrets(
+        'a node passes on a file key only under a valid grant that is newer than the secret',
+      ),
+      secretCommands('an expired signer cannot add a secret to an app that the nodes know'),
+    ],
 
   'send events, change tags, use `deploy`, `push` or `exec`, or get the gossip key': [
     access('is refused what needs %s (%#)'),

@@ -60,7 +60,7 @@ const asInSerf = ['info', 'query'];
 
 /** These need more than one plain agent, and are left to their own tests. */
 const testedElsewhere =
-  /^(aws|docker|deploy|push|history|exec|logs|notify|uptime|dashboard|init|join|keys|maintenance|retire|monitor|operators \w+|reload|unit)\b/;
+  /^(aws|docker|deploy|push|history|exec|logs|notify|uptime|dashboard|init|join|keys|maintenance|retire|monitor|operators \w+|reload|secret|unit)\b/;
 
 test.each(lines)('tserf %s -format=json prints keys in snake_case', async (line) => {
   const env = { TSERF_RPC_ADDR: `${agent.rpcAddress.host}:${agent.rpcAddress.port}` };

@@ -164,7 +164,9 @@ export const entrySchema = z.object({
     ...timelineEntrySchema.shape.level.options,
   ]),
   name: name.optional().describe('The service, resource, event, query or handler.'),
-  title: name.optional().describe('What a plugin says has happened.'),
+  title: name
+    .optional()
+    .describe('What a plugin says has happened, or the command that has changed a secret.'),
   version: name.optional(),
   action: historyEntrySchema.shape.action.optional(),
   nodes: names,

@@ -19,7 +19,7 @@ import { Sender } from './senders/sender.js';
 /** Sends messages about services, nodes and events to people. */
 const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
   name: 'notify',
-  on: ['user:deploy-succeeded', 'user:deploy-failed', 'user:push-failed'],
+  on: ['user:deploy-succeeded', 'user:deploy-failed', 'user:push-failed', 'user:secret-failed'],
   options: optionsSchema,
   protocol,
   async setup(context) {

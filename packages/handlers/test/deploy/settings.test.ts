@@ -96,3 +96,12 @@ test('a secret overrides a variable of the same name', async () => {
     DEPLOY_VERSION: '1',
   });
 });
+
+test('a restart without a secret also deletes it from the settings of the previous version', async () => {
+  await startHealthy(open(), '1');
+  await startHealthy(open(), '2');
+  delete secrets['PASSWORD'];
+  await startHealthy(open(), '2');
+
+  expect(readFileSync(join(dir, 'settings-shop.json'), 'utf8')).not.toContain('first-password');
+});

@@ -41,6 +41,11 @@ test('a node keeps its key private, also when the file is damaged', async () => 
   await expect(nodeKeyIn(folder)()).rejects.toThrow(/^\S+ is damaged \([a-z, ]+\)$/);
 });
 
+test('plugins that start together get the same key', async () => {
+  const [one, other] = await Promise.all([nodeKeyIn(folder)(), nodeKeyIn(folder)()]);
+  expect(one).toEqual(other);
+});
+
 test('a node that cannot sign gives out saved signatures, unless they are for another name or key', async () => {
   const proofOf = hostProofIn(folder);
   expect(await proofOf('old', folder)).toEqual([]);

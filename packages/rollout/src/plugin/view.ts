@@ -31,6 +31,7 @@ export async function viewOf(engine: Engine, kind: View['kind']): Promise<View> 
   });
   return {
     kind,
+    auxiliaryCommand: host.kind.auxiliaries?.command,
     resources: fitting((await Promise.all(resources)).flat()),
     history: history.digests(0),
   };

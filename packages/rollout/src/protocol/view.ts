@@ -91,6 +91,8 @@ export const rolloutViewSchema = z.object({
 /** What one node contributes to a dashboard. The agent that asks need not have the plugin. */
 export const viewSchema = z.object({
   kind: kindNamesSchema,
+  /** The command for the kind's auxiliary resources, which only the history has. */
+  auxiliaryCommand: kindNamesSchema.shape.command.optional(),
   resources: z
     .array(
       z.object({

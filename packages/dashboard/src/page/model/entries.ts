@@ -52,7 +52,8 @@ function releaseStory(entry: Entry): Story {
     restart: 'Restart of',
     reconcile: 'Reconciliation to',
   };
-  const what = `${actions[action]} ${releaseName(name, action === 'restart' ? '' : version)}`;
+  const subject = releaseName(name, action === 'restart' ? '' : version);
+  const what = entry.title === undefined ? `${actions[action]} ${subject}` : `"${entry.title}"`;
   if (type === 'started') return ['updating', `${what} started`];
   if (type === 'interrupted') return ['problem', `${what} was interrupted`];
   if (type === 'canceled') return ['hollow', `${what} was canceled`];

@@ -38,6 +38,8 @@ export class KindView {
   readonly #history: ReleaseHistory;
   /** By the ID of the spec. */
   #selectors = new Map<string, MemberSelector>();
+  /** The events that announce results are named after these. */
+  #commands: readonly string[] = [];
 
   constructor(host: QueryHost, selfName: string, plugin: string) {
     this.#host = host;
@@ -76,8 +78,8 @@ export class KindView {
 
   /** Whether an entry is the event about a result that has an entry of its own, or is about to get one. */
   isAnnouncement({ kind, type, name, at }: Entry): boolean {
-    const isSuccess = name === `${this.kind?.command}-succeeded`;
-    const isResult = isSuccess || name === `${this.kind?.command}-failed`;
+    const isSuccess = this.#commands.some((command) => name === `${command}-succeeded`);
+    const isResult = isSuccess || this.#commands.some((command) => name === `${command}-failed`);
     if (kind !== 'event' || type !== 'received' || !isResult) return false;
     const isSame = ({ result, endedMs }: HistoryEntry) =>
       (result === 'succeeded') === isSuccess && Math.abs(endedMs - at) < announcementMs;
@@ -88,10 +90,12 @@ export class KindView {
   async update(): Promise<void> {
     const reports = [...this.reports.live()];
     // The names appear in commands that the page suggests, so this node's own plugin has the last word.
-    const names = (this.reports.of(this.#selfName) ?? reports[0]?.[1])?.kind;
+    const view = this.reports.of(this.#selfName) ?? reports[0]?.[1];
+    const names = view?.kind;
     const kind = names && { ...names, plugin: this.#protocol.plugin };
     this.resources = kind ? await this.#merge(kind, reports) : [];
     this.kind = kind;
+    this.#commands = [names?.command, view?.auxiliaryCommand].filter((each) => each !== undefined);
   }
 
   async #merge(kind: Kind, reports: readonly [string, View][]): Promise<Resource[]> {

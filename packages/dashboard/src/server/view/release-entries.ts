@@ -12,6 +12,7 @@ export function startEntry(rollout: StartedRollout, plugin: string): Entry {
     kind: 'release',
     type: 'started',
     name,
+    title: rollout.title,
     version,
     action,
     by,

@@ -1,5 +1,6 @@
 import { CommandError, didYouMean, type RpcClient } from '@tserf/command';
 import { readStatus, requestsOf } from '@tserf/rollout/protocol';
+import { findAppNodes } from '../../placement/find-nodes.js';
 import { kind } from '../../protocol.js';
 import { resourceOf } from '../../secrets/names.js';
 import { type SecretSummary, secretsProtocol } from '../../secrets/protocol.js';
@@ -25,7 +26,12 @@ export interface Overview {
 export async function askOverview(client: RpcClient, app: string): Promise<Overview> {
   const { status } = requestsOf(kind.protocol, (request, input) => client.call(request, input));
   // This also brings the agent's desired state up to date.
-  const [{ nodes } = { nodes: [] }] = await readStatus(status, app);
+  const reports = (await readStatus(status, app))[0]?.nodes ?? [];
+  // An app that was removed has no status, but may still have secrets.
+  const nodes =
+    reports.length > 0
+      ? reports.map(({ name }) => name)
+      : (await findAppNodes(client, app, {})).configured;
   if (nodes.length === 0) {
     const known = (await readStatus(status)).map(({ resource }) => resource);
     throw new CommandError(`no node has an app '${app}'${didYouMean(app, known)}`);
@@ -34,16 +40,16 @@ export async function askOverview(client: RpcClient, app: string): Promise<Overv
   const states = await readStatus((page) => status({ ...page, owner: app }));
   const secrets = summaries.map((secret): SecretState => {
     const resource = resourceOf(app, secret.name);
-    const reports = states.find((each) => each.resource === resource)?.nodes ?? [];
-    const missingOn = nodes.flatMap(({ name: node }) => {
-      const report = reports.find(({ name }) => name === node);
+    const stored = states.find((each) => each.resource === resource)?.nodes ?? [];
+    const missingOn = nodes.flatMap((node) => {
+      const report = stored.find(({ name }) => name === node);
       return report?.isCurrent ? [] : { node, reason: report?.problem ?? 'it has not arrived yet' };
     });
-    return { ...secret, missingOn, warning: reports.find(({ warning }) => warning)?.warning };
+    return { ...secret, missingOn, warning: stored.find(({ warning }) => warning)?.warning };
   });
   return {
-    nodes: nodes.map(({ name }) => name),
-    isReleased: nodes.some(({ version }) => version !== undefined),
+    nodes,
+    isReleased: reports.some(({ version }) => version !== undefined),
     secrets,
   };
 }

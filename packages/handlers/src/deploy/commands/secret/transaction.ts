@@ -48,6 +48,8 @@ interface Ending {
   readonly restart?: Result | undefined;
   /** Whether the previous values are the desired state again. */
   readonly isRestored?: boolean;
+  /** What has failed, other than the restart. */
+  readonly errors?: readonly string[];
 }
 
 /**
@@ -83,7 +85,7 @@ export class Transaction {
   }
 
   async run(changes: readonly Change[]): Promise<Result> {
-    const { lines, ok, restart, isRestored = false } = await this.#apply(changes);
+    const { lines, ok, restart, isRestored = false, errors = [] } = await this.#apply(changes);
     const leftOut = [...this.#leftOut].map(([node, reason]) => ({ node, reason }));
     const isComplete = ok && leftOut.length === 0;
     const json: JsonValue = {
@@ -93,6 +95,7 @@ export class Transaction {
       left_out: leftOut,
       restart: restart?.json ?? null,
       restored: isRestored,
+      error: errors.join('\n') || null,
     };
     const problems = leftOut.map(({ node, reason }) => showValue(`Not on ${node}: ${reason}`));
     const text = [...(isRestored ? [] : problems), ...lines].join('\n');
@@ -157,19 +160,25 @@ export class Transaction {
     const { app } = this.#session;
     const restart = failed && rolloutResult(failed);
     const lines = [...reasons, ...(restart?.text === undefined ? [] : [restart.text])];
-    let isRestored = true;
+    const failures: string[] = [];
     for (const { writer } of this.#stored) {
       try {
         lines.push(await this.#restore(writer));
       } catch (error) {
-        isRestored = false;
         const remedy = `Set or unset it again before ${app} restarts`;
-        lines.push(showText(`Cannot restore ${writer.name}: ${failureText(error)}. ${remedy}`));
+        failures.push(showText(`Cannot restore ${writer.name}: ${failureText(error)}. ${remedy}`));
       }
     }
+    const isRestored = failures.length === 0;
     const restarted = failed === undefined ? [] : namesIn(failed, 'done');
     if (isRestored && restarted.length > 0) lines.push(await this.#restartAgain(restarted));
-    return { ok: false, lines, restart, isRestored };
+    return {
+      ok: false,
+      lines: [...lines, ...failures],
+      restart,
+      isRestored,
+      errors: [...reasons, ...failures],
+    };
   }
 
   async #restore(writer: SecretWriter): Promise<string> {

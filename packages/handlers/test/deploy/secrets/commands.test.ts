@@ -1,0 +1,164 @@
+// @module-tag slow
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { TestCluster, type TestNode, TestOperator, waitFor } from '@tserf/agent/testing';
+import { invokeCommand } from '@tserf/command/testing';
+import { protocolVersion } from '@tserf/rollout/protocol';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { command as history } from '../../../../rollout/src/commands/history.js';
+import { committed, seal } from '../../../../rollout/test/engine/world/rogue.js';
+import { command as deployCommand } from '../../../src/deploy/commands/index.js';
+import { command as secretCommand } from '../../../src/deploy/commands/secret/index.js';
+import plugin from '../../../src/deploy/index.js';
+import { kind } from '../../../src/deploy/protocol.js';
+import { testDir } from '../../shared/files.js';
+
+const ada = new TestOperator('ada');
+const keeper = new TestOperator('keeper', { roles: ['secret.*@tserf'] });
+const ci = new TestOperator('ci', { roles: ['deploy.*@tserf'] });
+const bob = new TestOperator('bob');
+
+const accept = '-new-recipients=accept';
+const timeoutMs = 180_000;
+
+/** Each test has an app of its own. It records `TOKEN` at each start, and is unhealthy if that is `wrong`. */
+function appsIn(dir: string, ...names: readonly string[]) {
+  const app = (name: string) => ({
+    dir: join(dir, name),
+    after: `echo "$TOKEN" >> ${join(dir, `${name}.starts`)}`,
+    health: 'test "$TOKEN" != wrong',
+    health_timeout: '1ms',
+    healthy_for: '1ms',
+  });
+  return { apps: Object.fromEntries(names.map((name) => [name, app(name)])) };
+}
+
+let cluster: TestCluster;
+beforeAll(async () => {
+  cluster = await TestCluster.start(plugin, {
+    nodes: [{ name: 'balancer', options: {} }, 'web-1'],
+    optionsFor: ({ name, dir }) =>
+      name === 'web-1'
+        ? appsIn(dir, 'roles', 'shop', 'known', 'unknown', 'gone')
+        : appsIn(dir, 'shop'),
+    operators: [ada, keeper, ci, bob],
+    // With the profile `local`, a busy machine makes members declare each other failed.
+    config: { profile: 'lan' },
+  });
+}, timeoutMs);
+afterAll(() => cluster.stop());
+
+function secret(line: string, { input = '', signer = ada } = {}) {
+  const env = cluster.node('balancer').env(signer);
+  return invokeCommand(secretCommand, line.split(' '), { env, input: Buffer.from(input) });
+}
+
+function deploy(...args: string[]) {
+  return invokeCommand(deployCommand, args, { env: cluster.node('balancer').env(ada) });
+}
+
+async function release(app: string): Promise<void> {
+  const dir = testDir();
+  writeFileSync(join(dir, 'file'), app);
+  expect(await deploy(app, '1', dir)).toMatchObject({ code: 0 });
+}
+
+function startsOn({ dir }: TestNode, app: string): string[] {
+  const file = join(dir, `${app}.starts`);
+  return existsSync(file) ? readFileSync(file, 'utf8').split('\n').slice(0, -1) : [];
+}
+
+const exitsWith = (code: number, text: string) => ({ code, stdout: expect.stringContaining(text) });
+
+test.each([
+  ['set shop TOKEN=swordfish', 'a value must not be an argument'],
+  ['set shop A B', 'for several, use -env-file'],
+  ['set shop PATH', 'PATH is reserved'],
+  ['set shopp A', "no node has an app 'shopp'"],
+  ['unset shop NONE', 'shop has no secret NONE'],
+  ['set shop A', 'confirm the new recipients in a terminal (as with "tserf secret grant shop")'],
+])('secret %s says: %s', { timeout: timeoutMs }, async (line, message) => {
+  const { code, stdout, stderr } = await secret(line, { input: 'swordfish' });
+  expect({ code, stdout: stdout + stderr }).toEqual(exitsWith(1, message));
+  expect(stdout + stderr).not.toContain('swordfish');
+});
+
+test('both roles are checked before anything changes', { timeout: timeoutMs }, async () => {
+  await release('roles');
+  const set = (signer: TestOperator, flag = accept) =>
+    secret(`set roles TOKEN ${accept} ${flag}`, { input: 'swordfish', signer });
+
+  expect(await set(ci)).toMatchObject(exitsWith(1, 'can sign for secret.roles/TOKEN@tserf'));
+  expect(await set(keeper)).toMatchObject(exitsWith(1, 'can sign for deploy.roles@tserf'));
+  expect(await secret('list roles')).toMatchObject(exitsWith(0, 'roles has no secrets'));
+
+  expect(await set(keeper, '-no-restart')).toMatchObject(exitsWith(0, 'deploy restart roles'));
+  expect(await deploy('status', 'roles')).toMatchObject(exitsWith(1, 'secret TOKEN changed'));
+  expect((await secret('list roles')).stdout).toMatch(/^TOKEN +keeper +.* ago +on 1 node\n$/);
+  expect(startsOn(cluster.node('web-1'), 'roles')).toEqual(['']);
+});
+
+test('a bad secret is undone, and a grant restarts nobody', { timeout: timeoutMs }, async () => {
+  const first = cluster.node('web-1');
+  await release('shop');
+  const failed = await secret(`set shop TOKEN ${accept}`, { input: 'wrong' });
+  expect(failed).toMatchObject(exitsWith(1, 'TOKEN is unset again'));
+  expect(await secret('list shop')).toMatchObject(exitsWith(0, 'shop has no secrets'));
+  expect(await secret('set shop TOKEN', { input: 'swordfish' })).toMatchObject({ code: 0 });
+
+  const added = await cluster.add('web-2');
+  const remedy = 'run "tserf secret grant shop"';
+  await waitFor(
+    async () => expect(await secret('list shop')).toMatchObject(exitsWith(1, remedy)),
+    timeoutMs,
+  );
+  const skipping = await secret('grant shop -new-recipients=skip');
+  expect(skipping).toMatchObject(exitsWith(1, 'Not on web-2'));
+  expect(await secret(`grant shop ${accept}`)).toMatchObject(exitsWith(0, 'now on web-2'));
+  await waitFor(() => expect(startsOn(added, 'shop')).toEqual(['swordfish']), timeoutMs);
+  expect(startsOn(first, 'shop')).toEqual(['', 'wrong', '', 'swordfish']);
+
+  expect((await deploy('status')).stdout).not.toContain('shop/');
+  const { stdout } = await invokeCommand(history, [], { env: first.env() });
+  for (const title of ['secret set shop TOKEN', 'secret unset shop TOKEN', 'secret grant shop'])
+    expect(stdout).toMatch(new RegExp(`ada +${title} +succeeded`));
+  const views = await first.ask(kind.protocol.queries.view, { protocol: protocolVersion });
+  expect(JSON.stringify(views)).toContain('"name":"shop"');
+  expect(JSON.stringify(views)).not.toContain('"name":"shop/');
+});
+
+test('a removed app keeps its secrets until they are unset', { timeout: timeoutMs }, async () => {
+  const set = await secret(`set gone TOKEN ${accept}`, { input: 'swordfish' });
+  expect(set).toMatchObject(exitsWith(0, 'has no release yet'));
+  await release('gone');
+  expect(await deploy('remove', 'gone')).toMatchObject({ code: 0 });
+  expect(await secret('unset gone TOKEN')).toMatchObject({ code: 0 });
+  expect(await secret('list gone')).toMatchObject(exitsWith(0, 'gone has no secrets'));
+});
+
+test('an expired signer cannot add a secret to an app that the nodes know', {
+  timeout: timeoutMs,
+}, async () => {
+  const web = cluster.node('web-1');
+  await release('known');
+  const atMs = Date.now();
+  const expiry = new Date(atMs + 2_000).toISOString().replace(/\.\d+|[-:T]/g, '');
+  const file = join(web.dir, '..', 'operators');
+  const expiring = bob.line.replace('@tserf"', `@tserf",valid-before="${expiry}"`);
+  writeFileSync(file, readFileSync(file, 'utf8').replace(bob.line, expiring));
+  await waitFor(() => Date.now() > atMs + 3_000);
+
+  const forge = async (resource: string) => {
+    const spec = seal({ resource, version: '1', atMs }, (all) =>
+      bob.sign({ ...all, action: 'secret' }),
+    );
+    const message = { protocol: protocolVersion, envelope: committed(spec) } as const;
+    const options = { nodes: ['web-1'], timeoutMs };
+    return cluster.node('balancer').ask(kind.protocol.queries.commit, message, options);
+  };
+  expect(await forge('known/NODE_OPTIONS')).toMatchObject([
+    { output: { status: 'rejected', message: expect.stringContaining('expired') } },
+  ]);
+  // A node cannot tell this from a secret that it has missed.
+  expect(await forge('unknown/TOKEN')).toMatchObject([{ output: { status: 'ok' } }]);
+});

@@ -1,0 +1,74 @@
+import { recordIo } from '@tserf/command/testing';
+import { expect, test } from 'vitest';
+import { parseEnvFile } from '../../../src/deploy/commands/secret/env-file.js';
+import { askForValues, readEnvFile } from '../../../src/deploy/commands/secret/read-values.js';
+import { nameProblem } from '../../../src/deploy/secrets/names.js';
+
+const texts = (values: ReadonlyMap<string, Uint8Array>) =>
+  Object.fromEntries([...values].map(([name, value]) => [name, Buffer.from(value).toString()]));
+
+const piped = (input: string | Uint8Array) => recordIo({ input: Buffer.from(input) }).io;
+
+test.each([
+  ['A=b', 'b'],
+  ['\ufeff# comment\r\n\r\n  export A = b c  # why\r\n', 'b c'],
+  ['A=p#ss$word=', 'p#ss$word='],
+  ['A=#1', '#1'],
+  ['A=', ''],
+  ['A= # none', ''],
+  ["A='one \\n\n # two' # why", 'one \\n\n # two'],
+  ['A="say \\"hi\\"\\n\\\\n \\d"\n', 'say "hi"\n\\n \\d'],
+])('the env file %j sets A to %j', (text, value) => {
+  expect([...parseEnvFile(text, '.env')]).toEqual([['A', value]]);
+});
+
+test.each([
+  ['swordfish', 'expected NAME=value'],
+  ['B="swordfish', 'expected NAME=value'],
+  ["B='sword'fish", 'expected NAME=value'],
+  ['swordfish/+x==', 'must begin with a letter'],
+  ['A=swordfish', 'A is set twice'],
+  ['PATH=swordfish', 'PATH is reserved'],
+])('the line %j is an error that does not quote it', (line, message) => {
+  const parse = () => parseEnvFile(`A=1\n${line}\n`, '.env');
+  expect(parse).toThrow(new RegExp(`^\\.env, line 2: .*${message}`));
+  expect(parse).not.toThrow('sword');
+});
+
+test('names select from an env file, and each must be in it', async () => {
+  expect(texts(await readEnvFile('-', ['B'], piped('A=1\nB=2')))).toEqual({ B: '2' });
+  await expect(readEnvFile('-', ['C'], piped('A=1'))).rejects.toThrow('does not set C');
+});
+
+test('standard input loses one final line break', async () => {
+  expect(texts(await askForValues(['A'], piped(' é\nb\n\n')))).toEqual({ A: ' é\nb\n' });
+});
+
+test.each([
+  ['empty', '\n'],
+  ['without NUL', 'a\0b'],
+  ['UTF-8', Uint8Array.of(255)],
+  ['larger than 64 KiB', 'x'.repeat(65_537)],
+  ['too large', 'x'.repeat(2_000_000)],
+])('a value is refused with the words "%s"', async (words, input) => {
+  await expect(askForValues(['A'], piped(input))).rejects.toThrow(words);
+});
+
+test('the prompt shows nothing, and understands backspace, Ctrl-U and Ctrl-C', async () => {
+  const terminal = recordIo({ size: { columns: 80, rows: 24 } });
+  const type = (keys: string) => {
+    const values = askForValues(['A'], terminal.io);
+    for (const key of keys) terminal.press(key);
+    return values;
+  };
+
+  expect(texts(await type('old\x15swordfix\x7fsh\r'))).toEqual({ A: 'swordfish' });
+  await expect(type('sword\x03')).rejects.toThrow('nothing was changed');
+  await expect(type('sword\rfish\r')).rejects.toThrow('several lines');
+  expect(terminal.stdout() + terminal.stderr()).toBe('Value of A (hidden): \n'.repeat(3));
+});
+
+test.each(['', '1A', 'A-B', '__proto__', '.grant', 'HOME', 'DEPLOY_APP', 'LD_PRELOAD'])(
+  'no secret is named %j',
+  (name) => expect(nameProblem(name)).toBeDefined(),
+);
