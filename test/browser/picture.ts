@@ -8,12 +8,12 @@ cluster.child.stdout?.pipe(process.stdout);
 try {
   const [, url = ''] = await cluster.printed(/Find all three.*\n(http\S+)\n/, 600_000);
   const page = await browser.newPage({
-    viewport: { width: 1_400, height: 900 },
+    viewport: { width: 1_400, height: 826 },
     deviceScaleFactor: 1.5,
   });
   await page.goto(url);
   await page.getByText('Users are affected').waitFor();
-  // The bars of the last hour need some minutes of checks.
+  // The bars of the last hour need a few minutes of checks.
   await page.waitForTimeout(150_000);
   await page.screenshot({ path: 'docs/images/dashboard.png' });
 } finally {

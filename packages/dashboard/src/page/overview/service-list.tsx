@@ -12,7 +12,7 @@ import { Section } from '../parts/text.js';
 import { Causes } from '../service/causes.js';
 
 /** More services would push the alerts and the nodes out of sight. */
-const limits = { phone: 6, desktop: 10 };
+const limits = { phone: 5, desktop: 10 };
 
 /** They stand above the last columns of the rows, which have fixed widths. */
 const captions = (
@@ -27,18 +27,20 @@ const captions = (
 export function ServiceList() {
   const [showsAll, setShowsAll] = useState(false);
   const all = services.value;
-  const limit = showsAll ? all.length : limits[isPhone.value ? 'phone' : 'desktop'];
+  const limit = limits[isPhone.value ? 'phone' : 'desktop'];
+  // The button takes the room of one row.
+  const shown = showsAll || all.length <= limit + 1 ? all : all.slice(0, limit);
   return (
     <Section title="Services" extra={captions}>
       <ul class="services">
-        {all.slice(0, limit).map((service) => (
+        {shown.map((service) => (
           <Row key={service.name} service={service} />
         ))}
       </ul>
-      {all.length > limit && (
+      {all.length > shown.length && (
         <p class="more-services">
           <Button look="link" onClick={() => setShowsAll(true)}>
-            Show {figure(all.length - limit)} more
+            Show {figure(all.length - shown.length)} more
           </Button>
         </p>
       )}
