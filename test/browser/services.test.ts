@@ -76,7 +76,7 @@ test('the node table shows memory, disk, drain, maintenance and shutdowns', asyn
   await expectText(page.locator('tbody .health')).toBe(
     [
       'disk needs attention',
-      'maintenance until 15:54: kernel upgrade',
+      'maintenance until 15:54 (kernel upgrade)',
       'shop is drained',
       'up',
       'shop is down',

@@ -30,7 +30,7 @@ export function NodeList() {
   const shown = all.filter(filterOf(filter, memberHas)).sort(urgentFirst);
   const keys = tagKeys.value;
   // The agents' own tags come and go, so they would regroup the nodes just when something is wrong.
-  const firstKey = keys.find((key) => !['down', 'drain', 'warn'].includes(key));
+  const firstKey = keys.find((key) => !['down', 'drain', 'maintenance', 'warn'].includes(key));
   const tag = [parameter('by'), roleKey.value, siteKey.value, firstKey].find(
     (key) => key && keys.includes(key),
   );

@@ -34,7 +34,7 @@ export function Ago({ at, isShort = false }: { at: number | undefined; isShort?:
   return <span title={exactTime(at)}> {ageMs < 3_000 ? 'just now' : age}</span>;
 }
 
-/** `maintenance until 16:00: kernel upgrade` */
+/** `maintenance until 16:00 (kernel upgrade)` */
 export function MaintenanceText({
   maintenance,
 }: {
@@ -44,7 +44,7 @@ export function MaintenanceText({
   return (
     <>
       maintenance until {shortTime(untilMs, now.value)}
-      {reason && `: ${reason}`}
+      {reason && ` (${reason})`}
     </>
   );
 }
