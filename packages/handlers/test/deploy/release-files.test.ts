@@ -152,6 +152,21 @@ describe('build', () => {
   });
 });
 
+test('a migration that is killed has an unknown outcome, unlike one that fails', async () => {
+  const spec = specFor('1', files);
+  const migrate = async (options: object) => {
+    const app = open(options);
+    await app.prepare(spec, step);
+    return app.migrate?.(spec, step).catch((error) => error.name);
+  };
+
+  expect(await migrate({ migrate: 'exit 1' })).toBe('StepError');
+  expect(await migrate({ migrate: 'kill -9 $$' })).toBe('InterruptedStepError');
+  expect(await migrate({ migrate: 'sleep 9', command_timeout: '50ms' })).toBe(
+    'InterruptedStepError',
+  );
+});
+
 describe('links', () => {
   const through = `${'a/'.repeat(15)}${'../'.repeat(15)}etc/passwd`;
 
