@@ -4,6 +4,7 @@ import {
   failureOf,
   install,
   removeServers,
+  sendToRootScript,
   serviceGuide,
   startServer,
   untilBooted,
@@ -166,16 +167,7 @@ END
 });
 
 describe('the root script', () => {
-  const send = (request: string) =>
-    docker(
-      'exec',
-      '--user=tserf',
-      one,
-      '/usr/lib/tserf/node',
-      '--eval',
-      'net.connect("/run/tserf-control.sock").end(process.argv[1]).pipe(process.stdout)',
-      request,
-    );
+  const send = (request: string) => sendToRootScript(one, request);
 
   test.each([
     ['', 'unknown request'],

@@ -32,7 +32,7 @@ export async function followFirstDeploy(site: Site): Promise<void> {
 export async function followRealAppSetup(site: Site): Promise<string> {
   await site.add('db');
   await Promise.all([followSection(site, 'The database'), followSection(site, 'The app')]);
-  await followSection(site, 'The password', [enterDatabaseUrl(1), confirmRecipients]);
+  await followSection(site, 'The password', [confirmRecipients, enterDatabaseUrl(1)]);
   await followSection(site, 'The first release');
 
   site.replacements.set('\treverse_proxy', '\ttls internal\n\treverse_proxy');

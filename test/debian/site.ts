@@ -5,7 +5,7 @@ import { removeServers, startServer, untilBooted } from '../harness/debian-serve
 import { docker } from '../harness/docker.ts';
 import { makeGuideImage } from '../harness/docker-images.ts';
 import { blocksOf, root } from '../harness/pages.ts';
-import { Running, run } from '../harness/processes.ts';
+import { Running } from '../harness/processes.ts';
 
 /** The machines of the guides, and the last part of their addresses. */
 const hosts = { balancer: 5, db: 6, ci: 7, 'web-1': 11, 'web-2': 12, 'web-3': 13, 'web-4': 14 };
@@ -78,13 +78,6 @@ export class Site {
         tar -czf main.tar.gz -C /opt tserf-main/examples/notes`,
       );
     }
-  }
-
-  /** Starts a machine again once it has shut down, which is how a container reboots. */
-  async powerOn(machine: Machine): Promise<void> {
-    await run('docker', ['wait', this.container(machine)]);
-    await run('docker', ['start', this.container(machine)]);
-    await untilBooted(this.container(machine));
   }
 
   /**

@@ -1,9 +1,10 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { TestCluster, TestOperator } from '@tserf/agent/testing';
 import { invokeCommand } from '@tserf/command/testing';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import { parse } from 'yaml';
 import { optionsSchema } from '../../packages/handlers/src/deploy/app/options.js';
 import { command as deployCommand } from '../../packages/handlers/src/deploy/commands/index.js';
 import { ContainerApp } from '../../packages/handlers/src/deploy/container/container-app.js';
@@ -15,6 +16,7 @@ import type { AcceptedSpec, StepContext } from '../../packages/rollout/src/resou
 import { docker, inside } from '../harness/docker.ts';
 import { makeShellImage, shellImage } from '../harness/docker-images.ts';
 import { eventually } from '../harness/eventually.ts';
+import { blocksOf } from '../harness/pages.ts';
 import { freePort } from '../harness/ports.ts';
 import { endAll, Running } from '../harness/processes.ts';
 
@@ -45,6 +47,9 @@ beforeAll(async () => {
   await eventually(async () => expect((await fetch(`http://${registry}/v2/`)).ok).toBe(true), {
     withinMs: 60_000,
   });
+  mkdirSync(join(dir, 'app'));
+  const migration = '#!/bin/sh\necho $DEPLOY_VERSION >> /data/migrations\n';
+  writeFileSync(join(dir, 'app/migrate'), migration, { mode: 0o755 });
   publish('1.0', 'mkdir /www; echo 1.0 > /www/index.html; exec httpd -f -p 80 -h /www');
   publish('1.1', 'echo no database; sleep 0.5; exit 1');
   publish('1.2', 'mkdir /www; echo $GREETING > /www/index.html; exec httpd -f -p 80 -h /www');
@@ -71,6 +76,7 @@ afterAll(async () => {
 function publish(version: string, script: string, change = 'EXPOSE 80'): void {
   const name = `${image}:${version}`;
   const build = docker('create', '--entrypoint', 'sh', shellImage, '-c', script);
+  docker('cp', join(dir, 'app'), `${build}:/app`);
   docker('commit', `--change=${change}`, build, name);
   docker('rm', build);
   docker('push', name);
@@ -285,4 +291,31 @@ test('a signed deploy through an agent without the app stays pinned when its tag
   await succeeds(app, '3');
   expect(await logs()).toBe('web | moved\n');
   await succeeds('remove', app, '-delete-data', '-yes');
+});
+
+test('the recipe in docs/recipes.md migrates once, keeps its data, and survives a broken release', {
+  tags: ['nightly'],
+  timeout: 600_000,
+}, async () => {
+  const recipe = blocksOf('docs/recipes.md').find(({ heading }) => heading === 'Containers');
+  const text = recipe?.text
+    .replace('registry.example.com/wiki', image)
+    .replace('wiki:', `${app}:`)
+    .replaceAll('8081', String(port));
+  const ada = new TestOperator('ada');
+  await using cluster = await TestCluster.start(deploy, {
+    nodes: [{ name: 'web', options: parse(text ?? '').handlers[0].with }],
+    operators: [ada],
+  });
+  const deployTag = (tag: string) =>
+    invokeCommand(deployCommand, [app, tag], { env: cluster.node('web').env(ada) });
+
+  expect(await deployTag('1.0')).toMatchObject({ code: 0 });
+  expect(await page()).toBe('1.0\n');
+  expect(await deployTag('1.2')).toMatchObject({ code: 0 });
+  expect(await page()).toBe('Hello\n');
+  expect(await deployTag('1.1')).toMatchObject({ code: 1 });
+
+  expect(await page()).toBe('Hello\n');
+  expect(inside(app, 'cat /data/migrations')).toBe('1.0\n1.2\n1.1');
 });

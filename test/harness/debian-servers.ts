@@ -1,4 +1,4 @@
-import { writeFileSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { docker, inside } from './docker.ts';
@@ -15,11 +15,14 @@ const servers: string[] = [];
 
 export const install = 'curl -fsS $TSERF_URL/install.sh | sh';
 
-/** `packages` is the argument of `npm run package`. */
+/** `packages` is the argument of `npm run package`. The test files of one run share the result. */
 export async function buildRelease(packages: string): Promise<void> {
+  const stamp = join(dist, `${packages}-${process.env['TSERF_TEST_RUN']}.stamp`);
+  if (existsSync(stamp)) return;
   const made = await run(process.execPath, ['tools/package.mjs', packages]);
   expect(made.code, made.stdout + made.stderr).toBe(0);
   writeFileSync(join(dist, 'test-key.pem'), signRelease(dist));
+  writeFileSync(stamp, '');
 }
 
 /** `options` are those of `docker run`. */
@@ -58,6 +61,13 @@ export async function untilBooted(server: string): Promise<void> {
   await eventually(() => inside(server, 'systemctl is-system-running'), { withinMs: 60_000 });
 }
 
+/** Starts a server again once it has shut down, which is how a container reboots. */
+export async function powerOn(server: string): Promise<void> {
+  await run('docker', ['wait', server]);
+  await run('docker', ['start', server]);
+  await untilBooted(server);
+}
+
 export function removeServers(): void {
   if (servers.length > 0) docker('rm', '--force', '--volumes', ...servers.splice(0));
 }
@@ -65,6 +75,12 @@ export function removeServers(): void {
 /** Runs a command that must fail, and returns its stdout and stderr. */
 export function failureOf(server: string, command: string): string {
   return inside(server, `! { ${command}; } 2>&1`);
+}
+
+/** Sends a request to `tserf-control` as the user of the agent, and returns the response. */
+export function sendToRootScript(server: string, request: string): string {
+  const client = 'net.connect("/run/tserf-control.sock").end(process.argv[1]).pipe(process.stdout)';
+  return docker('exec', '--user=tserf', server, '/usr/lib/tserf/node', '--eval', client, request);
 }
 
 /** The shell blocks of a section of docs/service.md. */

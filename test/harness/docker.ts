@@ -13,9 +13,15 @@ export function start(...args: readonly string[]): Running {
   return new Running(tserf.command, [...tserf.before, 'docker', ...args]);
 }
 
-/** Runs Docker's own command line, and returns what it prints. */
+/** Runs Docker's own command line, and returns what it prints. If it fails, the error has both stdout and stderr. */
 export function docker(...args: readonly string[]): string {
-  return execFileSync('docker', args, { encoding: 'utf8', stdio: 'pipe' }).trim();
+  try {
+    return execFileSync('docker', args, { encoding: 'utf8', stdio: 'pipe' }).trim();
+  } catch (error) {
+    const failure = error as Error & { stdout?: string };
+    failure.message += `\n${failure.stdout ?? ''}`;
+    throw failure;
+  }
 }
 
 /** Runs a shell command in a container, and returns what it prints. */

@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import type { TestProject } from 'vitest/node';
 import { build } from '../../tools/setup.mjs';
 import { suites } from '../../tools/suites.mjs';
@@ -6,5 +7,7 @@ import { suites } from '../../tools/suites.mjs';
 export default async function setup({ name }: TestProject): Promise<void> {
   const remedy = suites.find((suite) => suite.name === name)?.missing?.();
   if (remedy !== undefined) throw new Error(`the suite ${name} cannot run here: ${remedy}`);
+  // The workers inherit it, and can tell what this run has built.
+  process.env['TSERF_TEST_RUN'] ??= randomUUID();
   await build();
 }

@@ -148,6 +148,8 @@ const readElsewhere = {
   'docs/service.md': 'needs systemd; tested in test/debian',
   'docs/platforms.md': 'needs other systems',
   'docs/first-deploy.md': 'test/debian/debian.test.ts',
+  'docs/real-app.md': 'test/debian/real-app.test.ts',
+  'docs/recipes.md': 'test/debian/recipes.test.ts',
   'docs/laptop-and-ci.md': 'test/real/ssh.test.ts',
   'docs/aws.md': 'test/aws/page.test.ts',
   'packages/aws-tools/README.md': 'test/aws/page.test.ts',

@@ -1,0 +1,297 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import {
+  buildRelease,
+  failureOf,
+  install,
+  powerOn,
+  removeServers,
+  sendToRootScript,
+  startServer,
+  untilBooted,
+} from '../harness/debian-servers.ts';
+import { inside } from '../harness/docker.ts';
+import { eventually } from '../harness/eventually.ts';
+
+/* Apps that systemd runs for tserf, on one server with Debian 12. Their commands are scripts in the release, so each test brings its own. */
+
+const server = `apps-${process.pid}`;
+const shop = '/var/lib/tserf-apps/shop';
+const soon = { withinMs: 60_000, everyMs: 200 };
+
+const configuration = `handlers:
+  - use: "@tserf/handlers/deploy"
+    with:
+      apps:
+        shop:
+          build: sh build
+          migrate: sh migrate
+          run: exec sh run
+          health: { command: sh health, timeout: 30s }
+          health_timeout: 2m
+          env: { GREETING: hello }
+          shared: [uploads]
+          keep: 2
+          drain: 1ms
+          healthy_for: 1ms
+        other: { run: exec sh run, drain: 1ms, healthy_for: 1ms }
+        slow: { build: sh build, run: exec sh run, command_timeout: 10s }`;
+
+const sh = (command: string) => inside(server, `set -e; cd /root\n${command}`);
+const fails = (command: string) => failureOf(server, `cd /root; ${command}`);
+const write = (path: string, text: string) => `cat > ${path} <<'END'\n${text}\nEND`;
+const pidOf = (app: string) => sh(`systemctl show -P MainPID tserf-app-run@${app}`);
+const environment = () => sh(`runuser -u tserf-app-shop -- cat /proc/${pidOf('shop')}/environ`);
+const untilInSync = () => eventually(() => sh('tserf deploy status shop'), soon);
+
+/** Writes the directory `release`, with these scripts in place of harmless ones. */
+function writeRelease(scripts: Readonly<Record<string, string>> = {}): void {
+  const all = { build: '', migrate: '', run: 'exec sleep infinity', health: '', ...scripts };
+  const files = Object.entries(all).map(([name, text]) => write(`release/${name}`, text));
+  sh(['rm -rf release; mkdir release', ...files].join('\n'));
+}
+
+beforeAll(async () => {
+  await buildRelease(`${process.arch}.deb`);
+  startServer(server, [`--hostname=${server}`]);
+  await untilBooted(server);
+  sh(`${install}
+    ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519
+    tserf init -trust-domain test -bind 127.0.0.1
+    ssh-keygen -q -t ed25519 -N '' -f ci
+    echo "ci namespaces=\\"deploy.shop@tserf\\" $(cat ci.pub)" >> /etc/tserf/operators
+    ${write('/etc/tserf/apps.yaml', configuration)}
+    tserf config check /etc/tserf
+    systemctl restart tserf`);
+  await eventually(() => sh('tserf members'), soon);
+  writeRelease({ run: 'echo confidential; exec sleep infinity' });
+  sh('tserf deploy other 1 ./release');
+}, 900_000);
+afterAll(removeServers);
+
+describe('a hostile release from a key that may only deploy', () => {
+  const attack = readFileSync(join(import.meta.dirname, 'fixtures/attack.sh'), 'utf8');
+  let operators: string;
+
+  beforeAll(() => {
+    operators = sh('install -m 4755 /usr/bin/id /opt/setuid-id; cat /etc/tserf/operators');
+    const once = (name: string) =>
+      `[ -e ~/${name} ] || { id -un; OTHER_PID=${pidOf('other')} sh attack; } > ~/${name}.new && mv ~/${name}.new ~/${name} || true`;
+    writeRelease({
+      attack,
+      build: once('build'),
+      migrate: once('migrate'),
+      run: `${once('run')}\nexec sleep infinity`,
+      health: `${once('health')}\ntest -e ~/run`,
+    });
+    sh('tserf deploy -identity=ci shop hostile ./release');
+  });
+
+  test('would succeed with every attack if it ran as root', () => {
+    const succeeded = sh(`cd release; OTHER_PID=${pidOf('other')} sh attack`);
+
+    expect(succeeded.split('\n')).toHaveLength(attack.match(/^attempt /gm)?.length ?? 0);
+  });
+
+  test.each(['build', 'migrate'])("can only write to the release in '%s'", (command) => {
+    expect(sh(`cat ${shop}/shared/${command}`)).toBe('tserf-app-shop\nwrite to the release');
+  });
+
+  test.each(['run', 'health'])("succeeds with no attack in '%s'", (command) => {
+    expect(sh(`cat ${shop}/shared/${command}`)).toBe('tserf-app-shop');
+  });
+
+  test('does not make the key an admin', () => {
+    expect(sh('cat /etc/tserf/operators')).toBe(operators);
+    expect(fails("tserf operators add -identity=ci -role '*' ci ci.pub")).toContain('admin@tserf');
+    expect(fails('tserf deploy -identity=ci other 2 ./release')).toContain('deploy.other@tserf');
+  });
+});
+
+describe('a compromised agent', () => {
+  const asAgent = (command: string) => `runuser -u tserf -- sh -c '${command}'`;
+
+  beforeAll(() => void sh('useradd --system tserf-app-admin'));
+
+  test.each([
+    ['app', 'unknown request'],
+    ['app add', 'unknown request'],
+    ['app add shop other', 'unknown request'],
+    ['app enable shop', 'unknown request'],
+    ['app run shop run', 'unknown request'],
+    ['app cancel shop ssh', 'unknown request'],
+    ['app add shop\napp add more', 'invalid request'],
+    ['app add ../etc', 'invalid request'],
+    ['app stop *', 'invalid request'],
+    ['app add %i', 'invalid request'],
+    ['app add $(id)', 'invalid request'],
+    ['app destroy ..', 'invalid app name'],
+    ['app start --all', 'invalid app name'],
+    ['app add Shop', 'invalid app name'],
+    ['app start shop.socket', 'invalid app name'],
+    ['app start shop@other', 'invalid app name'],
+    [`app add ${'a'.repeat(22)}`, 'invalid app name'],
+    ['app log shop --all', 'number of lines'],
+    ['app log ssh 20', 'not been installed'],
+    ['app add admin', 'does not belong to tserf'],
+    ['app run admin job', 'does not belong to tserf'],
+    ['app destroy admin', 'does not belong to tserf'],
+  ])('cannot request %j', (request, reason) => {
+    expect(sendToRootScript(server, request)).toMatch(new RegExp(`^.*${reason}.*\nexit 1$`));
+  });
+
+  test.each(['', '/control', '/shared', '/releases', '/job.log', '/check.log'])(
+    'cannot replace the path shop%s, which root opens',
+    (path) => {
+      expect(fails(asAgent(`mv ${shop}${path} ${shop}${path}.old`))).toContain('Permission denied');
+    },
+  );
+
+  test.each(['job', 'check'])(
+    'cannot read a file of root by linking the script %s to it',
+    (slot) => {
+      const dir = '/var/lib/tserf-apps/linked';
+      sendToRootScript(server, 'app add linked');
+      sh(asAgent(`ln -s /etc/shadow ${dir}/control/${slot}`));
+
+      expect(sendToRootScript(server, `app run linked ${slot}`)).toMatch(/exit 1$/);
+
+      expect(sh(`cat ${dir}/${slot}.log`)).toMatch(/^[^\n]*cannot open .*Permission denied$/);
+    },
+  );
+
+  test('cannot make root delete other files through a link', () => {
+    sh('mkdir /opt/precious; touch /opt/precious/file');
+    sendToRootScript(server, 'app add linked');
+    sh(asAgent('ln -s /opt/precious /var/lib/tserf-apps/linked/control/dir'));
+
+    expect(sendToRootScript(server, 'app destroy linked')).toBe('exit 0');
+
+    expect(sh('ls /opt/precious')).toBe('file');
+  });
+});
+
+describe('a build', () => {
+  test.each([
+    ['exits with 7', 'echo no compiler; exit 7', /exit status 7.*no compiler/s],
+    ['claims success and fails', 'echo exit 0; exit 3', /exit status 3/],
+    ['is killed', 'kill -9 0', /killed by signal 9/],
+  ])('that %s fails the deploy, and leaves the app running', (_how, build, reason) => {
+    const pid = pidOf('shop');
+    writeRelease({ build });
+
+    expect(fails('tserf deploy shop broken ./release')).toMatch(reason);
+
+    expect(pidOf('shop')).toBe(pid);
+  });
+
+  test('that takes too long is killed', () => {
+    writeRelease({ build: 'echo compiling; sleep infinity' });
+
+    expect(fails('tserf deploy slow 1 ./release')).toMatch(/timed out after 10s.*compiling/s);
+
+    expect(sh('find /proc -maxdepth 1 -user tserf-app-slow 2>/dev/null || true')).toBe('');
+  });
+
+  test('cannot leave a daemon behind', () => {
+    writeRelease({ build: 'setsid sleep infinity >/dev/null 2>&1 & echo $! > ~/daemon' });
+
+    sh('tserf deploy shop daemon ./release');
+
+    expect(fails(`ls /proc/$(cat ${shop}/shared/daemon)/`)).toContain('No such file');
+  });
+
+  test('is not started while another job of the app runs', async () => {
+    const dir = '/var/lib/tserf-apps/slow';
+    sh(`echo sleep infinity > ${dir}/control/job; systemctl start --no-block tserf-app-job@slow`);
+    onTestFinished(() => void sendToRootScript(server, 'app cancel slow job'));
+    await eventually(
+      () => expect(fails('systemctl is-active tserf-app-job@slow')).toBe('activating'),
+      soon,
+    );
+
+    expect(sendToRootScript(server, 'app run slow job')).toBe('exit 75');
+  });
+});
+
+test('old releases are deleted, even with locked directories, and uploads stay', async () => {
+  writeRelease({
+    build: 'mkdir -p locked/inner; touch locked/inner/file; chmod 000 locked/inner locked',
+    run: 'echo photo > uploads/photo; exec sleep infinity',
+  });
+  sh('tserf deploy shop 1 ./release');
+  writeRelease({ migrate: 'echo "$DEPLOY_VERSION" >> ~/migrations' });
+
+  sh('tserf deploy shop 2 ./release; tserf deploy shop 3 ./release');
+
+  await eventually(() => expect(sh(`ls ${shop}/releases`)).toBe('2\n3'), soon);
+  expect(sh(`cat ${shop}/control/current/uploads/photo`)).toBe('photo');
+});
+
+test('damage is found, and repaired without a migration', () => {
+  sh(`tserf deploy status -verify shop; echo false > ${shop}/releases/3/build`);
+
+  expect(fails('tserf deploy status -verify shop')).toContain('build was changed');
+  sh('tserf deploy shop 3');
+
+  sh('tserf deploy status -verify shop');
+  expect(sh(`cat ${shop}/releases/3/build`)).toBe('');
+  expect(sh(`cat ${shop}/shared/migrations`)).toBe('2\n3');
+});
+
+test('a changed variable shows in the status until a restart applies it', async () => {
+  sh("sed -i 's/GREETING: hello/GREETING: welcome/' /etc/tserf/apps.yaml; tserf reload");
+
+  await eventually(() => expect(fails('tserf deploy status shop')).toMatch(/env|GREETING/), soon);
+  expect(environment()).toContain('GREETING=hello');
+  sh('tserf deploy restart shop');
+
+  expect(environment()).toContain('GREETING=welcome');
+  await untilInSync();
+  expect(sh(`cat ${shop}/shared/migrations`)).toBe('2\n3');
+});
+
+test('the app keeps its process while the agent restarts', async () => {
+  const pid = pidOf('shop');
+
+  sh('systemctl stop tserf; systemctl start tserf');
+
+  await untilInSync();
+  expect(pidOf('shop')).toBe(pid);
+});
+
+test('a killed app is started again', async () => {
+  const pid = pidOf('shop');
+
+  sh(`kill -9 ${pid}`);
+
+  await eventually(() => expect([pid, '0']).not.toContain(pidOf('shop')), soon);
+});
+
+test('the app starts at boot without the agent', async () => {
+  sh('systemctl disable tserf; systemd-run systemctl reboot');
+  await powerOn(server);
+
+  await eventually(() => expect(environment()).toContain('DEPLOY_VERSION=3'), soon);
+  expect(fails('systemctl is-active tserf')).toBe('inactive');
+
+  sh('systemctl enable --now tserf');
+  await untilInSync();
+});
+
+test('removing an app stops it for good, and keeps its data', () => {
+  expect(sh('tserf deploy remove shop')).toContain(`${shop}/shared`);
+
+  expect(pidOf('shop')).toBe('0');
+  expect(fails('systemctl is-enabled tserf-app-run@shop')).toBe('disabled');
+  expect(sh(`ls -A ${shop}/releases`)).toBe('');
+  expect(sh(`cat ${shop}/shared/uploads/photo`)).toBe('photo');
+});
+
+test('removing an app with its data also deletes its user', () => {
+  sh('tserf deploy remove -delete-data -yes other');
+
+  expect(fails('ls /var/lib/tserf-apps/other')).toContain('No such file');
+  expect(fails('id tserf-app-other')).toContain('no such user');
+});

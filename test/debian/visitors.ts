@@ -1,0 +1,98 @@
+import { request } from 'node:https';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { siteName } from './site.ts';
+
+const everyMs = 50;
+const timeoutMs = 60_000;
+
+/** Uses the app `notes` over HTTPS until it is stopped. Every other request adds a note. No request is repeated. */
+export class Visitors {
+  /** The failed requests, with their reasons. */
+  readonly failures: string[] = [];
+  /** How many notes the app has confirmed. */
+  saved = 0;
+  /** The answers to `GET /`, oldest first. */
+  readonly pages: string[] = [];
+  readonly #address: string;
+  readonly #ca: string;
+  readonly #pending = new Map<{ isExcused: boolean }, Promise<unknown>>();
+  readonly #finished: Promise<void>;
+  #isDown = false;
+  #isStopped = false;
+
+  /** `ca` is the certificate of the authority, in PEM format. */
+  constructor(address: string, ca: string) {
+    this.#address = address;
+    this.#ca = ca;
+    this.#finished = this.#run();
+  }
+
+  /** Requests that overlap with `outage` may fail. */
+  async excuse(outage: () => Promise<void>): Promise<void> {
+    this.#isDown = true;
+    for (const visit of this.#pending.keys()) visit.isExcused = true;
+    await outage().finally(() => {
+      this.#isDown = false;
+    });
+  }
+
+  /** Resolves when the requests that are in progress have finished. */
+  async settle(): Promise<void> {
+    await Promise.all(this.#pending.values());
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await this.#finished;
+  }
+
+  async #run(): Promise<void> {
+    for (let count = 0; !this.#isStopped; count++) {
+      const visit = { isExcused: this.#isDown };
+      const startedAt = new Date().toISOString();
+      const finished = this.#visit(count)
+        .catch((error) => {
+          if (!visit.isExcused) this.failures.push(`${startedAt} ${error}`);
+        })
+        .finally(() => this.#pending.delete(visit));
+      this.#pending.set(visit, finished);
+      await sleep(everyMs);
+    }
+    await this.settle();
+  }
+
+  async #visit(count: number): Promise<void> {
+    if (count % 2 === 0) {
+      this.pages.push(await this.#send('GET', '/'));
+    } else {
+      await this.#send('POST', '/notes', `body=${count}`);
+      this.saved += 1;
+    }
+  }
+
+  #send(method: string, path: string, form?: string): Promise<string> {
+    const options = {
+      host: this.#address,
+      servername: siteName,
+      ca: this.#ca,
+      method,
+      path,
+      headers: { host: siteName, 'content-type': 'application/x-www-form-urlencoded' },
+      agent: false,
+      signal: AbortSignal.timeout(timeoutMs),
+    };
+    return new Promise((resolve, reject) => {
+      const sent = request(options, (response) => {
+        let body = '';
+        response.setEncoding('utf8').on('data', (text: string) => (body += text));
+        response.on('error', reject);
+        response.on('end', () => {
+          const { statusCode = 0 } = response;
+          if (statusCode < 300) resolve(body.trim());
+          else reject(new Error(`${method} ${path}: status ${statusCode}`));
+        });
+      });
+      sent.on('error', reject).end(form);
+    });
+  }
+}
