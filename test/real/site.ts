@@ -34,6 +34,8 @@ export interface NodeSettings {
   readonly shop?: object;
   /** Options of the app alone. */
   readonly commands?: object;
+  /** Options of the file alone. */
+  readonly greeting?: object;
   /** Further apps. `shop: undefined` removes that one. */
   readonly apps?: object;
   /** Default: `local`. */
@@ -198,6 +200,7 @@ export class Site {
       handlers = [],
       shop = {},
       commands,
+      greeting: ofGreeting,
       apps,
       profile = 'local',
       files = [],
@@ -233,6 +236,7 @@ export class Site {
       service: 'shop',
       reload: restart,
       ...shop,
+      ...ofGreeting,
     };
     const config = {
       profile,
