@@ -33,14 +33,17 @@ export const pages: readonly string[] = [
 /** The code blocks of a page, in order. */
 export function blocksOf(page: string): readonly Block[] {
   const text = readFileSync(join(root, page), 'utf8');
-  return [...text.matchAll(/^```(.*)\n([\s\S]*?)^```$/gm)].map((match) => {
+  const fenced = /^```(.*)\n([\s\S]*?)^```$/gm;
+  return [...text.matchAll(fenced)].map((match) => {
     const before = text.slice(0, match.index);
+    // A comment in a block looks like a heading.
+    const prose = before.replace(fenced, '');
     return {
       page,
       line: before.split('\n').length + 1,
       language: match[1] ?? '',
       text: match[2] ?? '',
-      heading: [...before.matchAll(/^#+ (.*)$/gm)].at(-1)?.[1] ?? '',
+      heading: [...prose.matchAll(/^#+ (.*)$/gm)].at(-1)?.[1] ?? '',
     };
   });
 }
