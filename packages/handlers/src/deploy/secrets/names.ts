@@ -14,7 +14,7 @@ export const unsetVersion = 'unset';
 export const secretsLimit = 100;
 
 /** Linux refuses to start a process with a variable of more than 128 KiB. */
-export const valueLimitBytes = 64 * 1_024;
+const valueLimitBytes = 64 * 1_024;
 
 /** Enough for the largest value and the header for the most recipients. */
 export const encryptedLimitBytes = 256 * 1_024;
