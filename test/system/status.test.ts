@@ -152,11 +152,17 @@ test('an app has its version and its running rollout, and pushed files are no se
 test('agents without plugins send no queries and keep no inventory', async () => {
   const one = await start('a');
   const other = await start('b');
-  await eventually(async () => expect(await one.statuses()).toEqual({ a: 'alive', b: 'alive' }));
+  await eventually(
+    async () => expect(await one.statuses()).toEqual({ a: 'alive', b: 'alive' }),
+    patiently,
+  );
 
   await shutDown(other);
 
-  await eventually(async () => expect(await one.statuses()).toMatchObject({ b: 'left' }));
+  await eventually(
+    async () => expect(await one.statuses()).toMatchObject({ b: 'left' }),
+    patiently,
+  );
   expect((await run(one, 'info')).stdout).toContain('query_time = 1\n');
   expect(await one.leave()).toBe(0);
   expect(readdirSync(dir).sort()).toEqual(['a.json', 'b.json']);

@@ -142,6 +142,14 @@ test.each([100, 60, 30])(
   },
 );
 
+test('a service that several plugins check has one row', async () => {
+  const agent = agentWith([{ name: 'a' }], answer('a', redis, { ...web, name: 'redis' }));
+
+  const { stdout } = await run(['uptime', '-format=json'], agent);
+
+  expect(JSON.parse(stdout)).toMatchObject([{ service: 'redis', state: 'down' }]);
+});
+
 test('an answer that cannot be read does not hide others', async () => {
   const agent = agentWith(
     [{ name: 'a' }, { name: 'b' }],

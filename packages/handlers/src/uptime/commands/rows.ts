@@ -77,12 +77,16 @@ function instancesByNode({ services }: ClusterStatus): Map<string, Instances> {
 }
 
 function liveRows(node: string, instances: Instances, checked: readonly ServiceStatus[]): Row[] {
-  const reported = checked.map(
+  // Several plugins may check one service, which is down if any of them says so.
+  const downLast = checked.toSorted(
+    (a, b) => Number(a.state === 'down') - Number(b.state === 'down'),
+  );
+  const byName = new Map(downLast.map((service) => [service.name, service]));
+  const reported = [...byName.values()].map(
     ({ name, ...details }): Row => ({ node, service: name, ...details }),
   );
-  const names = new Set(checked.map(({ name }) => name));
   // The service has no check, the node has not answered, or a script has set the tag `down`.
-  const others = [...instances.keys()].filter((service) => !names.has(service));
+  const others = [...instances.keys()].filter((service) => !byName.has(service));
   return [...reported, ...others.map((service): Row => ({ node, service, state: 'unknown' }))].map(
     (row) => {
       const { state } = instances.get(row.service ?? '') ?? {};
