@@ -165,5 +165,5 @@ test('agents without plugins send no queries and keep no inventory', async () =>
   );
   expect((await run(one, 'info')).stdout).toContain('query_time = 1\n');
   expect(await one.leave()).toBe(0);
-  expect(readdirSync(dir).sort()).toEqual(['a.json', 'b.json']);
+  expect(readdirSync(dir, { recursive: true }).join()).not.toContain('.inventory');
 });

@@ -14,7 +14,7 @@ export type StatusSources = Pick<InventoryHost, 'records' | 'services' | 'arePlu
 
 /**
  * Gathers the facts for `clusterStatus` on a running agent. The inventory is opened only on an agent that has a plugin, or that hears from
- * one. So a cluster without plugins has the traffic of a Serf cluster, and its agents write no file.
+ * one. So a cluster without plugins has only the traffic of a Serf cluster.
  */
 export class NodeStatus {
   readonly #agent: Agent<StatusConfig>;
