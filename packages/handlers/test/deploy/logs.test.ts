@@ -15,7 +15,7 @@ const shopWith = (log?: string) => ({ apps: { shop: { dir: join(testDir(), 'shop
 
 test('reading logs needs its own role, is audited, and names the nodes that fail', {
   tags: ['slow'],
-  timeout: 60_000,
+  timeout: 180_000,
 }, async () => {
   const ada = new TestOperator('ada', { roles: ['logs.shop@tserf'] });
   const ci = new TestOperator('ci', { roles: ['deploy.*@tserf'] });

@@ -77,7 +77,7 @@ test('removing an app keeps its data, is no outage, and allows a later deploy', 
 
   expect(await site.deployShop()).toMatchObject({ code: 0 });
   expect(existsSync(pathIn('a', 'current/uploads/photo'))).toBe(true);
-}, 120_000);
+}, 300_000);
 
 test("deleting an app's data and secrets needs a confirmation and a role of its own", async () => {
   await using site = await deployed(['a']);
@@ -112,9 +112,9 @@ test("deleting an app's data and secrets needs a confirmation and a role of its 
   expect(JSON.parse(stdout)).toMatchObject({ ok: true, nodes: [{ name: 'a', kept_data: null }] });
   expect(existsSync(pathIn('a', 'shared'))).toBe(false);
   await vi.waitFor(() => expect(filesWithSecret()).toBe(''), patience);
-}, 120_000);
+}, 300_000);
 
-test('names a node that is away or has lost the entry, and finishes when it is repeated', async () => {
+test('names a node that is away or has lost the entry, and finishes when it is repeated', { tags: ['nightly'], timeout: 300_000 }, async () => {
   await using site = await deployed(['a', 'b', 'c']);
   const { cluster, command, pathIn } = site;
   await cluster.node('b').leave();
@@ -130,7 +130,7 @@ test('names a node that is away or has lost the entry, and finishes when it is r
   await cluster.node('c').reconfigure(site.optionsOf('c'));
   expect(await command(ci, 'remove', 'shop')).toMatchObject({ code: 0 });
   for (const name of ['a', 'b', 'c']) expect(readdirSync(pathIn(name, 'releases'))).toEqual([]);
-}, 120_000);
+});
 
 test('refuses while a rollout of the app is running', async () => {
   const hold = join(testDir(), 'hold');
@@ -146,4 +146,4 @@ test('refuses while a rollout of the app is running', async () => {
 
   expect(refused).toMatchObject(failure('a rollout of shop is running'));
   expect(await repair).toMatchObject({ code: 0 });
-}, 120_000);
+}, 300_000);

@@ -209,7 +209,8 @@ export class HooksApp implements App {
     if (follows) throw new Error("the output of the option 'log' cannot be followed");
     const options = { ...(await this.#whereRunning()), signal, timeoutMs };
     const command = runCommand(log, { ...options, name: "the command in 'log'" });
-    const output = (await this.#settings.masker())(await this.#settings.masked(command));
+    const printed = await this.#settings.masked(command);
+    const output = (await this.#settings.masker())(printed);
     const all = output === '' ? [] : output.trimEnd().split('\n');
     for (const text of all.slice(Math.max(0, all.length - lines))) yield { text };
   }
