@@ -96,7 +96,9 @@ export class Clearance {
       ),
     );
     if (!surveys.has(this.#node)) return silent(this.#node);
-    for (const { holder } of surveys.values()) if (holder !== undefined) return waitingFor(holder);
+    // Like a rollout, it preempts a reconciliation. A node that is in the middle of one reports `changing`.
+    for (const { holder } of surveys.values())
+      if (holder?.isPreemptible === false) return waitingFor(holder);
     const reportOf = (name: string, service: string) =>
       surveys.get(name)?.services.find((report) => report.name === service)?.availability;
     this.#groups.push({ scope, services: this.#nodesOf(services, [...surveys.keys()], reportOf) });

@@ -9,8 +9,11 @@ import {
   type VirtualNode,
 } from './virtual-cluster.js';
 
-/** Leases `shop` on a node as a rollout does. Returns the function that releases it. */
-async function leaseToRollout({ running: { leases } }: VirtualNode): Promise<() => void> {
+/** Leases `shop` on a node as a rollout or a reconciliation does. Returns the function that releases it. */
+async function leaseToRollout(
+  { running: { leases } }: VirtualNode,
+  isPreemptible = false,
+): Promise<() => void> {
   const scope = { protocol: 1, keys: [serviceKey('shop')], services: ['shop'] } as const;
   const token = leases.queries.survey(scope).offer;
   const holder = {
@@ -18,7 +21,7 @@ async function leaseToRollout({ running: { leases } }: VirtualNode): Promise<() 
     coordinator: 'ops',
     description: '"deploy shop 2" by bob',
     sinceMs: 0,
-    isPreemptible: false,
+    isPreemptible,
   };
   await leases.queries.acquire({ ...scope, token, holder });
   return () => leases.queries.release({ protocol: 1, token, peers: [] });
@@ -107,6 +110,17 @@ test('a command waits for a rollout, also with -allow-downtime, and leaves no le
   expect(await cluster.web(1).submit(text)).toMatchObject({ status: 'done', isDrained: true });
   for (const { running } of cluster.nodes)
     expect(running.leases.holderOf([serviceKey('shop')])).toBeUndefined();
+});
+
+test('a command waits for a node that reconciles only if no other serves', async () => {
+  const cluster = await VirtualCluster.start(3);
+  cluster.web(3).services.set('shop', 'changing');
+  await leaseToRollout(cluster.web(3), true);
+
+  expect(await cluster.web(1).submit(command('start', 'web-1'))).toMatchObject({ status: 'done' });
+  expect(await cluster.web(1).submit(command('start', 'web-2'))).toMatchObject({
+    status: 'waiting',
+  });
 });
 
 test('extending or ending a maintenance does not wait for a rollout', async () => {

@@ -147,7 +147,7 @@ const list = defineAgentCommand({
 
 export const command = defineCommandGroup({
   name: 'maintenance',
-  description: 'Takes a node out for planned work.',
+  description: 'To remove a node for good, use "tserf retire".',
   commands: commandTable({
     end: ['Ends the maintenance of a node early', async () => end],
     list: ['Lists the nodes that are in maintenance or retired', async () => list],

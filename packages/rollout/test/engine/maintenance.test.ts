@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest';
 import { statusResult } from '../../src/commands/status.js';
 import { minute } from './world/clock.js';
