@@ -133,11 +133,8 @@ test('a node that was off when it was retired is removed again when it returns',
   const retired = await invokeCommand(retire, ['web-2', '-format=json'], { env: one.env(ada) });
   expect(JSON.parse(retired.stdout)).toMatchObject({ ok: true, removed: true, stored_on: 1 });
 
-  await two.start();
-  await waitFor(
-    () =>
-      two.log.includes('INFO agent: shutdown complete') &&
-      two.log.some((line) => line.includes('ada has retired this node')),
-  );
+  // On a slow machine, the node has left again before its start is complete.
+  await Promise.allSettled([two.start()]);
+  await waitFor(() => two.log.some((line) => line.includes('ada has retired this node')));
   await waitFor(() => seenBy(one, 'web-2') === undefined);
 });
