@@ -17,7 +17,7 @@ const fixedTimers = new Map([
   ['packages/client/src/rpc/connection.ts', 1],
   ['packages/core/src/common/ec2-metadata.ts', 1],
   ['packages/core/src/common/timer.ts', 1],
-  ['packages/dashboard/src/page/agent/connection.ts', 1],
+  ['packages/dashboard/src/page/agent/connection.ts', 2],
   ['packages/dashboard/src/page/agent/detail.ts', 1],
   ['packages/docker-tools/src/cluster/members.ts', 2],
   ['packages/docker-tools/src/engine/engine-error.ts', 1],

@@ -4,7 +4,7 @@ import { Marked } from '../parts/marks.js';
 import { NodeMinutes } from '../parts/minutes.js';
 import { Ago, Section, ServiceLink } from '../parts/text.js';
 
-const checkMarks = { up: 'up', down: 'problem', unknown: 'hollow' } as const;
+const checkMarks = { up: 'up', down: 'problem', starting: 'updating', unknown: 'hollow' } as const;
 
 /** The warnings among the problems of a node. */
 export function Warnings({ problems }: { problems: readonly Problem[] }) {
@@ -59,6 +59,7 @@ function Row({ check, at }: { check: Check; at: number }) {
   const { name, state, forMs, reason, responseMs, day, lastHour } = check;
   const availability = day === undefined ? '' : `, ${percent(day)} of the last day`;
   const speed = responseMs === undefined ? '' : `, responds in ${latency(responseMs)}`;
+  const texts = { up: `up${availability}${speed}`, starting: 'starting', unknown: 'no result yet' };
   return (
     <li>
       <Marked mark={checkMarks[state]}>
@@ -72,7 +73,7 @@ function Row({ check, at }: { check: Check; at: number }) {
           <Ago at={forMs === undefined ? undefined : at - forMs} />
         </span>
       ) : (
-        <span class="quiet">{state === 'up' ? `up${availability}${speed}` : 'no result yet'}</span>
+        <span class="quiet">{texts[state]}</span>
       )}
       {reason && (state === 'down' || lastHour.includes('0')) && (
         <p class="quiet">
