@@ -96,7 +96,9 @@ export const removeCommand = defineAgentCommand({
         outcomes.set(node, outcome);
       }),
     );
-    return resultOf(request, outcomes);
+    const keepsSecrets = !request.deletesData && (await secretNames(client, app)).length > 0;
+    const note = keepsSecrets ? `Its secrets stay, too (see "tserf secret list ${app}")` : '';
+    return { ...resultOf(request, outcomes), note };
   },
 });
 
