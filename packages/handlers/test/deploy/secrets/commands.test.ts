@@ -11,6 +11,7 @@ import { command as deployCommand } from '../../../src/deploy/commands/index.js'
 import { command as secretCommand } from '../../../src/deploy/commands/secret/index.js';
 import plugin from '../../../src/deploy/index.js';
 import { kind } from '../../../src/deploy/protocol.js';
+import { secretsProtocol } from '../../../src/deploy/secrets/protocol.js';
 import { testDir } from '../../shared/files.js';
 
 const ada = new TestOperator('ada');
@@ -45,6 +46,10 @@ beforeAll(async () => {
     // With the profile `local`, a busy machine makes members declare each other failed.
     config: { profile: 'lan' },
   });
+  // The first claim loads the library of age and signs the key, which can take too long on a busy machine.
+  const askForKeys = () =>
+    cluster.node('balancer').call(secretsProtocol.requests.secretKeys, { app: 'shop' });
+  await waitFor(async () => expect((await askForKeys()).claims).toHaveLength(1), timeoutMs);
 }, timeoutMs);
 afterAll(() => cluster.stop());
 
