@@ -94,7 +94,10 @@ beforeAll(async () => {
     rpc_socket: socket,
     http_addr: `127.0.0.1:${await freePort()}`,
     handlers: [
-      { use: '@tserf/handlers/deploy', with: { apps: { shop: { dir: join(dir, 'shop') } } } },
+      {
+        use: '@tserf/handlers/deploy',
+        with: { apps: { shop: { dir: join(dir, 'shop'), log: 'echo listening' } } },
+      },
       { use: '@tserf/handlers/exec' },
     ],
   };
@@ -145,6 +148,13 @@ test('uploads a large release, signed with the key that is configured for the ho
 
   expect(stdout, stderr).toContain('shop 1 succeeded on 1 node');
   expect(readFileSync(join(dir, 'shop/current/data')).equals(content)).toBe(true);
+});
+
+test("reads an app's logs", async () => {
+  const { stdout, stderr, code } = await via('balancer', 'logs', 'shop');
+
+  expect(code, stdout + stderr).toBe(0);
+  expect(stdout).toBe('web | listening\n');
 });
 
 test.each(['balancer', 'shared'])('Ctrl-C stops a command on the nodes (%s)', async (host) => {
