@@ -73,7 +73,9 @@ test('neither SIGHUP nor the signals that Serf ignores end the process', async (
     agent.kill(signal);
   }
   agent.kill('SIGHUP');
-  await agent.until('==> Reloading configuration...\n    Nothing has changed\n');
+  // A reload takes several turns of the event loop, so log lines may stand between these two.
+  await agent.until('==> Reloading configuration...\n');
+  await agent.until('    Nothing has changed\n');
   agent.kill('SIGINT');
 
   expect((await agent.ended).code).toBe(0);
