@@ -64,9 +64,9 @@ function nodesOf(facts: StatusFacts): Node[] {
     const known = inventory.get(name);
     const record = records.get(name);
     const previous = summaries.get(name);
-    if (record?.type === 'retired') return [];
     const absence = absenceOf(member?.status, known?.absence ?? absenceIn(previous), facts.nowMs);
-    if (absence !== undefined && known?.isRemoved) return [];
+    // A retired node that is alive may have refused its retirement, and still get requests.
+    if (absence !== undefined && (known?.isRemoved || record?.type === 'retired')) return [];
     // Serf's agents and embedded members are not in the inventory. They are missed only while they are listed as failed.
     const isMissed = known !== undefined || record !== undefined || member?.status === 'failed';
     if (absence !== undefined && !isMissed) return [];
@@ -81,7 +81,7 @@ function nodesOf(facts: StatusFacts): Node[] {
         services: withDownServices(known?.services ?? [], tags),
         isEphemeral,
         absence,
-        maintenance: record,
+        maintenance: record?.type === 'maintenance' ? record : undefined,
         isExempt: isEphemeral && isGone === true && record === undefined,
         previous,
       },

@@ -85,7 +85,7 @@ export const clusterStatusSchema = z.object({
   }),
   /** Worst first, then by name. */
   services: z.array(serviceSummarySchema),
-  /** Worst first, then by name. Removed nodes are left out, and so are ephemeral ones that are gone for good. */
+  /** Worst first, then by name. Removed and ephemeral nodes are left out once they are gone for good. */
   nodes: z.array(nodeSummarySchema),
 });
 

@@ -131,6 +131,15 @@ describe('a node that has left', () => {
   });
 });
 
+test('a retired node counts for as long as it is alive', () => {
+  const records = [{ type: 'retired', node: 'web-2', by: 'ada', atMs: 0 }] as const;
+
+  expect(statusOf([serving, down], { records })).toMatchObject({
+    services: [{ state: 'degraded', total: 2 }],
+    nodes: [{ state: 'alive' }, { state: 'alive' }],
+  });
+});
+
 describe('an ephemeral node', () => {
   test('that fails is listed for the grace period', () => {
     const after = (awayMinutes: number) =>
