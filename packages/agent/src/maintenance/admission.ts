@@ -19,12 +19,19 @@ export async function admit(
 ): Promise<string | undefined> {
   const command = parseNodeCommand(text);
   if (command === undefined) return unreadableCommand;
-  const refusal = await putIfNew(host, command);
+  const refusal = retirementRefusal(host, command) ?? (await putIfNew(host, command));
   if (refusal !== undefined) return refusal;
   const stored = host.store.table.get(actionOf(command), command.node);
   if (stored?.command.id !== command.id) return `a newer command for ${command.node} is in effect`;
   if (isReplaced && command.verb === 'retire') host.store.put({ ...stored, isReplaced });
   return undefined;
+}
+
+/** One packet from a stranger must not stop an agent for good. */
+function retirementRefusal(host: MaintenanceHost, { verb, node }: NodeCommand): string | undefined {
+  if (verb !== 'retire' || node !== host.self) return undefined;
+  if (!host.isOpenToNetwork || host.operators() !== undefined) return undefined;
+  return 'without a gossip key or "operators", anyone could have sent this command: run "tserf leave" on the node instead';
 }
 
 /** Such as `Maintenance of web-2 until 2030-01-01T12:00:00Z: kernel upgrade`. */

@@ -18,6 +18,8 @@ export interface MaintenanceHost {
   knownNodes(): Promise<readonly string[]>;
   /** Undefined only without the setting `operators`. Throws while the agent is not ready to verify. */
   operators(): Operators | undefined;
+  /** Whether other machines can send this node gossip without a key. */
+  readonly isOpenToNetwork: boolean;
   /** The names of this node's services. */
   services(): readonly string[];
   /** Brings this node's tags in line with its own record. Never rejects. */

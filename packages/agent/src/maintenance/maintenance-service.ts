@@ -1,4 +1,4 @@
-import { after, type Timer } from '@tserf/core/internal';
+import { after, isLoopback, type Timer } from '@tserf/core/internal';
 import type { Action } from '../auth/permissions.js';
 import type { NodeServices } from '../health/node-services.js';
 import type { Agent } from '../node/agent.js';
@@ -30,7 +30,9 @@ export class MaintenanceService {
     this.#agent = agent;
     this.#parts = parts;
     agent.leaving.addEventListener('abort', () => this.#expiry?.cancel());
-    if (parts.store.own !== undefined) void this.#applyOwnRecord();
+    // Also for one that has expired by now: `openRecords` may have drained the node for it.
+    const hasRecord = parts.store.table.get('maintenance', agent.config.node) !== undefined;
+    if (hasRecord) void this.#applyOwnRecord();
     if (parts.store.table.all.length > 0) this.#whenLoaded(() => {});
     agent.subscribe((event) => {
       if (this.#loading === undefined || !('members' in event)) return;
@@ -77,11 +79,13 @@ export class MaintenanceService {
   #host(): MaintenanceHost {
     const agent = this.#agent;
     const { store, services, operators, knownNodes } = this.#parts;
-    const self = agent.config.node;
+    const { node: self, encryptionKey, keyringFile } = agent.config;
+    const isEncrypted = encryptionKey !== undefined || keyringFile !== undefined;
     return {
       self,
       store,
       operators,
+      isOpenToNetwork: !isEncrypted && !isLoopback(agent.bindAddress.host),
       log: agent.log,
       signal: agent.leaving,
       ask: agent.ask,

@@ -37,6 +37,27 @@ test('a member cannot drain or retire a node without the signature of an operato
   });
 });
 
+test('a stranger cannot retire an agent that has neither operators nor a gossip key', async () => {
+  const cluster = await VirtualCluster.start(1);
+  cluster.signatures = 'none';
+  cluster.isOpenToNetwork = true;
+  const open = await cluster.add('web-2');
+  await run(second);
+  const unsigned = () => command('retire', 'web-2').replace(/\n.*/, '');
+
+  expect(await cluster.web(1).submit(unsigned())).toMatchObject({
+    reason: expect.stringContaining('run "tserf leave" on the node'),
+  });
+  await cluster.web(1).receive(unsigned());
+  await run(minute);
+  expect(open).toMatchObject({ status: 'alive', isDrained: false });
+
+  cluster.signatures = 'require';
+  await cluster.web(1).submit(command('retire', 'web-2'));
+  await run(minute);
+  expect(open.status).toBe('pruned');
+});
+
 test('each node verifies and audits a command once, and the reply names those that refuse it', async () => {
   const cluster = await VirtualCluster.start(3);
   cluster.web(3).operators = bob.line;

@@ -86,7 +86,8 @@ export class VirtualNode {
       members: () =>
         cluster.nodes.flatMap(({ name, status }) => (status === 'pruned' ? [] : { name, status })),
       knownNodes: async () => [],
-      operators: () => operators,
+      operators: () => (cluster.signatures === 'none' ? undefined : operators),
+      isOpenToNetwork: cluster.isOpenToNetwork,
       services: () => [...this.services.keys()],
       applyOwnRecord: async () => ({ isDrained: this.isDrained }),
       async prune(name) {
@@ -140,7 +141,11 @@ export class VirtualNode {
   #operators(): Operators {
     const files = { operators: 'operators' };
     return new Operators({
-      policy: () => ({ trustDomain, signatures: this.#cluster.signatures, files }),
+      policy: () => ({
+        trustDomain,
+        signatures: this.#cluster.signatures === 'log' ? 'log' : 'require',
+        files,
+      }),
       self: () => ({ name: this.name, tags: {} }),
       used: { add: async () => undefined },
       audit: { write: async (entry) => void this.audit.push(entry) },
@@ -154,7 +159,10 @@ export class VirtualCluster {
   readonly nodes: VirtualNode[] = [];
   /** The content of the operators file. */
   operators = ada.line;
-  signatures: 'require' | 'log' = 'require';
+  /** `none`: the nodes have no `operators`. */
+  signatures: 'require' | 'log' | 'none' = 'require';
+  /** Applies to the nodes that start from now on. */
+  isOpenToNetwork = false;
   /** How many messages the nodes have sent. */
   messages = 0;
 
