@@ -71,7 +71,10 @@ test('when the service of a node dies, the load balancer, DNS and people know, a
 
   await startWeb('web-2');
   await use(...nodes);
-  await eventually(() => expect(messages.slice(1)).toEqual(['web: 3 of 3 serving; up again on web-2']), generous);
+  await eventually(
+    () => expect(messages.slice(1)).toEqual(['web: 3 of 3 serving; up again on web-2']),
+    generous,
+  );
   traffic.served = {};
   await sleep(500);
   await traffic.stop();

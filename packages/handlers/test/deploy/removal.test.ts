@@ -114,7 +114,10 @@ test("deleting an app's data and secrets needs a confirmation and a role of its 
   await vi.waitFor(() => expect(filesWithSecret()).toBe(''), patience);
 }, 300_000);
 
-test('names a node that is away or has lost the entry, and finishes when it is repeated', { tags: ['nightly'], timeout: 300_000 }, async () => {
+test('names a node that is away or has lost the entry, and finishes when it is repeated', {
+  tags: ['nightly'],
+  timeout: 300_000,
+}, async () => {
   await using site = await deployed(['a', 'b', 'c']);
   const { cluster, command, pathIn } = site;
   await cluster.node('b').leave();
