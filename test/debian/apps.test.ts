@@ -11,7 +11,7 @@ import {
   startServer,
   untilBooted,
 } from '../harness/debian-servers.ts';
-import { inside } from '../harness/docker.ts';
+import { docker, inside } from '../harness/docker.ts';
 import { eventually } from '../harness/eventually.ts';
 
 /* Apps that systemd runs for tserf, on one server with Debian 12. Their commands are scripts in the release, so each test brings its own. */
@@ -76,8 +76,10 @@ describe('a hostile release from a key that may only deploy', () => {
 
   beforeAll(() => {
     operators = sh('install -m 4755 /usr/bin/id /opt/setuid-id; cat /etc/tserf/operators');
-    const once = (name: string) =>
-      `[ -e ~/${name} ] || { id -un; OTHER_PID=${pidOf('other')} sh attack; } > ~/${name}.new && mv ~/${name}.new ~/${name} || true`;
+    const once = (report: string) => `if [ ! -e ~/${report} ]; then
+      { id -un; OTHER_PID=${pidOf('other')} sh attack; } > ~/${report}.new
+      mv ~/${report}.new ~/${report}
+    fi`;
     writeRelease({
       attack,
       build: once('build'),
@@ -270,7 +272,8 @@ test('a killed app is started again', async () => {
 });
 
 test('the app starts at boot without the agent', async () => {
-  sh('systemctl disable tserf; systemd-run systemctl reboot');
+  sh('systemctl disable tserf');
+  docker('exec', '--detach', server, 'systemctl', 'reboot');
   await powerOn(server);
 
   await eventually(() => expect(environment()).toContain('DEPLOY_VERSION=3'), soon);
