@@ -68,20 +68,23 @@ test('CI deploys a release with a migration, which runs on one server', async ()
 });
 
 test('the key of CI can do nothing else', async () => {
-  const asCi = (command: string) =>
-    site.run('ci', `. ./secrets; export TSERF_RPC_ADDR=ssh://ci@${siteName}; ${command}`);
+  const attempt = (command: string) => site.run('ci', asCi(command));
 
-  await expect(asCi('tserf deploy shop 2.0 ./notes')).rejects.toThrow('deploy.shop@tserf');
-  await expect(asCi('echo x | tserf secret set notes X')).rejects.toThrow(/permission|role/);
+  await expect(attempt('tserf deploy shop 2.0 ./notes')).rejects.toThrow('deploy.shop@tserf');
+  await expect(attempt('echo x | tserf secret set notes X')).rejects.toThrow(/permission|role/);
   await expect(
-    asCi("tserf operators add -role '*' ci@example.com .ssh/id_ed25519.pub"),
+    attempt("tserf operators add -role '*' ci@example.com .ssh/id_ed25519.pub"),
   ).rejects.toThrow(/permission|role/);
-  expect(await asCi(`ssh ci@${siteName} id </dev/null || true`)).not.toContain('uid=');
+  expect(await attempt(`ssh ci@${siteName} id </dev/null || true`)).not.toContain('uid=');
 });
 
 test('a broken release reaches no visitor', async () => {
-  await followSection(site, 'A broken release');
+  const [step] = realAppSteps('A broken release') as [Step];
 
+  const failure = await site.run('ci', asCi(step.commands)).then(() => 'succeeded', String);
+
+  expect(failure).toContain('exit code 1');
+  for (const line of step.shown) expect(failure).toContain(line);
   await untilServing('1.1', webServers);
   expect(visitors.pages.filter((page) => page.includes('1.2'))).toEqual([]);
 });
@@ -180,9 +183,14 @@ async function setUpCi(): Promise<void> {
   );
 }
 
+/** With the variables of the job. */
+function asCi(commands: string): string {
+  return `. ./secrets; export TSERF_RPC_ADDR=ssh://ci@${siteName}\n${commands}`;
+}
+
 async function reboot(machine: Machine): Promise<void> {
   const [step] = realAppSteps('Reboot') as [Step];
-  // The shutdown may kill the command before it has exited.
+  // Otherwise the shutdown could kill the command before it has exited.
   await site.run(machine, `systemd-run ${step.commands.replace(/^#.*\n/, '')}`);
   await powerOn(site.container(machine));
 }

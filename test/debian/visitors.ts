@@ -5,7 +5,7 @@ import { siteName } from './site.ts';
 const everyMs = 50;
 const timeoutMs = 60_000;
 
-/** Uses the app `notes` over HTTPS until it is stopped. Every other request adds a note. No request is repeated. */
+/** Uses the app `notes` over HTTPS until it is stopped. Two of five requests add a note. No request is repeated. */
 export class Visitors {
   /** The failed requests, with their reasons. */
   readonly failures: string[] = [];
@@ -62,7 +62,8 @@ export class Visitors {
   }
 
   async #visit(count: number): Promise<void> {
-    if (count % 2 === 0) {
+    // Five shares no factor with the number of servers, so round robin gives both kinds of request to each.
+    if (count % 5 < 3) {
       this.pages.push(await this.#send('GET', '/'));
     } else {
       await this.#send('POST', '/notes', `body=${count}`);
