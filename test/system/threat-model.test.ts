@@ -148,6 +148,8 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
   ],
   "link out of a release, except to the app's `links`": [
     releaseFiles('%s → %s is refused before anything is written'),
+    releaseFiles('do not let the links in %j lead out of the release'),
+    releaseFiles('are not filled through a link in them'),
   ],
   'crowd out the commands of other operators': [
     operators('a forgotten order counts as used, but no signer can crowd out the orders of others'),

@@ -126,6 +126,29 @@ describe('shared directories', () => {
 
     expect(read('shared/var/uploads/photo')).toBe('photo');
   });
+
+  test('are not filled through a link in them', async () => {
+    writeTree(root, { 'agent/config': '', 'srv/shop/shared/uploads/out': `→ ${root}/agent` });
+    const spec = specFor('1', { 'uploads/out/operators': 'my key' });
+
+    await expect(open({ shared: ['uploads'] }).deploy(spec)).rejects.toMatchObject({
+      message: expect.stringContaining("linking 'shared'"),
+      output: expect.stringContaining('uploads/out is a link'),
+    });
+
+    expect(fs.readdirSync(join(root, 'agent'))).toEqual(['config']);
+  });
+
+  test.for([
+    { 'a/b/c/d/e': '', uploads: '→ a/b/c/d', leak: '→ uploads/../../../..' },
+    { 'uploads/here': '→ .' },
+  ])('do not let the links in %j lead out of the release', async (texts) => {
+    const deployed = open({ shared: ['uploads'] }).deploy(specFor('1', texts));
+
+    await expect(deployed).rejects.toThrow(/the link \S+ cannot be checked/);
+
+    expect(releases()).toEqual([]);
+  });
 });
 
 describe('build', () => {

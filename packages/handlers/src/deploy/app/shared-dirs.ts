@@ -1,5 +1,22 @@
 import { shellWord } from '@tserf/agent/plugin';
 
+/** Copies the paths that the directory `$1` lacks. What exists is never replaced, so a copy gets its name only when it is complete. */
+const copyScript = `to=$1
+shift
+for path; do
+  if [ -e "$to/$path" ] || [ -L "$to/$path" ]; then continue; fi
+  above=\${path%/*}
+  parent=$to\${above#.}
+  if [ "$(cd -P "$parent" && pwd)" != "$parent" ]; then
+    echo "cannot copy \${path#./}: $parent is a link, is behind one, or is not a directory"
+    exit 1
+  fi
+  draft=$parent/.tserf-new
+  rm -rf "$draft"
+  cp -RPp "$path" "$draft" || { rm -rf "$draft"; exit 1; }
+  mv "$draft" "$to/$path"
+done`;
+
 /**
  * A POSIX shell script that replaces paths in the current directory, a release, by links to directories of the same name in `sharedDir`.
  * Files that the release has there are copied first, unless they exist. It never deletes or overwrites anything in `sharedDir`, and sets the
@@ -20,9 +37,7 @@ link_shared() {
     exit 1
   fi
   if [ ! -L "./$1" ] && [ -d "./$1" ]; then
-    (cd "./$1" && find . -exec sh -c 'to=$1; shift; for path; do
-      [ -e "$to/$path" ] || [ -L "$to/$path" ] || cp -RPp "$path" "$to/$path" || exit 1
-    done' sh "$shared/$1" {} +)
+    (cd "./$1" && find . -exec sh -ec ${shellWord(copyScript)} sh "$(cd -P "$shared/$1" && pwd)" {} +)
   elif [ ! -L "./$1" ] && [ -e "./$1" ]; then
     echo "cannot share $1: it is a file, and only directories can be shared"
     exit 1

@@ -24,7 +24,7 @@ import {
   findDrift,
   type InstalledRelease,
 } from './release-drift.js';
-import { checkLinks } from './release-links.js';
+import { checkLinks, checkLinksWithShared } from './release-links.js';
 
 type Hook = 'build' | 'migrate' | 'before' | 'after';
 
@@ -242,9 +242,10 @@ export class HooksApp implements App {
     const files = await step.fetchFiles();
     enter('installing');
     const onProgress = (fraction: number) => enter(`installing ${Math.floor(100 * fraction)} %`);
-    await dirs.add(version, (draft) =>
-      files.install(draft, { previous, modifiedMs: atMs, signal, onProgress }),
-    );
+    await dirs.add(version, async (draft) => {
+      await files.install(draft, { previous, modifiedMs: atMs, signal, onProgress });
+      await checkLinksWithShared(draft, this.#options.shared);
+    });
     const settings = await this.#settings.desired(version);
     await this.#linkShared(settings, step);
     await this.#runInRelease('build', settings, step);

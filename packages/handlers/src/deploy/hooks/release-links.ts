@@ -1,6 +1,7 @@
-import { realpath } from 'node:fs/promises';
+import { readdir, readlink, realpath } from 'node:fs/promises';
 import { basename, dirname, join, resolve, sep } from 'node:path';
 import type { ExternalLink } from '@tserf/rollout';
+import { isShared } from '../app/shared-dirs.js';
 
 /**
  * Rejects if a link that leaves a release ends outside the allowed paths. The release need not exist yet.
@@ -24,6 +25,34 @@ export async function checkLinks(
         `the link ${path} leads out of the release, to ${end} (to allow that, add it to the app's option 'links')`,
       );
     accepted.add(end);
+  }
+}
+
+/**
+ * Rejects if a link of an installed release may lead elsewhere than its manifest says, once the shared directories have replaced parts of it.
+ * That applies to a link that would be copied into one, and to a target with `..` after a name, which may pass through one.
+ */
+export async function checkLinksWithShared(
+  releaseDir: string,
+  shared: readonly string[],
+): Promise<void> {
+  if (shared.length === 0) return;
+  for await (const path of linksIn(releaseDir, '')) {
+    const problem = `the link ${path} cannot be checked`;
+    if (isShared(dirname(path), shared))
+      throw new Error(`${problem}, because it is in a shared directory: remove it`);
+    const target = await readlink(join(releaseDir, path));
+    const names = target.replace(/^(\.{0,2}\/)*/, '').split('/');
+    if (names.includes('..', 1))
+      throw new Error(`${problem} with 'shared': write ${target} with '..' only at its start`);
+  }
+}
+
+async function* linksIn(top: string, dir: string): AsyncGenerator<string> {
+  for (const entry of await readdir(join(top, dir), { withFileTypes: true })) {
+    const path = join(dir, entry.name);
+    if (entry.isSymbolicLink()) yield path;
+    else if (entry.isDirectory()) yield* linksIn(top, path);
   }
 }
 
