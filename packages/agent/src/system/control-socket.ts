@@ -1,5 +1,4 @@
-import { connect } from 'node:net';
-import { createInterface } from 'node:readline';
+import { connect, type Socket } from 'node:net';
 import { errorCode, systemErrorText } from '@tserf/core/internal';
 
 export interface ControlOptions {
@@ -29,6 +28,9 @@ const remedies: Readonly<Record<string, string>> = {
 /** How many of the last lines of output an error quotes. */
 const quotedLines = 20;
 
+/** In characters. Any service can write a message of many megabytes to the journal. */
+const lineLimit = 256 * 1_024;
+
 /**
  * Sends a request to `tserf-control`, the root script of the systemd service, which documents the requests. Resolves to its output.
  *
@@ -45,7 +47,7 @@ export async function requestControl(
   return lines;
 }
 
-/** Like `requestControl`, but yields the lines as they arrive. */
+/** Like `requestControl`, but yields the lines as they arrive. Both cut a line after 262,144 characters. */
 export async function* controlLines(
   words: readonly string[],
   { signal, socketPath = '/run/tserf-control.sock' }: ControlOptions = {},
@@ -56,7 +58,7 @@ export async function* controlLines(
   // Only the last line is the status, so one that looks like it is held back.
   let held: string | undefined;
   try {
-    for await (const line of createInterface({ input: socket })) {
+    for await (const line of linesOf(socket)) {
       const output = held === undefined ? [] : [held];
       held = /^exit \d+$/.test(line) ? line : undefined;
       if (held === undefined) output.push(line);
@@ -82,4 +84,14 @@ export async function* controlLines(
       recent.join('\n') || `'${request}' failed with exit status ${status}`,
       status,
     );
+}
+
+async function* linesOf(socket: Socket): AsyncGenerator<string> {
+  let rest = '';
+  for await (const text of socket.setEncoding('utf8')) {
+    const lines = `${rest}${text}`.split('\n').map((line) => line.slice(0, lineLimit));
+    rest = lines.pop() ?? '';
+    yield* lines;
+  }
+  if (rest !== '') yield rest;
 }

@@ -31,6 +31,14 @@ test('a request is one line, and resolves to the output before the status', asyn
   expect(lines).toEqual(['unit log shop 2', 'exit 3']);
 });
 
+test('a huge line is cut, and the lines after it arrive', async () => {
+  await serve(() => `${'x'.repeat(1_000_000)}\nnext\nexit 0\n`);
+
+  const lines = await requestControl(['app', 'log', 'shop', '2'], { socketPath });
+
+  expect(lines.map((line) => line.length)).toEqual([262_144, 4]);
+});
+
 test.each([
   ['exit 0\nJob failed\nexit 1\n', 'Job failed'],
   ['exit 124\n', "'unit restart shop' failed with exit status 124"],

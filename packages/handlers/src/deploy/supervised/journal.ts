@@ -9,7 +9,6 @@ const entrySchema = z.object({
 });
 
 export interface JournalEntry extends LogLine {
-  readonly atMs: number;
   /** systemd has written it about the unit. */
   readonly isFromSystemd: boolean;
 }
@@ -23,6 +22,8 @@ export async function* readJournal(
   try {
     for await (const line of controlLines(request, { signal })) {
       const entry = readJson(entrySchema, line);
+      const isCut = entry === undefined && line.startsWith('{') && !line.endsWith('}');
+      if (isCut) yield { text: '(a message is too long to show)', isFromSystemd: false };
       if (entry === undefined) continue;
       const { MESSAGE: message } = entry;
       yield {

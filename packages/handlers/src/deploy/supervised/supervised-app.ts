@@ -27,6 +27,9 @@ const startedMs = 2_000;
 
 const shownLines = 20;
 
+/** In characters. */
+const shownLineLimit = 2_000;
+
 /** An app that systemd runs as a user of its own. All its commands run as that user too. */
 export class SupervisedApp implements App {
   readonly service: string;
@@ -261,11 +264,11 @@ export class SupervisedApp implements App {
   }
 
   async #failureOutput(signal: AbortSignal): Promise<string> {
+    const mask = await this.#settings.masker();
     const entries: JournalEntry[] = [];
     for await (const entry of readJournal(this.service, { lines: 500, follows: false, signal }))
-      entries.push(entry);
-    const mask = await this.#settings.masker();
-    return mask(failureOutput(entries).slice(-shownLines).join('\n'));
+      entries.push({ ...entry, text: mask(entry.text).slice(0, shownLineLimit) });
+    return failureOutput(entries).slice(-shownLines).join('\n');
   }
 
   async #isInstalled(wanted: Version): Promise<boolean> {
