@@ -1,5 +1,6 @@
+import { chmod, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { removeDir, shellWord } from '@tserf/agent/plugin';
+import { removeDir, runCommand, shellWord } from '@tserf/agent/plugin';
 import type { Spec, StepContext } from '@tserf/rollout';
 import { describeDamage } from '../app/file-release.js';
 import { linkSharedScript } from '../app/shared-dirs.js';
@@ -16,6 +17,16 @@ const deleteFunction = `delete() {
   if [ -d "$1" ] && [ ! -L "$1" ]; then chmod -R u+rwX "$1" || true; fi
   rm -rf "$1"
 }`;
+
+/** The app's user could not copy the agent's private files. This opens them, and lists them in `modes/MODE`, so that the job can close them. */
+const openScript = `set -e
+mkdir -m 755 modes
+cd files
+for mode in $(find . ! -type l \\( ! -perm -444 -o -type d ! -perm -555 \\) -printf '%m\\n' | sort -u); do
+  find . ! -type l -perm "$mode" -print0 >"../modes/$mode"
+  chmod 644 "../modes/$mode"
+  xargs -0 chmod a+rX <"../modes/$mode"
+done`;
 
 /** For jobs that only their time limit stops. */
 const noSignal = new AbortController().signal;
@@ -42,11 +53,19 @@ export class ReleaseJobs {
     await removeDir(staging);
     try {
       const onProgress = (fraction: number) => enter(`installing ${Math.floor(100 * fraction)} %`);
-      await files.install(staging, { modifiedMs: spec.atMs, signal, onProgress });
+      // It inherits the app's group, and keeps all other users out.
+      await mkdir(staging);
+      await chmod(staging, 0o750);
+      await files.install(join(staging, 'files'), { modifiedMs: spec.atMs, signal, onProgress });
+      const options = { dir: staging, signal, timeoutMs: this.#timeoutMs };
+      await runCommand(openScript, { ...options, name: 'staging the release' });
       const script = `delete "$aside"
 [ ! -e "$release" ] || mv -T "$release" "$aside"
-cp -RP --preserve=mode,timestamps --reflink=auto ${shellWord(staging)} "$release"
+cp -RP --preserve=mode,timestamps --reflink=auto ${shellWord(staging)}/files "$release"
 cd "$release"
+for list in ${shellWord(staging)}/modes/*; do
+  [ ! -e "$list" ] || xargs -0 chmod "\${list##*/}" <"$list"
+done
 ${linkSharedScript(this.#units.sharedDir, shared)}`;
       await this.#run('installing the release', spec.version, script, signal);
     } finally {

@@ -88,7 +88,10 @@ export class SupervisedApp implements App {
       // Its directory was deleted. systemd must not start what is only half installed.
       if (current === version) await this.#units.deselect();
       await this.#list.add(spec, current, 'installing');
-      await this.#install(spec, step);
+      await this.#install(spec, step).catch(async (error) => {
+        await this.#freeDisk(version).catch(reasonOf);
+        throw error;
+      });
       await this.#list.mark(version, 'prepared');
     }
     this.#prepared = { id, damage: undefined };
@@ -214,13 +217,10 @@ export class SupervisedApp implements App {
   }
 
   async remove({ deletesData }: RemoveOptions): Promise<Removal> {
+    const exists = await this.#units.exists();
+    if (exists) await (deletesData ? this.#units.destroy() : this.#units.deselect());
     await this.#settings.clear();
-    if (!(await this.#units.exists())) return {};
-    await this.#units.deselect();
-    if (deletesData) {
-      await this.#units.destroy();
-      return {};
-    }
+    if (!exists || deletesData) return {};
     await this.#list.clear();
     return { keptData: this.#units.sharedDir };
   }
@@ -236,6 +236,11 @@ export class SupervisedApp implements App {
     }
     enter('syncing');
     await this.#jobs.seal(spec.version, signal);
+  }
+
+  /** A failed release stays for inspection, unless it has filled the disk. */
+  async #freeDisk(version: string): Promise<void> {
+    if (await this.#units.isDiskNearlyFull()) await this.#jobs.delete(version);
   }
 
   /** Installs and builds a damaged release again. If that fails, the damaged one is better than none. */

@@ -1,9 +1,11 @@
-import { lstat, open, readlink, rename, rm, symlink } from 'node:fs/promises';
+import { randomBytes } from 'node:crypto';
+import { lstat, open, readlink, rename, rm, statfs, symlink, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import {
   ControlError,
   errorCode,
   formatGoDuration,
+  isDiskFull,
   oneAtATime,
   pause,
   replaceFile,
@@ -15,8 +17,14 @@ import {
 } from '@tserf/agent/plugin';
 import { unlessMissing } from '../../shared/unless-missing.js';
 
+/** Where the apps are, and how root is asked. */
+export interface AppSystem {
+  readonly appsDir: string;
+  readonly request: typeof requestControl;
+}
+
 /** The units and the root script `tserf-control` have the same paths. */
-const appsDir = '/var/lib/tserf-apps';
+const systemd: AppSystem = { appsDir: '/var/lib/tserf-apps', request: requestControl };
 
 /** A `job` may write to releases. A `check` is a health command, which must not wait for a build. */
 type Slot = 'job' | 'check';
@@ -40,6 +48,15 @@ interface JobFailure {
 const busyStatus = 75;
 const busyRetryMs = 500;
 
+/** For this long after that status, the job that runs is presumed to be the earlier one. */
+const busyPresumedMs = 3_000;
+
+/** Space that is set aside for scripts. Without one, a full disk could neither be cleaned up nor rolled back from. */
+const reserveBytes = 1_024 ** 2;
+
+/** With less free space, the next deploy may not even be able to begin. */
+const nearlyFullBytes = 64 * 1_024 ** 2;
+
 const outputLimitBytes = 64 * 1_024;
 
 /** By app and slot. They outlive an `AppUnits`, which a reload replaces. */
@@ -58,22 +75,36 @@ export class AppUnits {
   readonly sharedDir: string;
   readonly #app: string;
   readonly #dir: string;
+  readonly #reserve: string;
+  readonly #system: AppSystem;
 
-  constructor(app: string) {
+  constructor(app: string, system = systemd) {
     this.#app = app;
-    this.#dir = join(appsDir, app);
+    this.#system = system;
+    this.#dir = join(system.appsDir, app);
     this.controlDir = join(this.#dir, 'control');
     this.releasesDir = join(this.#dir, 'releases');
     this.sharedDir = join(this.#dir, 'shared');
+    this.#reserve = join(this.controlDir, 'reserve');
   }
 
   /** Creates the user and the directories. Idempotent. */
   async create(): Promise<void> {
     await this.#request('add');
+    if ((await unlessMissing(lstat(this.#reserve)))?.size === reserveBytes) return;
+    // Random, because some file systems compress.
+    await writeFile(this.#reserve, randomBytes(reserveBytes)).catch((error) => {
+      if (!isDiskFull(error)) throw error;
+    });
+  }
+
+  async isDiskNearlyFull(): Promise<boolean> {
+    const { bavail, bsize } = await statfs(this.controlDir);
+    return bavail * bsize < nearlyFullBytes;
   }
 
   async exists(): Promise<boolean> {
-    return (await unlessMissing(lstat(this.controlDir))) !== undefined;
+    return (await unlessMissing(lstat(this.#dir))) !== undefined;
   }
 
   async hasRelease(version: string): Promise<boolean> {
@@ -89,7 +120,7 @@ export class AppUnits {
   /** Sets the script that starts the app. The link `current` is for web servers that serve the release's static files. */
   async select(version: string, script: string): Promise<void> {
     const next = join(this.controlDir, 'current.new');
-    await replaceFile(join(this.controlDir, 'run'), script, 0o640);
+    await this.#writeScript('run', script);
     await rm(next, { force: true });
     await symlink(join('..', 'releases', version), next);
     await rename(next, join(this.controlDir, 'current'));
@@ -113,7 +144,7 @@ export class AppUnits {
     await syncDir(this.controlDir);
   }
 
-  /** Deletes the user and all files, including `shared`. */
+  /** Stops the app, and deletes the user and all files, including `shared`. */
   async destroy(): Promise<void> {
     await this.#request('destroy');
   }
@@ -137,52 +168,68 @@ export class AppUnits {
     queues.set(key, inTurn);
     return inTurn(async () => {
       signal.throwIfAborted();
-      const path = join(this.controlDir, slot);
       // The script contains secrets, so it is deleted afterward.
-      await replaceFile(path, script, 0o640);
+      await this.#writeScript(slot, script);
       try {
         const failure = await this.#runScript(slot, options);
         const output = await tail(join(this.#dir, `${slot}.log`));
         if (failure === undefined) return output;
         throw new ShellCommandError(options.name, failure.text, output, failure);
       } finally {
-        await rm(path, { force: true });
+        await rm(join(this.controlDir, slot), { force: true });
       }
     });
+  }
+
+  async #writeScript(name: Slot | 'run', script: string): Promise<void> {
+    const write = () => replaceFile(join(this.controlDir, name), script, 0o640);
+    try {
+      await write();
+    } catch (error) {
+      // Health checks would use up the reserve before it is needed.
+      if (!isDiskFull(error) || name === 'check') throw error;
+      await rm(this.#reserve, { force: true });
+      await write();
+    }
   }
 
   /** Resolves to how the job has failed, or to undefined. */
   async #runScript(slot: Slot, options: JobOptions): Promise<JobFailure | undefined> {
     const { signal, timeoutMs } = options;
+    let busyUntilMs = 0;
     return withSignal([signal], timeoutMs, async (limited) => {
       try {
-        await this.#startWhenFree(slot, limited);
+        // A job from before a restart of the agent may still be running.
+        while (!(await this.#runUnlessBusy(slot, limited))) {
+          busyUntilMs = performance.now() + busyPresumedMs;
+          await pause(busyRetryMs, limited);
+          limited.throwIfAborted();
+        }
         return undefined;
       } catch (error) {
         if (!limited.aborted) return failureOf(error);
-        if (!signal.aborted || !options.isUninterruptible) await this.#request('cancel', [slot]);
+        // The earlier job may be a migration, which only the time limit stops.
+        const isSpared = options.isUninterruptible || performance.now() < busyUntilMs;
+        if (!signal.aborted || !isSpared) await this.#request('cancel', [slot]);
         signal.throwIfAborted();
         return { text: `timed out after ${formatGoDuration(timeoutMs)}`, wasKilled: true };
       }
     });
   }
 
-  /** A job from before a restart of the agent may still be running. */
-  async #startWhenFree(slot: Slot, signal: AbortSignal): Promise<void> {
-    for (;;) {
-      try {
-        await this.#request('run', [slot], signal);
-        return;
-      } catch (error) {
-        if (!(error instanceof ControlError) || error.status !== busyStatus) throw error;
-      }
-      await pause(busyRetryMs, signal);
-      signal.throwIfAborted();
+  /** Resolves to false if the slot is in use. */
+  async #runUnlessBusy(slot: Slot, signal: AbortSignal): Promise<boolean> {
+    try {
+      await this.#request('run', [slot], signal);
+      return true;
+    } catch (error) {
+      if (error instanceof ControlError && error.status === busyStatus) return false;
+      throw error;
     }
   }
 
   #request(verb: string, words: readonly string[] = [], signal?: AbortSignal): Promise<string[]> {
-    return requestControl(['app', verb, this.#app, ...words], { signal });
+    return this.#system.request(['app', verb, this.#app, ...words], { signal });
   }
 }
 
