@@ -7,6 +7,7 @@ import { readDirectory } from '@tserf/rollout/commands';
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { manageResource } from '../../../rollout/src/plugin/manage-resource.js';
 import { type HooksOptions, optionsSchema } from '../../src/deploy/app/options.js';
+import { AppSettings } from '../../src/deploy/app/settings.js';
 import { HooksApp } from '../../src/deploy/hooks/hooks-app.js';
 import { kind } from '../../src/deploy/protocol.js';
 import { limits, readTree, testDir, testStore, unprivileged, writeTree } from '../shared/files.js';
@@ -77,6 +78,23 @@ test('a release and the directories above it are readable whatever the umask, an
     expect(fs.statSync(path).mode & 0o777, path).toBe(0o755);
   expect(fs.statSync(current('app.js'))).toMatchObject({ mode: 0o100644, mtimeMs: 1e12 });
 });
+
+test.for(['run', 'image'])(
+  "an app that was started with '%s' must be removed before it gets another kind",
+  async (key) => {
+    const previous = new AppSettings(appContext(root), { [key]: 'shop', shared: [], env: {} });
+    await previous.activate('1', {});
+    const { shop } = optionsSchema.parse({ apps: { shop: { dir } } }).apps;
+    const app = new HooksApp(appContext(root), shop as HooksOptions);
+    const problem = `shop was started with '${key}', and would keep running`;
+
+    expect(await app.refuses(specFor('2'))).toContain(problem);
+    await expect(app.remove({ deletesData: true, signal })).rejects.toThrow(problem);
+
+    await previous.clear();
+    expect(await app.refuses(specFor('2'))).toBeUndefined();
+  },
+);
 
 describe('shared directories', () => {
   const read = (path: string) => fs.readFileSync(join(dir, path), 'utf8');

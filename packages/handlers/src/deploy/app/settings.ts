@@ -18,6 +18,7 @@ import type { AppContext } from './app.js';
 /** The options that take effect when the app starts. */
 const startOptionsSchema = z.object({
   run: z.string().optional(),
+  image: z.string().optional(),
   command: z.string().optional(),
   docker_options: z.string().optional(),
   shared: z.array(z.string()),
@@ -112,6 +113,21 @@ export class AppSettings {
     ];
     if (changes.length === 0) return undefined;
     return `restart pending: ${changes.join(', ')} changed (run "tserf deploy restart ${this.#context.name}")`;
+  }
+
+  /** Why this node cannot change the app: tserf has started it as another kind of app, which the present kind cannot stop. */
+  async kindProblem(): Promise<string | undefined> {
+    const { active } = await this.#read();
+    const lost = (['run', 'image'] as const).find((key) => active?.[key] && !this.#options[key]);
+    if (lost === undefined) return undefined;
+    const { name } = this.#context;
+    return `${name} was started with '${lost}', and would keep running: put its previous entry back, reload the agent, run "tserf deploy remove ${name}", and then change the entry`;
+  }
+
+  /** @throws {Error} With the `kindProblem`. */
+  async requireSameKind(): Promise<void> {
+    const problem = await this.kindProblem();
+    if (problem !== undefined) throw new Error(problem);
   }
 
   /** Returns a function that replaces the current and recent secrets in a text by `***`. */

@@ -60,6 +60,8 @@ export class ContainerApp implements App {
   }
 
   async refuses({ version, content }: Spec): Promise<string | undefined> {
+    const problem = await this.#settings.kindProblem();
+    if (problem !== undefined) return problem;
     if (!imageContentSchema.safeParse(content).success)
       return `${this.service} runs in a container, so it takes the tag of an image, and no files`;
     return versionProblem(version) ?? this.#context.secrets.missing();
@@ -195,6 +197,7 @@ export class ContainerApp implements App {
   }
 
   async remove({ deletesData, signal }: RemoveOptions): Promise<Removal> {
+    await this.#settings.requireSameKind();
     const docker = this.#docker;
     try {
       await this.#deleteContainer(signal);

@@ -63,7 +63,10 @@ export class HooksApp implements App {
   async refuses(spec: Spec): Promise<string | undefined> {
     const { version } = spec;
     const dirs = this.#dirs;
-    const problem = specProblem(spec) ?? (await this.#context.secrets.missing());
+    const problem =
+      (await this.#settings.kindProblem()) ??
+      specProblem(spec) ??
+      (await this.#context.secrets.missing());
     if (problem !== undefined) return problem;
     const { current } = dirs;
     if ((await dirs.exists(current)) && (await dirs.target()) === undefined)
@@ -217,6 +220,7 @@ export class HooksApp implements App {
 
   /** Stopping the app is up to whatever runs it. */
   async remove({ deletesData }: RemoveOptions): Promise<Removal> {
+    await this.#settings.requireSameKind();
     const dirs = this.#dirs;
     await this.#settings.clear();
     if ((await this.#runningRelease()) !== undefined) await dirs.link(null);

@@ -62,6 +62,7 @@ export class SupervisedApp implements App {
   async refuses(spec: Spec): Promise<string | undefined> {
     const known = await this.#list.find(spec.version);
     return (
+      (await this.#settings.kindProblem()) ??
       specProblem(spec) ??
       (known && reuseProblem(spec, known, await this.#units.current())) ??
       this.#context.secrets.missing()
@@ -217,6 +218,7 @@ export class SupervisedApp implements App {
   }
 
   async remove({ deletesData }: RemoveOptions): Promise<Removal> {
+    await this.#settings.requireSameKind();
     const exists = await this.#units.exists();
     if (exists) await (deletesData ? this.#units.destroy() : this.#units.deselect());
     await this.#settings.clear();
