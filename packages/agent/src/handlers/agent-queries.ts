@@ -58,7 +58,7 @@ export function agentTarget(
       ...inventoryQueries(() => status.inventory()),
       leases: () => leases.list(),
       services: () => handlers.plugins.services().slice(0, serviceLimit),
-      warnings: () => handlers.plugins.warnings().slice(0, serviceLimit),
+      warnings: () => [...status.warnings(), ...handlers.plugins.warnings()].slice(0, serviceLimit),
       timeline: ({ sinceMs }: { sinceMs: number }) =>
         agent.timeline.recent().filter(({ atMs }) => atMs >= sinceMs),
       async report(): Promise<NodeReport> {

@@ -1,6 +1,8 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import type { MemberEvent } from '@tserf/core';
+import type { LogLevel, MemberEvent } from '@tserf/core';
+import type { Warning } from '../health/protocol.js';
+import type { Warnings } from '../health/warnings.js';
 import type { Agent } from '../node/agent.js';
 import { askerOf } from '../node/declared-queries.js';
 import { dataDirOf } from '../system/data-dir.js';
@@ -23,6 +25,7 @@ export class NodeStatus {
   readonly #stopping = new AbortController();
   #opening: Promise<Inventory> | undefined;
   #inventory: Inventory | undefined;
+  #warnings: Warnings | undefined;
   #previous: ClusterStatus | undefined;
 
   constructor(agent: Agent<StatusConfig>, sources: StatusSources) {
@@ -44,6 +47,11 @@ export class NodeStatus {
     const { nodes, services } = await this.read();
     const ofServices = services.flatMap((service) => service.nodes.map(({ node }) => node));
     return [...new Set([...nodes.map(({ name }) => name), ...ofServices])];
+  }
+
+  /** The agent's own warnings, besides those of its plugins. */
+  warnings(): Warning[] {
+    return this.#warnings?.list() ?? [];
   }
 
   /** Opens the inventory, and keeps it open. */
@@ -70,6 +78,7 @@ export class NodeStatus {
   async stop(): Promise<void> {
     this.#stopping.abort();
     await (await this.#opening)?.stop();
+    this.#warnings?.clear();
   }
 
   /** An agent without plugins opens the inventory of its last run only when it is needed. */
@@ -81,8 +90,10 @@ export class NodeStatus {
     const agent = this.#agent;
     // Loaded on demand, because its schemas need zod.
     const { Inventory } = await import('./inventory/inventory.js');
+    this.#warnings = await this.#openWarnings();
     this.#inventory = await Inventory.open(this.#path, {
       ...this.#sources,
+      warn: (message) => this.#warnings?.set('plugin', 'checks', message),
       ...askerOf((name, payload, options) => agent.query(name, payload, options)),
       self: agent.config.node,
       log: agent.log,
@@ -92,6 +103,18 @@ export class NodeStatus {
       members: () => agent.members(),
     });
     return this.#inventory;
+  }
+
+  async #openWarnings(): Promise<Warnings> {
+    const agent = this.#agent;
+    const { Warnings } = await import('../health/warnings.js');
+    const logAt = (level: LogLevel) => (text: string) => agent.log(level, `agent: ${text}`);
+    return new Warnings({
+      log: { debug: logAt('DEBUG'), info: logAt('INFO'), warn: logAt('WARN'), error: logAt('ERR') },
+      // Gauges belong to plugins.
+      gauge() {},
+      setTag: (name, value) => agent.setPluginTag(this, name, value),
+    });
   }
 
   #membersChanged({ type, members }: MemberEvent): void {

@@ -26,6 +26,8 @@ class Network {
   readonly agents = new Map<string, TestAgent>();
   readonly statuses = new Map<string, string>();
   readonly warnings: string[] = [];
+  /** The warning about unchecked services, by node. */
+  readonly unchecked = new Map<string, string | undefined>();
   losesGossip = false;
   transferredEntries = 0;
 
@@ -41,6 +43,7 @@ class Network {
       leaving: stopping.signal,
       config: () => ({ isEphemeral, shutdownGraceMs: graceMs, startupGraceMs: 0 }),
       members: () => (hasJoined ? this.#members : []),
+      warn: (message) => this.unchecked.set(self, message),
       records: () => [],
       services: () => own.services,
       arePluginsRunning: () => own.arePluginsRunning,
@@ -251,6 +254,18 @@ test('the services of a plugin that has crashed are not taken for removed', asyn
   await network.change('web-2', { services: [], arePluginsRunning: false });
 
   expect(services()).toMatchObject([{ total: 2 }]);
+});
+
+test('services cause a warning while their plugin stays down, but not during its restart', async () => {
+  await network.change('web-2', { services: [], arePluginsRunning: false });
+  await network.pass(minuteMs / 2);
+  expect(network.unchecked.get('web-2')).toBeUndefined();
+
+  await network.pass(minuteMs);
+  expect(network.unchecked.get('web-2')).toContain('nothing checks notes');
+
+  await network.change('web-2', { services: [notes], arePluginsRunning: true });
+  expect(network.unchecked.get('web-2')).toBeUndefined();
 });
 
 test('of ephemeral nodes that are gone, one is kept for a service without nodes until it is removed', async () => {

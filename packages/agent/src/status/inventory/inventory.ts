@@ -19,6 +19,8 @@ export interface InventoryHost extends Omit<ReplicatorHost, 'merged'> {
   services(): readonly LocalService[];
   /** Whether every plugin is running. Otherwise, a service that none of them lists may belong to one that is starting or has crashed. */
   arePluginsRunning(): boolean;
+  /** Raises the warning about services that no plugin checks, or resolves it if there is no message. */
+  warn(message: string | undefined): void;
 }
 
 /** Time between two rounds of anti-entropy. */
@@ -29,6 +31,9 @@ const batchMs = 100;
 
 /** How often the plugins are looked at while one of them is not running. */
 const pluginPollMs = 1_000;
+
+/** How long a plugin may take to start or restart before the services that it checked cause a warning. */
+const uncheckedMs = 60_000;
 
 /** How long an agent that has heard from no peer may still be joining. */
 const settleMs = 15_000;
@@ -61,6 +66,7 @@ export class Inventory {
   readonly #dropped = new Map<string, number>();
   readonly #openedMs = performance.now();
   #isAnnounced = false;
+  #uncheckedSinceMs: number | undefined;
   #updateTimer: Timer | undefined;
   #saveTimer: Timer | undefined;
 
@@ -146,7 +152,10 @@ export class Inventory {
     const before = this.#table.entryOf(host.self);
     const isComplete = host.arePluginsRunning();
     if (!isComplete) this.changed(pluginPollMs);
-    const all = [...(isComplete ? [] : (before?.services ?? [])), ...host.services()];
+    const kept = isComplete ? [] : (before?.services ?? []);
+    const current = host.services();
+    this.#warnOfUnchecked(kept, current);
+    const all = [...kept, ...current];
     const services = [...new Map(all.map((service) => [service.name, service])).values()]
       .sort((a, b) => (a.name < b.name ? -1 : 1))
       .slice(0, serviceLimit);
@@ -162,6 +171,18 @@ export class Inventory {
       if (!releases.has(service) && this.#dropped.size < serviceLimit)
         this.#dropped.set(service, nowMs);
     for (const service of releases) this.#dropped.delete(service);
+  }
+
+  /** Without their plugin, services have no `down` tag, so they count as serving whatever happens to them. */
+  #warnOfUnchecked(kept: readonly LocalService[], current: readonly LocalService[]): void {
+    const checked = new Set(current.map(({ name }) => name));
+    const [first, ...others] = releasesOf({ services: kept }).filter((name) => !checked.has(name));
+    const nowMs = performance.now();
+    this.#uncheckedSinceMs = first === undefined ? undefined : (this.#uncheckedSinceMs ?? nowMs);
+    const isLasting = nowMs - (this.#uncheckedSinceMs ?? nowMs) >= uncheckedMs;
+    const names = others.length === 0 ? first : `${first} and ${others.length} more`;
+    const message = `nothing checks ${names}, because a plugin is not running: see "tserf handlers"`;
+    this.#host.warn(isLasting ? message : undefined);
   }
 
   async #runRounds(): Promise<void> {
