@@ -59,6 +59,7 @@ test.runIf(process.platform === 'linux')(
     expect(staged).toEqual([0o750, 0o755, 0o644, 0o755, 0o644]);
     const installed = paths.map((path) => modeOf(units.releasesDir, '1', path));
     expect(installed).toEqual([0o700, 0o600, 0o750, 0o644]);
+    expect(fs.readdirSync(units.releasesDir)).toEqual(['1']);
   },
 );
 

@@ -53,19 +53,23 @@ export class ReleaseJobs {
     await removeDir(staging);
     try {
       const onProgress = (fraction: number) => enter(`installing ${Math.floor(100 * fraction)} %`);
-      // It inherits the app's group, and keeps all other users out.
+      // It inherits the app's group, and keeps all other users out, as does its copy.
       await mkdir(staging);
       await chmod(staging, 0o750);
       await files.install(join(staging, 'files'), { modifiedMs: spec.atMs, signal, onProgress });
       const options = { dir: staging, signal, timeoutMs: this.#timeoutMs };
       await runCommand(openScript, { ...options, name: 'staging the release' });
       const script = `delete "$aside"
-[ ! -e "$release" ] || mv -T "$release" "$aside"
-cp -RP --preserve=mode,timestamps --reflink=auto ${shellWord(staging)}/files "$release"
-cd "$release"
-for list in ${shellWord(staging)}/modes/*; do
+delete "$draft"
+trap 'delete "$draft"' EXIT
+cp -RP --preserve=mode,timestamps --reflink=auto ${shellWord(staging)} "$draft"
+cd "$draft/files"
+for list in ../modes/*; do
   [ ! -e "$list" ] || xargs -0 chmod "\${list##*/}" <"$list"
 done
+[ ! -e "$release" ] || mv -T "$release" "$aside"
+mv -T "$draft/files" "$release"
+cd "$release"
 ${linkSharedScript(this.#units.sharedDir, shared)}`;
       await this.#run('installing the release', spec.version, script, signal);
     } finally {
@@ -108,7 +112,7 @@ done`;
   }
 
   async delete(version: string): Promise<void> {
-    const script = 'delete "$aside"\ndelete "$release"\nrm -f "$inventory"';
+    const script = 'delete "$draft"\ndelete "$aside"\ndelete "$release"\nrm -f "$inventory"';
     await this.#run('deleting the release', version, script, noSignal);
   }
 
@@ -118,6 +122,7 @@ done`;
     const script = `set -e
 export LC_ALL=C
 release=${pathOf('')} aside=${pathOf('.replaced-')} inventory=${pathOf('.inventory-')}
+draft=${shellWord(join(this.#units.releasesDir, '.draft'))}
 ${inventoryFunction}
 ${deleteFunction}
 seal() {

@@ -18,7 +18,7 @@ import {
 import { unlessMissing } from '../../shared/unless-missing.js';
 
 /** Where the apps are, and how root is asked. */
-export interface AppSystem {
+interface AppSystem {
   readonly appsDir: string;
   readonly request: typeof requestControl;
 }
