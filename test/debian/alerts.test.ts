@@ -1,0 +1,154 @@
+// @module-tag nightly
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { json } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
+import { buildRelease, powerOn } from '../harness/debian-servers.ts';
+import { docker } from '../harness/docker.ts';
+import { eventually } from '../harness/eventually.ts';
+import { followFirstDeploy, followRealAppSetup, webServers } from './real-app-site.ts';
+import { type Machine, Site, stepsOf } from './site.ts';
+
+/* Breaks the cluster of docs/real-app.md in several ways, and counts the messages that its four agents send to one webhook. */
+
+vi.setConfig({ testTimeout: 900_000, hookTimeout: 900_000 });
+
+const agents: readonly Machine[] = ['balancer', ...webServers];
+const patiently = { withinMs: 300_000, everyMs: 1_000 };
+
+/** Long enough for a reboot on a busy machine. */
+const shutdownGraceMs = 60_000;
+
+/** A second sender would have taken over by then. */
+const duplicateMs = 35_000;
+
+/** A problem that all agents see has been reported by then. */
+const alertMs = 20_000;
+
+const messages: string[] = [];
+const webhook = createServer(async (request, response) => {
+  messages.push(((await json(request)) as { text: string }).text);
+  response.end();
+});
+
+let site: Site;
+
+beforeAll(async () => {
+  await buildRelease(`${process.arch}.deb`);
+  site = new Site();
+  await followFirstDeploy(site);
+  await followRealAppSetup(site);
+
+  const gateway = site.address('balancer').replace(/\d+$/, '1');
+  await once(webhook.listen(0, gateway), 'listening');
+  const url = `http://${gateway}:${(webhook.address() as AddressInfo).port}/`;
+  const options = [`webhook: { url: "${url}" }`, 'failed_for: 30s', 'quiet: 10s'];
+  site.replacements.set('ntfy: { topic: TOPIC }', options.join('\n      '));
+  for (const machine of agents) {
+    await site.run(machine, `echo 'shutdown_grace: ${shutdownGraceMs}ms' > /etc/tserf/grace.yaml`);
+    for (const step of stepsOf('docs/first-deploy.md', 'All machines: alerts'))
+      await site.follow(machine, step);
+  }
+  await untilHealthy();
+}, 1_800_000);
+
+// A message that comes later than this makes the next test fail.
+afterEach(async () => {
+  await untilHealthy();
+  expect(messages.splice(0)).toEqual([]);
+});
+
+afterAll(() => {
+  webhook.close();
+  site.remove();
+});
+
+test('stopping the database causes one alert and one recovery', async () => {
+  await site.run('db', 'systemctl stop postgresql');
+  expect(await onlyMessage()).toMatch(/^notes is down: 0 of 3 serving \(.*500.*\)$/);
+
+  await site.run('db', 'systemctl start postgresql');
+  expect(await nextMessage()).toBe('notes is up again: 3 of 3 serving');
+});
+
+test('powering off a web server causes one alert and one recovery', async () => {
+  await powerOff('web-2');
+  expect(await onlyMessage()).toMatch(/^web-2 shut down 1 minute ago; notes: 2 of 3 serving.*$/);
+
+  await powerOn(site.container('web-2'));
+  expect(await nextMessage()).toMatch(/^web-2 is back; notes: 3 of 3 serving.*$/);
+});
+
+test('killing the balancer, which has sent the messages so far, causes one alert and one recovery', async () => {
+  docker('kill', site.container('balancer'));
+  expect(await onlyMessage()).toMatch(/^balancer failed \d+ \w+ ago$/);
+
+  await powerOn(site.container('balancer'));
+  expect(await nextMessage()).toBe('balancer is back');
+});
+
+test.each(['web-1', 'balancer'] as const)('a quick reboot of %s causes none', async (machine) => {
+  await site.run(
+    machine,
+    'systemd-run --on-active=1 --timer-property=AccuracySec=1s systemctl reboot',
+  );
+  await powerOn(site.container(machine));
+  await untilHealthy();
+  await sleep(alertMs);
+});
+
+test('work during maintenance causes none', async () => {
+  await site.run('balancer', 'tserf maintenance web-3 -for 1h -reason "kernel upgrade"');
+  await site.run('web-3', 'systemctl stop nginx tserf-app-run@notes');
+  await eventually(
+    async () => expect(await site.run('balancer', 'tserf members -name web-3')).toContain('down='),
+    patiently,
+  );
+  await sleep(alertMs);
+  await powerOff('web-3');
+  await sleep(shutdownGraceMs + alertMs);
+
+  await powerOn(site.container('web-3'));
+  await eventually(() => site.run('web-3', 'curl -fsS 127.0.0.1:8000/health'), patiently);
+  await eventually(
+    async () =>
+      expect(await site.run('balancer', 'tserf members -name web-3')).toMatch(
+        /^(?!.*down=).*alive/,
+      ),
+    patiently,
+  );
+  await site.run('balancer', 'tserf maintenance end web-3');
+  await sleep(alertMs);
+});
+
+async function powerOff(machine: Machine): Promise<void> {
+  // The shutdown must not kill the command before it has exited.
+  await site.run(
+    machine,
+    'systemd-run --on-active=1 --timer-property=AccuracySec=1s systemctl poweroff',
+  );
+}
+
+async function nextMessage(): Promise<string | undefined> {
+  await eventually(() => expect(messages).not.toEqual([]), patiently);
+  return messages.shift();
+}
+
+/** The next message, which no other may follow. */
+async function onlyMessage(): Promise<string | undefined> {
+  const message = await nextMessage();
+  await sleep(duplicateMs);
+  expect(messages, `after ${message}`).toEqual([]);
+  return message;
+}
+
+/** Waits until all agents run, and no service is down or drained. */
+async function untilHealthy(): Promise<void> {
+  await eventually(async () => {
+    const members = await site.run('balancer', 'tserf members');
+    expect(members.match(/ alive/g)).toHaveLength(agents.length);
+    expect(members).not.toMatch(/down=|drain=|maintenance/);
+  }, patiently);
+}
