@@ -141,10 +141,10 @@ function attentionRows({ status, isSerfAgent }: StatusReport): Row[] {
   return [...downRows, ...lastNodeRows, ...nodeRows];
 }
 
-function maintenanceRow({ name, maintenance }: NodeSummary, nowMs: number): Row {
+function maintenanceRow({ name, maintenance, isAlive }: NodeSummary, nowMs: number): Row {
   const { by, untilMs = nowMs, reason } = maintenance ?? {};
   const why = reason === undefined ? `by ${by}` : `${reason}, by ${by}`;
-  const left = `maintenance, ${showDuration(untilMs - nowMs)} left`;
+  const left = `maintenance, ${isAlive ? '' : 'off, '}${showDuration(untilMs - nowMs)} left`;
   return {
     cells: [name, left, `${why}; when done: ${command('maintenance end', name)}`],
     color: 'cyan',

@@ -36,7 +36,7 @@ const muteMs = 60_000;
 /** A member that takes part in a rollout: a target, or a node that only runs the same service. */
 interface Found {
   readonly name: string;
-  /** `absent`: a target that has failed, does not answer, or is left out because it is in maintenance. */
+  /** `absent`: a target that has failed or shut down, does not answer, or is left out because it is in maintenance. */
   readonly role: 'target' | 'bystander' | 'absent';
   /** The service that a change interrupts on a target. */
   readonly service: string | undefined;
@@ -48,6 +48,8 @@ interface Found {
   readonly silence?: string | undefined;
   /** Whether it is absent because it is in maintenance. */
   readonly isInMaintenance?: boolean;
+  /** Whether it is absent because it has shut down. */
+  readonly hasLeft?: boolean;
 }
 
 export interface Census {
@@ -140,6 +142,7 @@ export class CensusTaker {
     const skipsMaintenance =
       host.action(resource) !== 'admin' &&
       [...targets].some(([name, target]) => isAffected(target) && !isInMaintenance(host, name));
+    const stopped = await host.stoppedMembers();
     const nodes: Found[] = [];
     const unknown: string[] = [];
     for (const { name, status } of host.members()) {
@@ -148,9 +151,8 @@ export class CensusTaker {
       const target = targets.get(name);
       const failure = inspected.get(name)?.failure;
       const inMaintenance = isInMaintenance(host, name);
-      // A node that was shut down for its maintenance is expected back.
-      const isMissing =
-        status === 'alive' ? survey === undefined : status === 'failed' || inMaintenance;
+      const isExpectedBack = status === 'failed' || inMaintenance || stopped.has(name);
+      const isMissing = status === 'alive' ? survey === undefined : isExpectedBack;
       const mayBeTarget =
         selectedNames.has(name) &&
         (failure === 'incompatible' ||
@@ -167,6 +169,7 @@ export class CensusTaker {
           service: services[0],
           silence: silenceOf(status, failure),
           isInMaintenance: inMaintenance,
+          hasLeft: status === 'left',
         });
       else if (survey?.services.length || (isMissing && peers.has(name)))
         nodes.push({ name, role: 'bystander', service: undefined, ...surveyFields });
@@ -241,6 +244,11 @@ export class CensusTaker {
     for (const known of [this.#hasAnswered, this.#mutedUntilMs])
       for (const name of known.keys()) if (!this.#host.member(name)) known.delete(name);
   }
+}
+
+/** Why a target that is not alive is skipped. */
+export function absenceText(hasLeft = false): string {
+  return hasLeft ? 'it has shut down' : 'it has failed';
 }
 
 function silenceOf(status: Member['status'], failure: string | undefined): string | undefined {

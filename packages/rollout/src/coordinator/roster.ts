@@ -3,7 +3,7 @@ import type { Answer, RolloutHost } from '../host/host.js';
 import { peersLimit } from '../protocol/limits.js';
 import type { Acknowledgment } from '../protocol/messages.js';
 import type { NodeState } from '../protocol/progress.js';
-import type { Census } from './census.js';
+import { absenceText, type Census } from './census.js';
 import {
   Participant,
   type ParticipantRecord,
@@ -37,9 +37,9 @@ export class Roster {
   readonly #host: RolloutHost;
 
   static recordsOf({ nodes, lostPeers }: Census): ParticipantRecord[] {
-    return nodes.map(({ name, role, service, offer, silence, isInMaintenance }) => {
+    return nodes.map(({ name, role, service, offer, silence, isInMaintenance, hasLeft }) => {
       const absence = silence === undefined || isInMaintenance ? 'skipped' : 'unreachable';
-      const reason = isInMaintenance ? 'it is in maintenance' : (silence ?? 'it has failed');
+      const reason = isInMaintenance ? 'it is in maintenance' : (silence ?? absenceText(hasLeft));
       return participantSchema.parse({
         name,
         service,

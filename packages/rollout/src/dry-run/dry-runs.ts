@@ -1,7 +1,7 @@
 // See docs/protocol/rollouts.md, "Dry runs".
 
 import pLimit from 'p-limit';
-import type { Census, CensusTaker } from '../coordinator/census.js';
+import { absenceText, type Census, type CensusTaker } from '../coordinator/census.js';
 import { isMigrationDue } from '../coordinator/migration.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import type { RolloutHost } from '../host/host.js';
@@ -72,10 +72,10 @@ export class DryRuns {
     const sources = await this.#host.locate(spec);
     if (sources?.length === 0)
       throw new Error(`no live member has the content of ${spec.version}: send it again`);
-    const previewOf = async ({ name, role, silence, isInMaintenance }: Census['nodes'][number]) => {
+    const previewOf = async ({ name, role, silence, isInMaintenance, hasLeft }: Census['nodes'][number]) => {
       if (role === 'target') return this.#preview(name, spec, key, sources ?? []);
       if (isInMaintenance) return bareResult('skipped', 'it is in maintenance');
-      return silence ? bareResult('unreachable', silence) : bareResult('skipped', 'it has failed');
+      return silence ? bareResult('unreachable', silence) : bareResult('skipped', absenceText(hasLeft));
     };
     const targets = nodes.filter(({ role }) => role !== 'bystander');
     const limit = pLimit(parallelLimit);

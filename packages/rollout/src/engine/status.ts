@@ -77,13 +77,14 @@ export async function clusterStatus(
     .filter((name) => end === undefined || byCodePoint(name, end) <= 0)
     .slice(0, limit);
 
+  const stopped = await host.stoppedMembers();
   const resources: Status = [];
   for (const resource of names) {
     const servers = knownServers(
       replies.flatMap(({ states }) => states.filter((state) => state.resource === resource)),
     );
     const lines = members.flatMap(
-      (member) => lineOf(parts, { resource, servers }, member, answers.get(member.name)) ?? [],
+      (member) => lineOf(parts, { resource, servers, stopped }, member, answers.get(member.name)) ?? [],
     );
     const nodes = (await withRemovedSigners(parts, resource, lines)).map((line) =>
       isInMaintenance(host, line.name) ? { ...line, isInMaintenance: true } : line,
@@ -113,7 +114,7 @@ function knownServers(states: readonly ResourceState[]): ReadonlySet<string> | u
 /** Undefined if the member neither has the resource nor should have it. */
 function lineOf(
   { host, store, antiEntropy }: EngineParts,
-  { resource, servers }: { resource: string; servers: ReadonlySet<string> | undefined },
+  { resource, servers, stopped }: { resource: string; servers: ReadonlySet<string> | undefined; stopped: ReadonlySet<string> },
   member: Member,
   answer: Answer<MessageReply<'status'>> | undefined,
 ): NodeStatus | undefined {
@@ -134,6 +135,8 @@ function lineOf(
     return { name, desired, isCurrent: false, problem: 'it is off' };
   if (member.status === 'failed' && mayHaveIt)
     return { name, desired, isCurrent: false, problem: 'this member has failed' };
+  if (member.status === 'left' && mayHaveIt && stopped.has(name))
+    return { name, desired, isCurrent: false, problem: 'it has shut down' };
   if (answer?.failure === 'incompatible')
     return { name, desired, isCurrent: false, problem: 'it speaks another protocol version' };
   if (answer?.failure === 'silent' && (isExplicit || antiEntropy.isPeer(name)))

@@ -55,6 +55,8 @@ export interface RolloutHost {
   members(): readonly Member[];
   /** A member of any status, in constant time. */
   member(name: string): Member | undefined;
+  /** The members that have shut down and are expected back, unlike those that were removed or are ephemeral. */
+  stoppedMembers(): Promise<ReadonlySet<string>>;
   /** The resources that the configuration of this node names. There may be others. */
   resources(): readonly string[];
   /** A resource of this node, or the reason why it has none of this name. */

@@ -54,6 +54,10 @@ export async function openHost(
     },
     members: () => network.members(),
     member: (name) => network.member(name),
+    async stoppedMembers() {
+      const { nodes } = await context.status();
+      return new Set(nodes.flatMap(({ name, state }) => (state === 'stopped' ? name : [])));
+    },
     ask: network.ask,
     askAgent: network.askAgent,
     declare: (declared) => services.declare(declared),

@@ -176,14 +176,15 @@ export class Clearance {
     return { escorts: found.slice(0, wanted), isShared };
   }
 
-  /** Whether a member that has failed or is silent runs the service, too. One that has left is gone on purpose, unless it is in maintenance. */
+  /** Whether a member that has failed, has shut down or is silent runs the service, too. One that was removed doesn't count. */
   async #hasLostPeers(answered: ReadonlySet<string>): Promise<boolean> {
     const host = this.#host;
     const { reply } = await host.askAgent(host.self.name, 'survey', this.#scope);
+    const stopped = await host.stoppedMembers();
     return (reply?.peers ?? []).some((name) => {
       const status = host.member(name)?.status;
       const isExpected = status === 'alive' || status === 'failed' || isInMaintenance(host, name);
-      return isExpected && !answered.has(name);
+      return (isExpected || stopped.has(name)) && !answered.has(name);
     });
   }
 

@@ -41,6 +41,8 @@ export class SupervisedApp implements App {
   readonly #settings: AppSettings;
   /** The spec that was last prepared, and has not run since. `prepare` runs twice for each. */
   #prepared: { readonly id: string; readonly damage: string | undefined } | undefined;
+  /** When this agent last started the app, by the monotonic clock. */
+  #startedAtMs = Number.NEGATIVE_INFINITY;
   /** Whether the first release has failed, so that none runs. */
   #isGone = false;
 
@@ -139,6 +141,7 @@ export class SupervisedApp implements App {
     if (spec === undefined) return;
     enter('starting');
     await this.#units.start();
+    this.#startedAtMs = performance.now();
   }
 
   /** The process must run, and pass the check of the options, if there is one. */
@@ -149,9 +152,7 @@ export class SupervisedApp implements App {
     return {
       ...service,
       check: async (signal) => {
-        const uptimeMs = await this.#units.uptimeMs();
-        if (uptimeMs === undefined) throw new StepError('the app is not running');
-        if (uptimeMs < startedMs) throw new StepError('the app has just been started');
+        await this.#checkProcess();
         if (health === processCheck) return {};
         if (health.command === undefined) return service.check(signal);
         const settings = await this.#settings.of((await this.#units.current()) ?? '');
@@ -268,6 +269,13 @@ export class SupervisedApp implements App {
     const script = commandScript(command, this.#dirOf(settings.version), environment);
     const timeoutMs = job.timeoutMs ?? this.#options.command_timeout;
     await this.#settings.masked(this.#units.run(script, { ...job, timeoutMs }));
+  }
+
+  async #checkProcess(): Promise<void> {
+    const uptimeMs = await this.#units.uptimeMs();
+    if (uptimeMs !== undefined && uptimeMs >= startedMs) return;
+    const isFirstStart = performance.now() - this.#startedAtMs - (uptimeMs ?? 0) < startedMs;
+    throw new StepError(isFirstStart ? 'the app is starting' : 'the app has exited');
   }
 
   async #failureOutput(signal: AbortSignal): Promise<string> {

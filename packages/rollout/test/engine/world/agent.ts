@@ -128,6 +128,8 @@ export class Agent {
       overlaps: (one, other) => one.split('/')[0] === other.split('/')[0],
       members: () => machine.members(),
       member: (name) => machine.member(name),
+      // In the simulation, a machine that leaves has been removed.
+      stoppedMembers: async () => new Set(),
       resources: () => [...resources.keys()],
       resource: (name) => resources.get(name) ?? `${name} is not configured here`,
       ask: this.#asker(plugin),
