@@ -212,9 +212,9 @@ export class TestNode {
     }
   }
 
-  /** Leaves the cluster gracefully, and stops. */
-  async leave(): Promise<void> {
-    await this.#current.agent.leave();
+  /** Leaves the cluster gracefully, and stops. With `isTemporary`, it is a shutdown, and the others expect the node back. */
+  async leave(options?: { readonly isTemporary?: boolean }): Promise<void> {
+    await this.#current.agent.leave(options);
     await this.stop();
   }
 

@@ -28,7 +28,8 @@ export async function signNodeKey(
     const statement = secret.keyStatement({ cluster, node, key });
     const signatures = await secret.signAsHost(statement);
     await asUser(user, () => secret.saveSignatures(dir, statement, signatures));
-    if (signatures.length === 0) return `${key}, not signed, because this machine has no SSH host key or no ssh-keygen (you will confirm it by hand)`;
+    if (signatures.length === 0)
+      return `${key}, not signed, because this machine has no SSH host key or no ssh-keygen (you will confirm it by hand)`;
     return `${key}, signed for ${node} with the SSH host key`;
   } catch (error) {
     return `no signed key: ${errorText(error)}`;

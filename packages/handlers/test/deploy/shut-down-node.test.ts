@@ -22,7 +22,7 @@ test('a server that has shut down still counts, so a deploy spares the other one
   const tserf = (...args: string[]) => run(args, { env: cluster.node('a').env(ada) });
   expect(await tserf('deploy', 'shop', '1', source)).toMatchObject({ code: 0 });
 
-  await cluster.node('b').leave();
+  await cluster.node('b').leave({ isTemporary: true });
   await vi.waitFor(async () => {
     expect((await tserf('deploy', 'status')).stdout).toMatch(/b .*it has shut down/);
   }, patience);

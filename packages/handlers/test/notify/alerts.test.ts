@@ -93,9 +93,18 @@ describe('nothing is sent for', () => {
     expect(cluster.news()).toEqual([]);
   });
 
-  test('drains, ephemeral nodes that shut down, and retired nodes', async () => {
+  test('the drain of the only node of a service, until it has lasted for the grace period', async () => {
     const cluster = await start();
     cluster.setTags('db-1', { drain: 'db' });
+    await minutes(4);
+    expect(cluster.news()).toEqual([]);
+
+    await minutes(2);
+    expect(cluster.news()).toEqual([expect.stringContaining('db is down: 0 of 1 serving')]);
+  });
+
+  test('ephemeral nodes that shut down, and retired nodes', async () => {
+    const cluster = await start();
     cluster.node('web-1').isEphemeral = true;
     await cluster.shutDown('web-1');
     cluster.records.push({ type: 'retired', node: 'web-2', by: 'ada', atMs: Date.now() });

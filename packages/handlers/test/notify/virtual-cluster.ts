@@ -1,3 +1,4 @@
+import type { ClusterStatus } from '@tserf/agent/plugin';
 import {
   clusterStatus,
   type HandlerContext,
@@ -43,6 +44,8 @@ const webServers = ['web-1', 'web-2', 'web-3'];
 
 /** Real senders with the default periods, on a made-up network in virtual time. By default: a balancer, a database and three web servers. */
 export class VirtualCluster {
+  /** What each node has seen last, which tells since when a state has lasted. */
+  readonly #statuses = new Map<VirtualNode, ClusterStatus>();
   readonly nodes = new Map<string, VirtualNode>();
   readonly delivered: (Report & { readonly from: string; readonly channel: string })[] = [];
   /** The text of every request and response between nodes. */
@@ -212,7 +215,8 @@ export class VirtualCluster {
   }
 
   #statusFor(viewer: VirtualNode) {
-    return clusterStatus({
+    const status = clusterStatus({
+      previous: this.#statuses.get(viewer),
       nowMs: Date.now(),
       graceMs: 300_000,
       members: this.#membersFor(viewer),
@@ -224,6 +228,8 @@ export class VirtualCluster {
       })),
       records: this.records.filter((each) => each.type === 'retired' || each.untilMs > Date.now()),
     });
+    this.#statuses.set(viewer, status);
+    return status;
   }
 
   async #request(from: VirtualNode, to: VirtualNode, text: string) {

@@ -72,10 +72,18 @@ export class DryRuns {
     const sources = await this.#host.locate(spec);
     if (sources?.length === 0)
       throw new Error(`no live member has the content of ${spec.version}: send it again`);
-    const previewOf = async ({ name, role, silence, isInMaintenance, hasLeft }: Census['nodes'][number]) => {
+    const previewOf = async ({
+      name,
+      role,
+      silence,
+      isInMaintenance,
+      hasLeft,
+    }: Census['nodes'][number]) => {
       if (role === 'target') return this.#preview(name, spec, key, sources ?? []);
       if (isInMaintenance) return bareResult('skipped', 'it is in maintenance');
-      return silence ? bareResult('unreachable', silence) : bareResult('skipped', absenceText(hasLeft));
+      return silence
+        ? bareResult('unreachable', silence)
+        : bareResult('skipped', absenceText(hasLeft));
     };
     const targets = nodes.filter(({ role }) => role !== 'bystander');
     const limit = pLimit(parallelLimit);

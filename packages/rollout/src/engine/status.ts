@@ -84,7 +84,8 @@ export async function clusterStatus(
       replies.flatMap(({ states }) => states.filter((state) => state.resource === resource)),
     );
     const lines = members.flatMap(
-      (member) => lineOf(parts, { resource, servers, stopped }, member, answers.get(member.name)) ?? [],
+      (member) =>
+        lineOf(parts, { resource, servers, stopped }, member, answers.get(member.name)) ?? [],
     );
     const nodes = (await withRemovedSigners(parts, resource, lines)).map((line) =>
       isInMaintenance(host, line.name) ? { ...line, isInMaintenance: true } : line,
@@ -114,7 +115,11 @@ function knownServers(states: readonly ResourceState[]): ReadonlySet<string> | u
 /** Undefined if the member neither has the resource nor should have it. */
 function lineOf(
   { host, store, antiEntropy }: EngineParts,
-  { resource, servers, stopped }: { resource: string; servers: ReadonlySet<string> | undefined; stopped: ReadonlySet<string> },
+  {
+    resource,
+    servers,
+    stopped,
+  }: { resource: string; servers: ReadonlySet<string> | undefined; stopped: ReadonlySet<string> },
   member: Member,
   answer: Answer<MessageReply<'status'>> | undefined,
 ): NodeStatus | undefined {

@@ -54,9 +54,9 @@ function serviceProblems({ name: service, state, isInGrace, nodes }: ServiceSumm
   const problems = nodes
     .filter(({ state }) => state === 'down')
     .map(({ node }): Problem => ({ subject: { type: 'service', service, node }, urgency: 'now' }));
-  // A service that is only drained everywhere is down on purpose.
+  // A rollout may briefly drain the only node of a service. A drain that lasts is an outage like any other.
   const isBroken = nodes.some(({ state }) => state === 'down' || state === 'offline');
-  if (state !== 'outage' || !isBroken) return problems;
+  if (state !== 'outage' || (isInGrace && !isBroken)) return problems;
   const urgency = isInGrace ? 'with-outage' : 'now';
   return [{ subject: { type: 'outage', service }, urgency }, ...problems];
 }
