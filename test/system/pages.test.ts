@@ -87,7 +87,10 @@ test('every YAML block is a valid agent configuration', async () => {
   for (const file of files) {
     const [report] = await checkConfigFiles([file], { isElsewhere: true });
     // A page may show an entry without the rest of the configuration, or one for a plugin that the reader writes.
-    const warnings = report?.warnings.filter((text) => !text.endsWith('must set it'));
+    const warnings = report?.warnings
+      .filter((text) => !text.endsWith('must set it'))
+      // Every app in a container gets this note.
+      .filter((text) => !/^note: \S+ runs in Docker/.test(text));
     const unchecked = report?.unchecked.filter((text) => text.includes("'@tserf/"));
     expect([report?.problems, warnings, unchecked], file).toEqual([[], [], []]);
   }
