@@ -89,8 +89,8 @@ test('every YAML block is a valid agent configuration', async () => {
     // A page may show an entry without the rest of the configuration, or one for a plugin that the reader writes.
     const warnings = report?.warnings
       .filter((text) => !text.endsWith('must set it'))
-      // Every app in a container gets this note.
-      .filter((text) => !/^note: \S+ runs in Docker/.test(text));
+      // Every app with hooks or in a container gets a note about the agent's rights.
+      .filter((text) => !text.startsWith('note: '));
     const unchecked = report?.unchecked.filter((text) => text.includes("'@tserf/"));
     expect([report?.problems, warnings, unchecked], file).toEqual([[], [], []]);
   }
