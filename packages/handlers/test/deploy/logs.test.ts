@@ -133,3 +133,14 @@ test('followed lines wait a moment for earlier ones of other nodes', () => {
   expect(stdout()).toBe('b | first\na | second\na | b | forged\nb | third\na | fourth\n');
   expect(stderr()).toBe('b: 7 lines were dropped\n');
 });
+
+test('with -timestamps, each line has its time, if the source records one', () => {
+  const { io, stdout } = recordIo();
+  const context = { io, flags: { format: 'text', timestamps: true } } as const;
+  const lines = new MergedLines(context, ['a'], { lines: 9, follows: false });
+
+  lines.add('a', '{"atMs":1000,"text":"first"}\n{"text":"second"}\n');
+  lines.end('a');
+
+  expect(stdout()).toBe('a 1970-01-01T00:00:01.000Z | first\na - | second\n');
+});

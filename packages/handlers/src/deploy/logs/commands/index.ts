@@ -1,3 +1,4 @@
+import { readStatus } from '@tserf/agent/plugin';
 import {
   bool,
   CommandError,
@@ -25,6 +26,7 @@ export const command = defineAgentCommand({
   flags: {
     f: bool('Follow: print new lines until Ctrl-C.', false),
     lines: integer('N', `How many earlier lines to show of each node, up to ${linesLimit}.`, 100),
+    timestamps: bool('Show when each line was printed, in UTC.', false),
     ...toFlag,
     ...signerFlags,
   },
@@ -46,7 +48,10 @@ export const command = defineAgentCommand({
       isComplete = false;
       printLine(io.stderr, showValue(`${node}: ${problem}`));
     };
-    for (const { name, reason, hasLeft } of unreachable) if (!hasLeft) complain(name, reason);
+    // A member that was removed is not missed.
+    const { status } = await readStatus(client);
+    for (const { name, reason, hasLeft } of unreachable)
+      if (!hasLeft || status.nodes.some((node) => node.name === name)) complain(name, reason);
     for (const name of orphaned) complain(name, `${app} is no longer in its option 'apps'`);
     if (configured.length === 0)
       throw new CommandError(`no selected node that answers has an app '${app}'`);

@@ -38,17 +38,19 @@ interface NodeState {
   count: number;
 }
 
+type LogsContext = FormatContext & { readonly flags: { readonly timestamps?: boolean } };
+
 /** Prints the log lines of many nodes in the order of their times. */
 export class MergedLines implements SessionOutput {
   hasDroppedLines = false;
-  readonly #context: FormatContext;
+  readonly #context: LogsContext;
   readonly #terms: LogsTerms;
   readonly #running: Map<string, NodeState>;
   readonly #labelWidth: number;
   #waiting: Line[] = [];
   #timer: Timer | undefined;
 
-  constructor(context: FormatContext, nodes: readonly string[], terms: LogsTerms) {
+  constructor(context: LogsContext, nodes: readonly string[], terms: LogsTerms) {
     this.#context = context;
     this.#terms = terms;
     this.#running = new Map(nodes.map((node) => [node, { rest: '', sortMs: 0, count: 0 }]));
@@ -112,7 +114,8 @@ export class MergedLines implements SessionOutput {
       return;
     }
     // Each line has a label, so that a node cannot print in the name of another.
-    const label = showValue(node).padEnd(this.#labelWidth);
+    const name = showValue(node).padEnd(this.#labelWidth);
+    const label = flags.timestamps ? `${name} ${time ?? '-'}` : name;
     for (const text of record.text.replace(/\r$/, '').split(/\r?\n/))
       printLine(io.stdout, `${label} | ${showText(text)}`);
   }
