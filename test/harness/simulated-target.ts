@@ -50,6 +50,7 @@ export async function simulatedTarget(
   const host: RolloutHost = {
     self,
     leases,
+    stoppedMembers: async () => new Set<string>(),
     kind: { plugin, command: plugin, action: plugin },
     log: { debug: ignore, info: ignore, warn: console.error, error: console.error },
     operators: undefined,
