@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -28,7 +28,10 @@ const backup = `
 function bundle(contents: string, outfile: string) {
   return build({
     stdin: { contents, resolveDir: fileURLToPath(new URL('.', import.meta.url)) },
-    outfile,
+    outdir: dirname(outfile),
+    entryNames: basename(outfile, '.js'),
+    // As in the real build, a command's imports are loaded only with the command.
+    splitting: true,
     bundle: true,
     platform: 'node',
     format: 'esm',

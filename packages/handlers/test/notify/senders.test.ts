@@ -83,6 +83,21 @@ test('the only sender neither repeats an alert after a restart, nor misses the r
   ]);
 });
 
+test('a failed node that the restarted sender has forgotten is reported when it is back, not as removed', async () => {
+  const cluster = await VirtualCluster.start((node) => (node === 'web-3' ? 'secret' : undefined));
+  await cluster.kill('balancer');
+  await minutes(1.5);
+  const balancer = cluster.node('balancer');
+  await cluster.stopAgent('web-3');
+  cluster.nodes.delete('balancer');
+  await cluster.boot('web-3');
+  await minutes(5);
+  cluster.nodes.set('balancer', balancer);
+  await cluster.boot('balancer');
+  await minutes(1);
+  expect(cluster.news()).toEqual(['balancer failed 1 minute ago', 'balancer is back']);
+});
+
 test.each([
   ['is broken', new Error('no route to host')],
   ['ends at a proxy that refuses it', new RefusedError('HTTP 403')],

@@ -24,7 +24,7 @@ test('the tables of docs/agent-options.md are up to date', async () => {
   let page = await readFile(path, 'utf8');
   for (const [heading, group] of Object.entries<SettingTable>(settingGroups)) {
     // The first table below the heading.
-    const table = new RegExp(`(?<=\n### ${heading}\n[^|#]*)(\\|.*\n)+`);
+    const table = new RegExp(`(?<=\n### ${heading}\n(?:[^|#]|(?<!\n)#)*)(\\|.*\n)+`);
     expect(page).toMatch(table);
     page = page.replace(table, () => tableOf(group));
   }

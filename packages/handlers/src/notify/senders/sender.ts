@@ -8,6 +8,7 @@ import {
 } from '@tserf/agent/plugin';
 import { Alerter, type Changes, noChanges } from '../alerts/alerter.js';
 import { assess, isInMaintenance } from '../alerts/assessment.js';
+import { ForgottenNodes } from '../alerts/forgotten-nodes.js';
 import { effectsOf } from '../alerts/incidents.js';
 import { withoutFuture } from '../alerts/ledger.js';
 import { type Notice, type NoticeBatch, NoticeQueue } from '../alerts/notices.js';
@@ -58,6 +59,7 @@ export class Sender {
   readonly #channel: Channel;
   readonly #ledger: SavedLedger;
   readonly #host: SenderHost;
+  readonly #forgotten = new ForgottenNodes();
   readonly #alerter: Alerter;
   readonly #notices: NoticeQueue;
   readonly #peers: Peers;
@@ -166,9 +168,9 @@ export class Sender {
     const status = await this.#host.context.status();
     this.#isInMaintenance = isInMaintenance(status, node);
     const time = now();
-    const changes = sendsAlerts
-      ? this.#alerter.due(assess(status, node, this.#ledger), this.#ledger, time)
-      : noChanges;
+    const ledger = this.#ledger;
+    const assessment = this.#forgotten.correct(assess(status, node, ledger), status, ledger, time);
+    const changes = sendsAlerts ? this.#alerter.due(assessment, ledger, time) : noChanges;
     const notices = this.#notices.due(this.#ledger, time);
     const parts = [
       ...changes.opened.map(({ subject }) => `open ${keyOf(subject)}`),
