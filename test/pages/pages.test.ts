@@ -51,7 +51,10 @@ const readings: readonly Reading[] = [
   {
     page: 'docs/uptime.md',
     mayFail: { 'notify test': 'there is no internet' },
-    left: { 'NODE   SERVICE': 'the form of the numbers depends on the moment' },
+    left: {
+      'NODE   SERVICE': 'the form of the numbers depends on the moment',
+      'notes is degraded': 'it shows a larger cluster',
+    },
   },
   { page: 'docs/maintenance.md' },
   { page: 'docs/plugins.md' },

@@ -67,7 +67,14 @@ test('when the service of a node dies, the load balancer, DNS and people know, a
     generous,
   );
   const seen = await site.run('web-1', 'uptime');
-  expect(seen).toMatchObject({ code: 1, result: [{ node: 'web-2', state: 'down' }, {}, {}] });
+  expect(seen.code).toBe(1);
+  expect(
+    (seen.result as { service: string }[]).filter(({ service }) => service === 'web'),
+  ).toMatchObject([
+    { node: 'web-2', state: 'down' },
+    { node: 'web-1', state: 'up' },
+    { node: 'web-3', state: 'up' },
+  ]);
 
   await startWeb('web-2');
   await use(...nodes);
