@@ -1,3 +1,4 @@
+// @module-tag slow
 import { describe, expect, test } from 'vitest';
 import { RolloutKey } from '../../src/protocol/rollout-key.js';
 import { InterruptedStepError, StepError } from '../../src/resource/resource.js';
