@@ -1,8 +1,8 @@
-// Finds links between Markdown files, and references to docs/protocol, that lead nowhere.
+// Finds links between Markdown files, and references to docs/internals/protocol, that lead nowhere.
 import { existsSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 
-const protocolFolder = 'docs/protocol';
+const protocolFolder = 'docs/internals/protocol';
 
 /**
  * One line for each dead reference in `text`, the content of `file`. Checked are links to files and headings in Markdown,
@@ -32,7 +32,7 @@ function protocolReferences(text) {
     .map(({ page, item }) => `protocol/${page} ${item}`);
 }
 
-/** Inside docs/protocol, `§7` is a section of the same page, and `serf §7` one of another. */
+/** Inside docs/internals/protocol, `§7` is a section of the same page, and `serf §7` one of another. */
 function referencesOfPage(file, prose) {
   const own = basename(file, '.md');
   return [...prose.matchAll(/(?:\b([a-z-]+)\s)?§(\d+(?:\.\d+)*)/g)]

@@ -29,7 +29,9 @@ groups:
       - alert: MessagesDropped
         expr: sum by (instance, what) (increase(tserf_dropped_total[5m])) > 0
         annotations:
-          { summary: "{{ $labels.instance }} drops {{ $labels.what }}: docs/metrics.md says why" }
+          {
+            summary: "{{ $labels.instance }} drops {{ $labels.what }}: docs/reference/metrics.md says why",
+          }
       - alert: NodeOverloaded
         expr: tserf_health_score > 0
         for: 5m

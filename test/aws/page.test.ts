@@ -23,10 +23,10 @@ const startMoto = `
 
 const credential = 'Credential=test/20260101/us-east-1/iam/aws4_request';
 
-test('docs/aws.md works as printed', async () => {
+test('docs/guides/aws.md works as printed', async () => {
   await play(
     {
-      page: 'docs/aws.md',
+      page: 'docs/guides/aws.md',
       given: `${startMoto}
         mkdir ~/.ssh; ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519
         curl --silent --fail --output moto.txt \\

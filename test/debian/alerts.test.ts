@@ -11,7 +11,7 @@ import { eventually } from '../harness/eventually.ts';
 import { followFirstDeploy, followRealAppSetup, webServers } from './real-app-site.ts';
 import { type Machine, Site, stepsOf } from './site.ts';
 
-/* Breaks the cluster of docs/real-app.md in several ways, and counts the messages that its four agents send to one webhook. */
+/* Breaks the cluster of docs/guides/real-app.md in several ways, and counts the messages that its four agents send to one webhook. */
 
 vi.setConfig({ testTimeout: 900_000, hookTimeout: 900_000 });
 
@@ -48,7 +48,7 @@ beforeAll(async () => {
   site.replacements.set('ntfy: { topic: TOPIC }', options.join('\n      '));
   for (const machine of agents) {
     await site.run(machine, `echo 'shutdown_grace: ${shutdownGraceMs}ms' > /etc/tserf/grace.yaml`);
-    for (const step of stepsOf('docs/first-deploy.md', 'All machines: alerts'))
+    for (const step of stepsOf('docs/guides/first-deploy.md', 'All machines: alerts'))
       await site.follow(machine, step);
   }
   await untilHealthy();

@@ -238,7 +238,7 @@ test('purge leaves the cluster and deletes all files', async () => {
   expect(inside(other, 'find / -xdev -name "*tserf*" -not -path "/root/*"')).toBe('');
 });
 
-/** The machines of docs/first-deploy.md. */
+/** The machines of docs/guides/first-deploy.md. */
 const addresses = { balancer: 5, 'web-1': 11, 'web-2': 12, 'web-3': 13 };
 const network = `first-deploy-${process.pid}`;
 const machine = (name: keyof typeof addresses) => `${name}-${process.pid}`;
@@ -273,7 +273,7 @@ test('the page leads from empty servers to a deploy, a broken release and a dead
   inside(balancer, 'systemctl stop nginx');
 
   let printed = '';
-  for (const { heading, language, line, text } of blocksOf('docs/first-deploy.md')) {
+  for (const { heading, language, line, text } of blocksOf('docs/guides/first-deploy.md')) {
     if (language === '') {
       for (const expected of text.trim().split('\n'))
         expect(words(printed)).toContain(words(expected));
@@ -284,7 +284,9 @@ test('the page leads from empty servers to a deploy, a broken release and a dead
       try {
         printed = inside(name, `set -e\n${command}`);
       } catch (error) {
-        throw new Error(`docs/first-deploy.md:${line} on ${name}: ${error}`, { cause: error });
+        throw new Error(`docs/guides/first-deploy.md:${line} on ${name}: ${error}`, {
+          cause: error,
+        });
       }
     if (heading === 'Create the cluster') own['INVITATION'] = /echo (\S+)/.exec(printed)?.[1] ?? '';
     if (heading.endsWith('install tserf')) docker('exec', '--detach', balancer, 'sh', '-c', ntfy);

@@ -1,7 +1,7 @@
 import { eventually } from '../harness/eventually.ts';
 import { type Answer, type Machine, type Site, type Step, stepsOf } from './site.ts';
 
-/* Sets up the cluster of docs/first-deploy.md and docs/real-app.md, with the commands that they print. */
+/* Sets up the cluster of docs/guides/first-deploy.md and docs/guides/real-app.md, with the commands that they print. */
 
 export const webServers: readonly Machine[] = ['web-1', 'web-2', 'web-3'];
 
@@ -16,7 +16,7 @@ export const enterDatabaseUrl = (login: 1 | 2): Answer => [
 export async function followFirstDeploy(site: Site): Promise<void> {
   const follow = async (heading: string, machines: readonly Machine[]) => {
     let outputs: string[] = [];
-    for (const step of stepsOf('docs/first-deploy.md', heading))
+    for (const step of stepsOf('docs/guides/first-deploy.md', heading))
       outputs = await Promise.all(machines.map((machine) => site.run(machine, step.commands)));
     return outputs.join('\n');
   };
@@ -46,10 +46,10 @@ export async function followRealAppSetup(site: Site): Promise<string> {
 }
 
 export function realAppSteps(heading: string): Step[] {
-  return stepsOf('docs/real-app.md', heading);
+  return stepsOf('docs/guides/real-app.md', heading);
 }
 
-/** Runs a section of docs/real-app.md, each step on the machines that its first line names. Resolves to all output. */
+/** Runs a section of docs/guides/real-app.md, each step on the machines that its first line names. Resolves to all output. */
 export async function followSection(
   site: Site,
   heading: string,

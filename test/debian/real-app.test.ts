@@ -15,7 +15,7 @@ import {
 import { type Machine, Site, type Step, siteName } from './site.ts';
 import { Visitors } from './visitors.ts';
 
-/* Follows docs/real-app.md while visitors use the app. Each test continues where the previous one has stopped. */
+/* Follows docs/guides/real-app.md while visitors use the app. Each test continues where the previous one has stopped. */
 
 vi.setConfig({ testTimeout: 900_000 });
 

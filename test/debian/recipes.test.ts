@@ -4,7 +4,7 @@ import { buildRelease, install } from '../harness/debian-servers.ts';
 import { eventually } from '../harness/eventually.ts';
 import { Site, stepsOf } from './site.ts';
 
-/* Follows docs/recipes.md on one server. test/docker/deploy.test.ts has the recipe for containers. */
+/* Follows docs/guides/recipes.md on one server. test/docker/deploy.test.ts has the recipe for containers. */
 
 let site: Site;
 const sh = (commands: string) => site.run('web-1', commands);
@@ -14,7 +14,7 @@ beforeAll(async () => {
   site = new Site();
   await site.add('web-1');
   await sh(install);
-  for (const step of stepsOf('docs/first-deploy.md', 'Create the cluster'))
+  for (const step of stepsOf('docs/guides/first-deploy.md', 'Create the cluster'))
     await site.follow('web-1', step);
   await eventually(() => sh('tserf members'), { withinMs: 60_000 });
 }, 900_000);
@@ -28,7 +28,7 @@ describe.each([
   const page = () => sh(`curl -fsS http://127.0.0.1:${port}/`);
 
   test('serves the first release', async () => {
-    for (const step of stepsOf('docs/recipes.md', heading)) await site.follow('web-1', step);
+    for (const step of stepsOf('docs/guides/recipes.md', heading)) await site.follow('web-1', step);
 
     expect(await page()).toBe('Hello');
   });

@@ -16,7 +16,7 @@ import { makeDebianImage } from '../harness/docker-images.ts';
 import { eventually } from '../harness/eventually.ts';
 import { root } from '../harness/pages.ts';
 
-/* Follows docs/service.md on a cluster of two servers. One has the unit of the package, and the other the stricter drop-in. */
+/* Follows docs/guides/service.md on a cluster of two servers. One has the unit of the package, and the other the stricter drop-in. */
 
 beforeAll(() => buildRelease(process.arch), 900_000);
 
@@ -149,7 +149,7 @@ END
   }, 600_000);
 
   test('the prepared nodes take their configuration from a directory in Git', () => {
-    const readme = readFileSync(join(root, 'packages/handlers/src/config-push/README.md'), 'utf8');
+    const readme = readFileSync(join(root, 'docs/plugins/config-push.md'), 'utf8');
     const [preview, push, status] =
       readme.match(/tserf push [^`\n]*\/etc\/tserf\b[^`\n]*(?=` \|)/g) ?? [];
     const inCheckout = (command = '') => inside(plain, `set -e; cd /root/cluster; ${command}`);

@@ -67,7 +67,7 @@ test("tserf's image runs without root, reaps orphans, and leaves on stop", async
   expect(inside(one, 'touch /opt/x || echo refused')).toBe('refused');
   inside(one, '(sleep 0.1 &)');
   await eventually(() => expect(inside(one, 'ps -o stat,comm')).not.toMatch(/sleep/), generous);
-  // "docs/docker.md works as printed" waits until the health is known.
+  // "docs/guides/docker.md works as printed" waits until the health is known.
   const { code, stdout } = await cli('cluster', 'status', name);
   expect(stdout.match(/ 2 of 2$/gm)).toHaveLength(3);
   expect(code).toBe(0);
@@ -331,7 +331,7 @@ test('agents outside find the containers by their label', async () => {
 
 const readings: readonly Reading[] = [
   {
-    page: 'docs/docker.md',
+    page: 'docs/guides/docker.md',
     mayFail: { 'docker kill lab-002': 'the status of an incomplete cluster is an exit code' },
     left: Object.fromEntries(
       [

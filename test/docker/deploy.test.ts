@@ -293,11 +293,11 @@ test('a signed deploy through an agent without the app stays pinned when its tag
   await succeeds('remove', app, '-delete-data', '-yes');
 });
 
-test('the recipe in docs/recipes.md migrates once, keeps its data, and survives a broken release', {
+test('the recipe in docs/guides/recipes.md migrates once, keeps its data, and survives a broken release', {
   tags: ['nightly'],
   timeout: 600_000,
 }, async () => {
-  const recipe = blocksOf('docs/recipes.md').find(({ heading }) => heading === 'Containers');
+  const recipe = blocksOf('docs/guides/recipes.md').find(({ heading }) => heading === 'Containers');
   const text = recipe?.text
     .replace('registry.example.com/wiki', image)
     .replace('wiki:', `${app}:`)

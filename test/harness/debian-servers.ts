@@ -83,9 +83,9 @@ export function sendToRootScript(server: string, request: string): string {
   return docker('exec', '--user=tserf', server, '/usr/lib/tserf/node', '--eval', client, request);
 }
 
-/** The shell blocks of a section of docs/service.md. */
+/** The shell blocks of a section of docs/guides/service.md. */
 export function serviceGuide(heading: string): string[] {
-  const blocks = blocksOf('docs/service.md').filter(
+  const blocks = blocksOf('docs/guides/service.md').filter(
     (block) => block.heading === heading && block.language === 'sh',
   );
   expect(blocks, heading).not.toEqual([]);

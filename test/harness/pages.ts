@@ -19,9 +19,11 @@ export interface Block {
 /** Paths of all pages for users, relative to the root of the repository. */
 export const pages: readonly string[] = [
   'README.md',
-  ...readdirSync(join(root, 'docs'))
-    .filter((file) => file.endsWith('.md'))
-    .map((file) => `docs/${file}`),
+  ...['guides', 'plugins', 'reference', 'internals'].flatMap((part) =>
+    readdirSync(join(root, 'docs', part))
+      .filter((file) => file.endsWith('.md'))
+      .map((file) => `docs/${part}/${file}`),
+  ),
   'examples/README.md',
   ...['packages', 'examples'].flatMap((folder) =>
     readdirSync(join(root, folder), { withFileTypes: true })

@@ -127,8 +127,8 @@ test('a plugin package installs no agent of its own', async () => {
   expect(existsSync(join(home, 'node_modules/@tserf'))).toBe(false);
 });
 
-test('the package of docs/commands.md adds a signed command', async () => {
-  const blocks = blocksOf('docs/commands.md');
+test('the package of docs/guides/writing-commands.md adds a signed command', async () => {
+  const blocks = blocksOf('docs/guides/writing-commands.md');
   const textOf = (wanted: string) =>
     blocks.flatMap(({ language, text }) => (language === wanted ? text : [])).join('');
   const rpcAddress = `127.0.0.1:${await freePort()}`;

@@ -16,9 +16,9 @@ beforeAll(() => {
 afterAll(() => rmSync(home, { recursive: true, force: true }));
 afterEach(endAll);
 
-/** The programs in docs/embedding.md, each with the heading above it. */
+/** The programs in docs/guides/embedding.md, each with the heading above it. */
 const programs = [
-  ...readFileSync(join(root, 'docs/embedding.md'), 'utf8').matchAll(
+  ...readFileSync(join(root, 'docs/guides/embedding.md'), 'utf8').matchAll(
     /^##+ (.*)$|^```js\n([\s\S]*?)^```$/gm,
   ),
 ].reduce<{ heading: string; found: { heading: string; code: string }[] }>(
@@ -29,7 +29,7 @@ const programs = [
   { heading: '', found: [] },
 ).found;
 
-test('docs/embedding.md has at least six programs', () => {
+test('docs/guides/embedding.md has at least six programs', () => {
   expect(programs.length).toBeGreaterThanOrEqual(6);
 });
 

@@ -144,7 +144,7 @@ test('with the configuration of the first-deploy guide, a reload of HAProxy lose
   const dir = mkdtempSync(join(folder, 'guide-'));
   const fileOfGuide = (name: string) => {
     const pattern = new RegExp(`/${name} <<'END'\n(.*?)^END$`, 'ms');
-    const [content = ''] = blocksOf('docs/first-deploy.md').flatMap(
+    const [content = ''] = blocksOf('docs/guides/first-deploy.md').flatMap(
       ({ text }) => pattern.exec(text)?.[1] ?? [],
     );
     return content.replaceAll(/\/run\/haproxy|\/var\/lib\/tserf/g, dir);

@@ -1,4 +1,4 @@
-// A hostile member, which can also read and repeat all traffic to web-2. See docs/protocol/rollouts.md, "What a node acts on".
+// A hostile member, which can also read and repeat all traffic to web-2. See docs/internals/protocol/rollouts.md, "What a node acts on".
 
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';

@@ -24,11 +24,11 @@ import { freePort } from '../harness/ports.ts';
 import { endAll, Running, run } from '../harness/processes.ts';
 import { startSshd } from '../harness/sshd.ts';
 
-/* `-rpc-addr=ssh://…` with a real SSH server, as docs/laptop-and-ci.md describes it. */
+/* `-rpc-addr=ssh://…` with a real SSH server, as docs/guides/laptop-and-ci.md describes it. */
 
 const dir = mkdtempSync(join(tmpdir(), 'tserf-ssh-'));
 const socket = join(dir, 'rpc.sock');
-const page = 'docs/laptop-and-ci.md';
+const page = 'docs/guides/laptop-and-ci.md';
 const tserfLine = [tserf.command, ...tserf.before].join(' ');
 const ci = TestKey.make(dir, 'ci');
 const stranger = TestKey.make(dir, 'stranger');

@@ -7,7 +7,7 @@ import { Agent, tserf } from '../harness/agents.ts';
 import { endAll, run } from '../harness/processes.ts';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
-const page = await readFile(join(root, 'docs', 'rpc.md'), 'utf8');
+const page = await readFile(join(root, 'docs/reference/rpc.md'), 'utf8');
 const programs = [...page.matchAll(/^```js\n([\s\S]*?)^```/gm)].map((match) => match[1] ?? '');
 
 /** The expected output of each program, in the order of the page. */
@@ -51,7 +51,7 @@ async function execute(program: string, at: Agent) {
   return stdout;
 }
 
-describe('every program of docs/rpc.md runs', () => {
+describe('every program of docs/reference/rpc.md runs', () => {
   test.each(printed.map((expected, index) => ({ number: index + 1, expected })))(
     'number $number',
     async ({ number, expected }) => {

@@ -1,4 +1,4 @@
-// Each "cannot" of docs/security.md needs a test. Change a claim only together with the tests that prove it.
+// Each "cannot" of docs/internals/security.md needs a test. Change a claim only together with the tests that prove it.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -253,7 +253,7 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
 };
 
 test('each "cannot" of the threat model is a row of a table, and has a proof', () => {
-  const claims = read('docs/security.md')
+  const claims = read('docs/internals/security.md')
     .split('\n')
     .filter((line) => /\b(cannot|can['’]t|can not)\b/i.test(line))
     .map((line) => line.replace(/^\| cannot \| (.*) \|$/, '$1'));

@@ -1,4 +1,4 @@
-// The packed packages with Node.js for Windows: on Windows itself, or on Linux under Wine. docs/platforms.md lists what Wine cannot show.
+// The packed packages with Node.js for Windows: on Windows itself, or on Linux under Wine. docs/reference/platforms.md lists what Wine cannot show.
 import { execFileSync } from 'node:child_process';
 import { appendFileSync, readFileSync, statSync } from 'node:fs';
 import { createServer } from 'node:http';

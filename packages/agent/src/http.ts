@@ -1,6 +1,6 @@
 /**
  * The entry point `@tserf/agent/http`: the interface between an agent's HTTP listener and the app that it mounts. It does not load
- * the agent. See docs/http.md, "Mount your own app".
+ * the agent. See docs/reference/http.md, "Mount your own app".
  */
 
 export type { Action as Permission } from './auth/permissions.js';

@@ -1,6 +1,6 @@
 /**
  * `@tserf/agent/plugin`: everything that a plugin needs, including the agent's copy of Zod. The built-in plugins use nothing else of the
- * agent. Start with `defineHandler` and `defineProtocol`, and see docs/plugins.md.
+ * agent. Start with `defineHandler` and `defineProtocol`, and see docs/guides/writing-plugins.md.
  */
 
 // Defining a plugin.

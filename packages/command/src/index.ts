@@ -1,4 +1,4 @@
-// `@tserf/command`: write commands for the tserf CLI. See docs/commands.md.
+// `@tserf/command`: write commands for the tserf CLI. See docs/guides/writing-commands.md.
 export {
   type Connect,
   connectToAgent,

@@ -17,7 +17,7 @@ const namedKinds = ['event', 'query', 'respond', 'tags', 'plugin'] as const;
 type NamedKind = (typeof namedKinds)[number];
 
 /**
- * Something that a client wants to do, and the permission to do it (docs/access.md). As a permission, `event` stands for every name, and
+ * Something that a client wants to do, and the permission to do it (docs/guides/access.md). As a permission, `event` stands for every name, and
  * `event:deploy-*` for those with this beginning.
  */
 export type Action = (typeof plainKinds)[number] | NamedKind | `${NamedKind}:${string}`;

@@ -9,7 +9,7 @@ import type { HandlersSettings } from './settings.js';
 
 /*
  * Entries of `handlers:` with the same plugin and name are one handler, so that each app can have a file of its own.
- * See docs/handlers.md, "One plugin in several files". Nothing is overridden: what can't be combined is a conflict.
+ * See docs/guides/handlers.md, "One plugin in several files". Nothing is overridden: what can't be combined is a conflict.
  */
 
 export interface MergedLayers<Settings extends HandlersSettings> {

@@ -49,7 +49,7 @@ const firstChecksLimitMs = 2_000;
 
 /**
  * The services of this node across all plugins. It derives the `drain` tag from their declarations, and gathers the facts that decide a
- * service's availability. See docs/protocol/rollouts.md, "Availability".
+ * service's availability. See docs/internals/protocol/rollouts.md, "Availability".
  */
 export class NodeServices {
   readonly #host: NodeServicesHost;

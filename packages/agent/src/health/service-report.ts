@@ -20,7 +20,7 @@ export interface LocalService {
 /** Maximum length of a service's version. */
 export const versionLimit = 100;
 
-/** Whether a node serves a service; `pending` means "ask again soon". See docs/protocol/rollouts.md, "Availability". */
+/** Whether a node serves a service; `pending` means "ask again soon". See docs/internals/protocol/rollouts.md, "Availability". */
 export type ServiceAvailability = 'serving' | 'pending' | 'down' | 'drained' | 'empty' | 'changing';
 
 /** The availability of one service on one node. */
@@ -62,7 +62,7 @@ export interface ServiceFacts {
 /** How long load balancers may take to learn that a service is back. */
 export const propagationMs = 1_500;
 
-/** Decides whether this node serves a service. See docs/protocol/rollouts.md, "Availability". */
+/** Decides whether this node serves a service. See docs/internals/protocol/rollouts.md, "Availability". */
 export function serviceReport(facts: ServiceFacts): ServiceReport {
   const { name, condition } = facts;
   const explained = (availability: ServiceAvailability, reason: string): ServiceReport => ({

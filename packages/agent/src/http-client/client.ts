@@ -7,7 +7,7 @@ import type { Endpoint } from './urls.js';
 
 /**
  * Sends an HTTP request with the defaults that `curl` has on this machine: its trust store, its proxy variables and its way to connect.
- * See docs/http-client.md. A login in the URL becomes Basic authentication. The client is loaded by the first call.
+ * See docs/guides/proxies.md. A login in the URL becomes Basic authentication. The client is loaded by the first call.
  *
  * @returns The response as soon as its headers have arrived, whatever its status. Iterate over its `body`, or `close` it.
  * @throws {HttpError} If there is no response. After an abort, the signal's reason is thrown instead.

@@ -21,7 +21,7 @@ export interface LeaseAsker {
   }>;
 }
 
-/** What a lease covers on each node. See docs/protocol/rollouts.md, "Leases". */
+/** What a lease covers on each node. See docs/internals/protocol/rollouts.md, "Leases". */
 export interface LeaseScope {
   readonly keys: readonly string[];
   readonly services: readonly string[];

@@ -16,7 +16,7 @@ const waiterTtlMs = 15_000;
 /** Beyond this, the oldest offer is dropped. */
 const offerLimit = 4_096;
 
-/** The leases on this node, as its plugins see them. See docs/protocol/rollouts.md, "Leases". */
+/** The leases on this node, as its plugins see them. See docs/internals/protocol/rollouts.md, "Leases". */
 export interface LocalLeases {
   /** The holder of the live lease with this fencing token, if the lease covers `key`. */
   holderOfToken(token: string, key: string): LeaseHolder | undefined;
@@ -68,7 +68,7 @@ interface Lease extends Claim {
   readonly services: readonly string[];
 }
 
-/** The leases and waiters of one node, in memory. It has no I/O, clock or timer of its own. See docs/protocol/rollouts.md, "Leases". */
+/** The leases and waiters of one node, in memory. It has no I/O, clock or timer of its own. See docs/internals/protocol/rollouts.md, "Leases". */
 export class LeaseTable implements LocalLeases {
   /** The answers to `leaseProtocol`, for validated inputs. `acquire` and `wait` fail with the `CallError` `BUSY` when the table is full. */
   readonly queries = {

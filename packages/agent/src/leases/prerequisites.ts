@@ -1,7 +1,7 @@
 /** Resolves to what a service is still waiting for, such as `waiting for /etc/shop.conf`, or to undefined. Must not reject. */
 export type Prerequisite = (service: string) => Promise<string | undefined>;
 
-/** What plugins must provide on this node before another plugin starts a service for the first time. See docs/protocol/rollouts.md, "First releases". */
+/** What plugins must provide on this node before another plugin starts a service for the first time. See docs/internals/protocol/rollouts.md, "First releases". */
 export class Prerequisites {
   readonly #all = new Set<Prerequisite>();
 

@@ -47,7 +47,7 @@ const expired = z.object({ status: z.literal('expired') });
 /**
  * The queries with which a coordinator leases services on a node. Every agent answers them itself, whatever its plugins. Keys are opaque:
  * two leases conflict if they share one. Replies list only the services that the node runs. A node that already has 256 leases or waiters
- * replies with the error `BUSY`. See docs/protocol/rollouts.md, "Leases".
+ * replies with the error `BUSY`. See docs/internals/protocol/rollouts.md, "Leases".
  *
  * ```text
  * survey → offer      acquire(offer) → granted      renew(offer, 1), renew(offer, 2), …      release(offer)

@@ -1,4 +1,4 @@
-// See docs/maintenance.md, "How it works".
+// See docs/guides/maintenance.md, "How it works".
 
 import { createHash } from 'node:crypto';
 import { admit } from './admission.js';

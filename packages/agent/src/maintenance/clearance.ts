@@ -1,4 +1,4 @@
-// See docs/protocol/rollouts.md, "Maintenance".
+// See docs/internals/protocol/rollouts.md, "Maintenance".
 
 import { byCodePoint } from '@tserf/core/internal';
 import type { ServiceAvailability } from '../health/service-report.js';

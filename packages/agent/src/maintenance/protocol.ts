@@ -56,7 +56,7 @@ const storeReplySchema = z.discriminatedUnion('status', [
 export type StoreReply = z.output<typeof storeReplySchema>;
 
 /**
- * What every agent answers about maintenance and retirement. See docs/maintenance.md, "How it works".
+ * What every agent answers about maintenance and retirement. See docs/guides/maintenance.md, "How it works".
  *
  * ```text
  * client → agent:   check → ready, (the operator signs), submit → done

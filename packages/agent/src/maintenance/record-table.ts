@@ -1,4 +1,4 @@
-// See docs/maintenance.md, "How it works".
+// See docs/guides/maintenance.md, "How it works".
 
 import { byCodePoint } from '@tserf/core/internal';
 import type { NodeRecord } from '../node/node-record.js';

@@ -1,4 +1,4 @@
-/** What an operator has decided about a node, while it is in effect. Times are milliseconds since the epoch. See docs/maintenance.md. */
+/** What an operator has decided about a node, while it is in effect. Times are milliseconds since the epoch. See docs/guides/maintenance.md. */
 export type NodeRecord = {
   readonly node: string;
   /** The operator who signed it. */

@@ -27,7 +27,7 @@ export interface HandlerLog {
   error(text: string): void;
 }
 
-/** Requests between members and the owners of keys, as on `Cluster`. See docs/embedding.md. */
+/** Requests between members and the owners of keys, as on `Cluster`. See docs/guides/embedding.md. */
 export interface PeerFunctions {
   /**
    * Sends a request to one member, and resolves to its response. The responder may be a plugin, or a program that embeds `@tserf/core`.

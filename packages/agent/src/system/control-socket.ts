@@ -21,7 +21,7 @@ export class ControlError extends Error {
 }
 
 const remedies: Readonly<Record<string, string>> = {
-  ENOENT: ' (the service tserf provides it: see docs/service.md)',
+  ENOENT: ' (the service tserf provides it: see docs/guides/service.md)',
   EACCES: ' (only root and the user tserf may use it)',
 };
 

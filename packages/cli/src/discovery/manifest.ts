@@ -7,7 +7,7 @@ import type { PackageLocation } from './locations.js';
 /** What the name of a command may look like. */
 export const commandName = /^[a-z][a-z0-9-]{0,31}$/;
 
-/** An entry of `tserf.commands` in a package.json. See docs/commands.md. */
+/** An entry of `tserf.commands` in a package.json. See docs/guides/writing-commands.md. */
 export interface Declaration {
   readonly name: string;
   readonly summary: string;

@@ -1,4 +1,4 @@
-// The operator's side of `maintenance` and `retire`. See docs/maintenance.md, "How it works".
+// The operator's side of `maintenance` and `retire`. See docs/guides/maintenance.md, "How it works".
 
 import { randomBytes } from 'node:crypto';
 import { maintenanceProtocol, type OutputOf } from '@tserf/agent/plugin';

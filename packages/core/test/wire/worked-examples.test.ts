@@ -24,9 +24,9 @@ interface Example {
   readonly bytes: Uint8Array;
 }
 
-const folder = fileURLToPath(new URL('../../../../docs/protocol', import.meta.url));
+const folder = fileURLToPath(new URL('../../../../docs/internals/protocol', import.meta.url));
 
-/** The blocks of hexadecimal bytes in docs/protocol, each with the heading above it. */
+/** The blocks of hexadecimal bytes in docs/internals/protocol, each with the heading above it. */
 const examples = readdirSync(folder).flatMap((page): Example[] => {
   let heading = '';
   const found: Example[] = [];

@@ -195,7 +195,7 @@ export class Draft {
   }
 }
 
-/** Several agents may share a directory. An agent never reads `.tmp-ID.NAME` as configuration (docs/agent-options.md). */
+/** Several agents may share a directory. An agent never reads `.tmp-ID.NAME` as configuration (docs/reference/configuration.md). */
 function draftName(file: string, { dir, purpose = '' }: DraftHost): string {
   return `.tmp-${sha256Of(JSON.stringify([dir, purpose, file])).slice(0, 8)}.${basename(file)}`;
 }

@@ -1,4 +1,4 @@
-// The client's side of docs/protocol/rollouts.md. The command line, the dashboard and the simulation all use it.
+// The client's side of docs/internals/protocol/rollouts.md. The command line, the dashboard and the simulation all use it.
 
 import { randomBytes } from 'node:crypto';
 import { formatGoDuration, type LeaseHolder, pause } from '@tserf/agent/plugin';

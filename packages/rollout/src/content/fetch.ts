@@ -1,4 +1,4 @@
-// See docs/protocol/content.md, "Transfer".
+// See docs/internals/protocol/content.md, "Transfer".
 
 import { freeBytes, pause } from '@tserf/agent/plugin';
 import type { Batch } from '../manifest/batches.js';

@@ -1,4 +1,4 @@
-// See docs/protocol/rollouts.md, "Starting a rollout".
+// See docs/internals/protocol/rollouts.md, "Starting a rollout".
 
 import {
   byCodePoint,

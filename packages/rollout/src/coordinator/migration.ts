@@ -1,4 +1,4 @@
-// See docs/protocol/rollouts.md, "Migrations".
+// See docs/internals/protocol/rollouts.md, "Migrations".
 
 import { reasonOf, z } from '@tserf/agent/plugin';
 import type { Migrations } from '../desired-state/migrations.js';

@@ -1,4 +1,4 @@
-// The decisions of a coordinator, as pure functions. See docs/protocol/rollouts.md, "Availability" and "Order of the steps".
+// The decisions of a coordinator, as pure functions. See docs/internals/protocol/rollouts.md, "Availability" and "Order of the steps".
 
 import type { ServiceAvailability } from '@tserf/agent/plugin';
 import type { StepName } from '../protocol/messages.js';

@@ -1,4 +1,4 @@
-// See docs/protocol/rollouts.md, "Queueing".
+// See docs/internals/protocol/rollouts.md, "Queueing".
 
 import type { LeaseHolder } from '@tserf/agent/plugin';
 import { inBackground, type RolloutHost } from '../host/host.js';

@@ -39,7 +39,7 @@ const seqPerRestart = 1_000_000;
 
 type State = Omit<SavedRollout, 'nodes' | 'migration' | 'savedMs'>;
 
-/** Coordinates one rollout. See docs/protocol/rollouts.md, "A rollout". */
+/** Coordinates one rollout. See docs/internals/protocol/rollouts.md, "A rollout". */
 export class Rollout {
   readonly spec: Spec;
   readonly #host: RolloutHost;

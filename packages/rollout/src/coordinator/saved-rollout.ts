@@ -34,7 +34,7 @@ const savedRolloutSchema = z.object({
   savedMs: z.number(),
 });
 
-/** Everything that a restarted coordinator needs to continue. See docs/protocol/rollouts.md, "What is on disk". */
+/** Everything that a restarted coordinator needs to continue. See docs/internals/protocol/rollouts.md, "What is on disk". */
 export type SavedRollout = z.output<typeof savedRolloutSchema>;
 
 const prefix = 'rollout ';

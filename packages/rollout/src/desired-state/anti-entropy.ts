@@ -1,4 +1,4 @@
-// See docs/protocol/rollouts.md, "Anti-entropy".
+// See docs/internals/protocol/rollouts.md, "Anti-entropy".
 
 import { isDeepStrictEqual } from 'node:util';
 import {

@@ -1,4 +1,4 @@
-// See docs/protocol/rollouts.md, "Expired signers".
+// See docs/internals/protocol/rollouts.md, "Expired signers".
 
 /** A time during which the plugin ran on this node, in milliseconds since the epoch. */
 export interface Period {

@@ -1,4 +1,4 @@
-// See docs/protocol/rollouts.md, "Migrations".
+// See docs/internals/protocol/rollouts.md, "Migrations".
 
 import { readJson, z } from '@tserf/agent/plugin';
 import { type RolloutHost, tryToWrite } from '../host/host.js';

@@ -19,7 +19,7 @@ const unsignedLeadLimitMs = 365 * 86_400_000;
 
 /**
  * Checks operators' signatures. Coordinators and other members are not trusted. Without `host.operators`, or with `signatures: log`,
- * everything passes. See docs/protocol/rollouts.md, "Specs".
+ * everything passes. See docs/internals/protocol/rollouts.md, "Specs".
  */
 export class Verifier {
   readonly #host: RolloutHost;

@@ -1,4 +1,4 @@
-// See docs/protocol/rollouts.md, "Dry runs".
+// See docs/internals/protocol/rollouts.md, "Dry runs".
 
 import pLimit from 'p-limit';
 import { absenceText, type Census, type CensusTaker } from '../coordinator/census.js';

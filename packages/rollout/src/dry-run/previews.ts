@@ -1,4 +1,4 @@
-// See docs/protocol/rollouts.md, "Dry runs".
+// See docs/internals/protocol/rollouts.md, "Dry runs".
 
 import { oneAtATime } from '@tserf/agent/plugin';
 import type { Verifier } from '../desired-state/verifier.js';

@@ -19,7 +19,7 @@ import { requestHandlers } from './requests.js';
 
 /**
  * The engine on one node. It stores the desired state, changes this node, and coordinates the rollouts that start here. It knows nothing
- * about content: see `Resource`. The protocol is specified in docs/protocol/rollouts.md.
+ * about content: see `Resource`. The protocol is specified in docs/internals/protocol/rollouts.md.
  */
 export class Engine {
   readonly parts: EngineParts;

@@ -1,4 +1,4 @@
-// See docs/protocol/content.md, "Verification".
+// See docs/internals/protocol/content.md, "Verification".
 
 import { liveNames, orTimeout } from '../host/host.js';
 import { type NodeSample, sampleOf } from '../protocol/limits.js';

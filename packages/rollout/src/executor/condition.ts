@@ -44,7 +44,7 @@ export class Condition {
     return this.#resource?.isEmpty === undefined && this.availability === 'empty';
   }
 
-  /** What this resource contributes to its service. See docs/protocol/rollouts.md, "Availability". */
+  /** What this resource contributes to its service. See docs/internals/protocol/rollouts.md, "Availability". */
   get service(): LocalService | undefined {
     const resource = this.#resource;
     if (resource?.service === undefined) return undefined;

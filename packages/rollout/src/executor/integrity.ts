@@ -1,4 +1,4 @@
-// See docs/protocol/content.md, "Verification".
+// See docs/internals/protocol/content.md, "Verification".
 
 import { readJson, reasonOf, z } from '@tserf/agent/plugin';
 import { type RolloutHost, tryToWrite } from '../host/host.js';

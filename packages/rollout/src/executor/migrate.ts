@@ -1,4 +1,4 @@
-// See docs/protocol/rollouts.md, "Migrations".
+// See docs/internals/protocol/rollouts.md, "Migrations".
 
 import type { Migrations } from '../desired-state/migrations.js';
 import type { StepOutcome } from '../protocol/messages.js';

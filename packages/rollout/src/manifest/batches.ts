@@ -1,4 +1,4 @@
-// See docs/protocol/content.md, "Transfer".
+// See docs/internals/protocol/content.md, "Transfer".
 
 import { type BrotliOptions, constants } from 'node:zlib';
 import { type Chunk, chunkBytes } from './manifest.js';

@@ -1,4 +1,4 @@
-// See docs/protocol/content.md, "Links".
+// See docs/internals/protocol/content.md, "Links".
 
 import { type Entry, type LinkEntry, ManifestError } from './manifest.js';
 

@@ -1,4 +1,4 @@
-// See docs/protocol/content.md, "Manifests".
+// See docs/internals/protocol/content.md, "Manifests".
 
 import { hash } from 'node:crypto';
 

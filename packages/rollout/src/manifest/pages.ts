@@ -1,4 +1,4 @@
-// See docs/protocol/content.md, "Pages".
+// See docs/internals/protocol/content.md, "Pages".
 
 import {
   type Chunk,

@@ -1,4 +1,4 @@
-// See docs/protocol/rollouts.md, "What a node acts on".
+// See docs/internals/protocol/rollouts.md, "What a node acts on".
 
 import { clipReason } from './limits.js';
 import type { Rejection } from './messages.js';

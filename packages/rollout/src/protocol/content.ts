@@ -1,4 +1,4 @@
-// See docs/protocol/content.md, "Transfer".
+// See docs/internals/protocol/content.md, "Transfer".
 
 import { z } from '@tserf/agent/plugin';
 import { batchChunksLimit } from '../manifest/batches.js';

@@ -1,4 +1,4 @@
-// See docs/protocol/rollouts.md, "Dry runs".
+// See docs/internals/protocol/rollouts.md, "Dry runs".
 
 import { z } from '@tserf/agent/plugin';
 import { changeCountsSchema } from './content.js';

@@ -1,4 +1,4 @@
-// See docs/protocol/rollouts.md, "Limits".
+// See docs/internals/protocol/rollouts.md, "Limits".
 
 import { printable, z } from '@tserf/agent/plugin';
 

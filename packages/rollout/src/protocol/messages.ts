@@ -1,5 +1,5 @@
 /**
- * What the engines of two members ask each other. See docs/protocol/rollouts.md, "Messages". Every message is idempotent, so it can be
+ * What the engines of two members ask each other. See docs/internals/protocol/rollouts.md, "Messages". Every message is idempotent, so it can be
  * repeated until it is answered.
  *
  *     coordinator                        target

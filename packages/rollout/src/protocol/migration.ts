@@ -1,4 +1,4 @@
-// See docs/protocol/rollouts.md, "Migrations".
+// See docs/internals/protocol/rollouts.md, "Migrations".
 
 import { z } from '@tserf/agent/plugin';
 import { hashOfJson } from './hash.js';

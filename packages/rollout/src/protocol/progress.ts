@@ -4,7 +4,7 @@ import { nameSchema, nodeSampleSchema, outputSchema, reasonSchema } from './limi
 import { migrationSchema } from './migration.js';
 import { envelopeSchema, specSchema } from './spec.js';
 
-/** Where a target stands in a rollout. See docs/protocol/rollouts.md, "States of a target". */
+/** Where a target stands in a rollout. See docs/internals/protocol/rollouts.md, "States of a target". */
 export const nodeStates = [
   /** It has admitted the spec, and has not been told to fetch it yet. */
   'queued',

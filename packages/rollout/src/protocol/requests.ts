@@ -113,7 +113,7 @@ export function rollbackPlan(batch = '25%', allowDowntime = false): Plan {
   return { canary: 0, batch, maxFailures: 1_000_000, allowDowntime };
 }
 
-/** What a client asks the engine of its agent. See docs/protocol/rollouts.md, "Starting a rollout", and the functions in `client/`. */
+/** What a client asks the engine of its agent. See docs/internals/protocol/rollouts.md, "Starting a rollout", and the functions in `client/`. */
 export const engineRequests = {
   /** Null if commands need no signature. */
   signing: {

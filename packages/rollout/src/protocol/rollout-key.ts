@@ -1,4 +1,4 @@
-// See docs/protocol/rollouts.md, "The rollout key".
+// See docs/internals/protocol/rollouts.md, "The rollout key".
 
 import {
   createPrivateKey,

@@ -1,4 +1,4 @@
-// See docs/protocol/rollouts.md, "Specs".
+// See docs/internals/protocol/rollouts.md, "Specs".
 
 import { isDeepStrictEqual } from 'node:util';
 import { readJson, z } from '@tserf/agent/plugin';

@@ -1,4 +1,4 @@
-// See docs/protocol/rollouts.md, "Reconciliation".
+// See docs/internals/protocol/rollouts.md, "Reconciliation".
 
 import {
   type LeaseHolder,

@@ -1,4 +1,4 @@
-// See docs/protocol/rollouts.md, "First releases".
+// See docs/internals/protocol/rollouts.md, "First releases".
 
 import type { AntiEntropy } from '../desired-state/anti-entropy.js';
 import type { Executors } from '../executor/executors.js';

@@ -1,4 +1,4 @@
-// See docs/protocol/rollouts.md, "Service peers".
+// See docs/internals/protocol/rollouts.md, "Service peers".
 
 import { type Member, type RolloutHost, shuffled } from '../host/host.js';
 import { peersLimit } from '../protocol/limits.js';

@@ -1,4 +1,4 @@
-// See docs/protocol/rollouts.md, "Reconciliation".
+// See docs/internals/protocol/rollouts.md, "Reconciliation".
 
 import { reasonOf } from '@tserf/agent/plugin';
 import type { AntiEntropy } from '../desired-state/anti-entropy.js';

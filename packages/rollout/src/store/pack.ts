@@ -1,4 +1,4 @@
-// The file format of a pack. See docs/protocol/content.md, "The store".
+// The file format of a pack. See docs/internals/protocol/content.md, "The store".
 
 import { randomUUID } from 'node:crypto';
 import {

@@ -1,5 +1,5 @@
 /*
- * Runs one handler on its schedule. The guarantee is in docs/handlers.md, "On one member".
+ * Runs one handler on its schedule. The guarantee is in docs/guides/handlers.md, "On one member".
  *
  * The scheduler is level-triggered: a run is due while a scheduled time lies between the cursor (`Progress`) and now. The cursor moves
  * only when a run has finished, here or on another member. So a run that a crashed member owed is still due on the one that takes over.

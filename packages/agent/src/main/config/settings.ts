@@ -22,7 +22,7 @@ export { flagOf, type Setting } from '../../config/setting.js';
 /*
  * Assembles the settings of all features. Each setting is one row in the `settings.ts` of its feature. The type
  * `AgentConfig`, the validation of configuration files, the published JSON Schema, the flags of `tserf agent` and their
- * help, `tserf config show`, the reload and the tables of docs/agent-options.md all follow from the rows.
+ * help, `tserf config show`, the reload and the tables of docs/reference/configuration.md all follow from the rows.
  *
  * To add a setting, add a row and run `npx vitest run packages/agent/test/main/config/published.test.ts -u`. Constraints
  * beyond the type belong in the feature's `check-settings.ts`. A `settings.ts` imports only types, because the CLI loads
@@ -93,7 +93,7 @@ const joining = {
 const events = { ...handlersSettings, ...sizeLimitSettings };
 const logging = { ...logSettings, ...telemetrySettings, ...httpSettings };
 
-/** The settings by the headings of their tables in docs/agent-options.md. */
+/** The settings by the headings of their tables in docs/reference/configuration.md. */
 export const settingGroups = {
   'The node': node,
   Addresses: addresses,

@@ -50,7 +50,7 @@ export const sharedEntrySchema = z.object({
 export type SharedEntry = Readonly<z.output<typeof sharedEntrySchema>>;
 
 /**
- * How agents replicate the inventory. See docs/protocol/inventory.md.
+ * How agents replicate the inventory. See docs/internals/protocol/inventory.md.
  *
  * ```text
  * announce(entry) → all members            sync(digest) → the entries of the buckets that differ

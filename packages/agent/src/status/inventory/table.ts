@@ -17,7 +17,7 @@ interface Row {
 
 /**
  * Which services each agent runs, and since when it is away. It has no I/O or clock of its own; times are milliseconds since the epoch.
- * See docs/protocol/inventory.md.
+ * See docs/internals/protocol/inventory.md.
  */
 export class InventoryTable {
   /** Counts the changes, so that the owner can tell when to save. */

@@ -19,8 +19,8 @@ test('tserf.schema.json is up to date', async () => {
   await expect(schema).toMatchFileSnapshot(pathOf('../../../tserf.schema.json'));
 });
 
-test('the tables of docs/agent-options.md are up to date', async () => {
-  const path = pathOf('../../../../../docs/agent-options.md');
+test('the tables of docs/reference/configuration.md are up to date', async () => {
+  const path = pathOf('../../../../../docs/reference/configuration.md');
   let page = await readFile(path, 'utf8');
   for (const [heading, group] of Object.entries<SettingTable>(settingGroups)) {
     // The first table below the heading.

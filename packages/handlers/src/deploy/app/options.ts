@@ -23,7 +23,7 @@ export const subcommands = [
   'unlock',
 ];
 
-/** As docs/service.md sets it up, this app is the agent itself. */
+/** As docs/guides/service.md sets it up, this app is the agent itself. */
 export const agentApp = 'tserf';
 
 /** An app is a service, so its name appears in the tags `down` and `drain`. */

@@ -1,4 +1,4 @@
-// A grant lets new nodes read existing secrets. See docs/secrets.md, "How it works".
+// A grant lets new nodes read existing secrets. See docs/guides/secrets.md, "How it works".
 //
 //   new node                                   a node that has the secret
 //     | -- fileKey(resource, manifest, key) -->  | checks that a grant covers the key

@@ -24,7 +24,7 @@ export interface WorldOptions {
   readonly tell?: ((line: string) => void) | undefined;
 }
 
-/** A cluster of real engines in virtual time. A monitor checks the invariants of docs/protocol/rollouts.md all along. */
+/** A cluster of real engines in virtual time. A monitor checks the invariants of docs/internals/protocol/rollouts.md all along. */
 export class World {
   readonly clock: Clock;
   readonly network = new Network(this);
