@@ -62,6 +62,6 @@ console.log(`\nFind all three on the dashboard. Ctrl-C stops the cluster.\n${add
 
 async function deploy(version) {
   await first.run(
-    `tserf deploy shop ${version} ./release -to role=web -batch 50% | grep "^shop .* on "`,
+    `tserf deploy shop ${version} ./release -to role=web -batch=50% | grep "^shop .* on "`,
   );
 }

@@ -10,7 +10,7 @@ const servers = [1, 2, 3].map((number) => new Machine(`web-${number}`, `10.0.0.1
 for (const server of servers) server.service('shop', 'node shop/current/server.mjs');
 const [web1, web2, web3] = servers;
 await Promise.all([web1, web2].map((server) => server.agent('web.yaml')));
-await deploy('1.0', '--to role=web');
+await deploy('1.0', '-to role=web');
 
 console.log('\nThe next release, while customers use the shop:');
 const answers = [];

@@ -98,9 +98,9 @@ test("a service's page has the output, the warnings, and a command for each prob
     'tserf logs -to name=web-5 shop',
     'tserf deploy restart -to name=web-5 shop',
     'systemctl status tserf',
-    'tserf maintenance -for 1h web-7',
+    'tserf maintenance -for=1h web-7',
     'tserf retire web-7',
-    'tserf tags -delete drain',
+    'tserf tags -delete=drain',
     'tserf maintenance end web-2',
   ]);
 });
@@ -111,7 +111,7 @@ test('a service that tserf does not deploy gets no commands for apps, and a heal
 
   expect(await commands(page)).toEqual([
     'systemctl status postgres',
-    'tserf maintenance -for 1h db-2',
+    'tserf maintenance -for=1h db-2',
   ]);
   await page.goto(agent.url('service?name=shop'));
 

@@ -27,7 +27,7 @@ const configCheck = defineCommand({
     ['tserf config check /etc/serf', 'All files of a directory.'],
     ['tserf config check base.yaml web.yaml', 'Each file, and then both together.'],
     ['tserf config check -elsewhere web.yaml', 'Before the file is copied to another machine.'],
-    ['tserf config check -with new/web.yaml /etc/serf', 'Before the file is copied there.'],
+    ['tserf config check -with=new/web.yaml /etc/serf', 'Before the file is copied there.'],
   ],
   async run({ flags, args, io }) {
     const { checkConfigFiles } = await import('@tserf/agent');

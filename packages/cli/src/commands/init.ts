@@ -68,7 +68,7 @@ export const command = defineCommand({
   // Without the argument, which may contain the key.
   explainExtra: () => 'unexpected argument (to join: echo INVITATION | tserf init -join)',
   examples: [
-    ['tserf init -trust-domain production', 'Create a cluster.'],
+    ['tserf init -trust-domain=production', 'Create a cluster.'],
     [
       'tserf init -operator ~/.ssh/authorized_keys',
       'Let the people who log in here sign commands.',

@@ -35,7 +35,7 @@ const start = defineAgentCommand({
     ...signerFlags,
   },
   examples: [
-    ['tserf maintenance web-2 -for 1h -reason "kernel upgrade"', 'Take web-2 out for an hour.'],
+    ['tserf maintenance web-2 -for=1h -reason="kernel upgrade"', 'Take web-2 out for an hour.'],
   ],
   check({ flags }) {
     if (flags.for < 1_000 || flags.for > maintenanceLimits.durationMs)
@@ -94,7 +94,7 @@ const end = defineAgentCommand({
     const isBack = delivery.isDrained === false && (await waitForDrain(client, node, false));
     const liveState = isBack
       ? 'It is no longer drained'
-      : 'It is still drained: if that was done by hand, run "tserf tags -delete drain" there';
+      : 'It is still drained: if that was done by hand, run "tserf tags -delete=drain" there';
     return resultOf(delivery, {
       isComplete: isOff || isBack,
       lines: [

@@ -37,9 +37,9 @@ export const addCommand = (push: Command): Command =>
     },
     argument: 'file',
     examples: [
-      ['tserf operators add -role deploy.shop bob@example.com bob.pub', 'Let Bob deploy the shop.'],
+      ['tserf operators add -role=deploy.shop bob@example.com bob.pub', 'Let Bob deploy the shop.'],
       [
-        "tserf operators add -cert-authority -role 'deploy.*' '*@example.com' ca.pub",
+        "tserf operators add -cert-authority -role='deploy.*' '*@example.com' ca.pub",
         'Let people with a certificate deploy.',
       ],
     ],

@@ -125,7 +125,7 @@ export const command = defineAgentCommand({
   usage: '${name} [options]',
   description: 'Shows how many members each node has greeted.',
   flags: { ...toFlag, ...signerFlags },
-  examples: [['tserf ${name} -to=role=web', 'Ask the web servers only.']],
+  examples: [['tserf ${name} -to role=web', 'Ask the web servers only.']],
   failure: 'Error asking the nodes',
   async run(context, client) {
     // This also signs the query, if the protocol declares it as \`signed\`.

@@ -33,6 +33,6 @@ test('JSON lists the tags that were set and deleted', async () => {
 test('draining a node by hand points to maintenance', async () => {
   expect(await tags('-set', 'drain=true')).toMatchObject({
     code: 0,
-    stderr: expect.stringContaining('use "tserf maintenance NODE -for 1h"'),
+    stderr: expect.stringContaining('use "tserf maintenance NODE -for=1h"'),
   });
 });

@@ -59,7 +59,7 @@ export async function planCluster(docker: Docker, wanted: Wanted): Promise<Plan>
 function checkSame({ name, nodes, settings }: Cluster, wanted: number, next: ClusterSettings) {
   if (nodes.length > wanted) {
     throw new OperationError('CONFLICT', `${name} has ${nodes.length} nodes, not ${wanted}`, {
-      remedy: `tserf docker cluster scale ${name} -n ${wanted}`,
+      remedy: `tserf docker cluster scale ${name} -n=${wanted}`,
     });
   }
   const changes = settings === undefined ? [] : differences(next, settings);

@@ -28,7 +28,7 @@ const publishable: readonly Publishable[] = ['gossip', 'rpc'];
 const settingFlags = {
   'agent-arg': list(
     'OPTION',
-    'An option for every agent, such as -agent-arg=-tag=role=web. Visible in "docker inspect", so not for secrets.',
+    'An option for every agent, such as -agent-arg=-log-level=debug. Visible in "docker inspect", so not for secrets.',
   ),
   'node-prefix': text('NAME', 'What node names begin with. Default: the name of the cluster.'),
   seeds: integer('N', 'Through how many of the first nodes the others join: 1 to 3. Default: 3.'),
@@ -62,7 +62,7 @@ export const command = defineEngineCommand({
   },
   examples: [
     ['tserf docker cluster up lab', 'Make a cluster of three tserf nodes.'],
-    ['tserf docker cluster up lab my/serf -n 5 -dry-run', 'See what five nodes of an image take.'],
+    ['tserf docker cluster up lab my/serf -n=5 -dry-run', 'See what five nodes of an image take.'],
     ['docker exec lab-001 tserf members', 'Run a command in one of its nodes.'],
   ],
   check({ flags }) {

@@ -36,7 +36,7 @@ const scale = defineEngineCommand({
     'If there is a setup.db about the cluster in the current directory, it is updated.',
   ],
   flags: { n: integer('N', 'The new number of nodes.'), ...makingFlags },
-  examples: [['tserf docker cluster scale lab -n 5', 'Let a cluster have five nodes.']],
+  examples: [['tserf docker cluster scale lab -n=5', 'Let a cluster have five nodes.']],
   check: ({ flags }) => (flags.n === undefined ? 'missing option: -n' : undefined),
   async run(context, session) {
     const { args, flags, io } = context;

@@ -54,7 +54,7 @@ export const command = defineEngineCommand({
     ['tserf docker listen lab-001', 'See the gossip of a node.'],
     ['tserf docker listen lab-001 lab-002 -between', 'See what two nodes tell each other.'],
     ['tserf docker listen -network=tserf-lab -stats', 'Count the messages of a cluster.'],
-    ['tserf docker listen lab-001 -w - | wireshark -k -i -', 'Look closer.'],
+    ['tserf docker listen lab-001 -w=- | wireshark -k -i -', 'Look closer.'],
   ],
   check({ args, flags: { network, between, count = 1 } }) {
     if (args.length === 0 && network === undefined) return 'Expected a container, or -network.';

@@ -35,8 +35,8 @@ export const command = defineCommand({
     ...agentFlags,
   },
   examples: [
-    ['tserf history -since 24h', 'Show the last day.'],
-    ['tserf history -verify -operators operators audit.jsonl', 'Check the copy of an audit log.'],
+    ['tserf history -since=24h', 'Show the last day.'],
+    ['tserf history -verify -operators=operators audit.jsonl', 'Check the copy of an audit log.'],
   ],
   check({ flags, args, given }) {
     if (flags.verify)

@@ -10,7 +10,7 @@ export function MissingNodeRemedies({ node }: { node: string }) {
       <Remedy command="systemctl status tserf">
         Check that {node} is on and reachable. Then run on {node}:
       </Remedy>
-      <Remedy command={commandLine('maintenance', ['-for', '1h'], node)}>
+      <Remedy command={commandLine('maintenance', ['-for=1h'], node)}>
         If the downtime is planned, silence its alerts:
       </Remedy>
       <Remedy command={commandLine('retire', [], node)}>If it is gone for good, remove it:</Remedy>

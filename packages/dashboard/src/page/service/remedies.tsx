@@ -30,7 +30,7 @@ export function Remedies({ service }: { service: Service }) {
         {down && !resource?.kind.canRestart && <RepairRemedies service={service} node={down} />}
         {offline && <MissingNodeRemedies node={offline} />}
         {isDrainedByHand && (
-          <Remedy command="tserf tags -delete drain">
+          <Remedy command="tserf tags -delete=drain">
             If {drained} was drained by hand, run this on it to undo that:
           </Remedy>
         )}
@@ -81,7 +81,7 @@ function RepairRemedies({ service, node }: { service: Service; node: string }) {
       <Remedy command={systemctlStatus(service.name)}>
         If it is a systemd unit with this name, run on {node}:
       </Remedy>
-      <Remedy command={commandLine('maintenance', ['-for', '1h'], node)}>
+      <Remedy command={commandLine('maintenance', ['-for=1h'], node)}>
         Drain {node} and silence it during the repair:
       </Remedy>
     </>

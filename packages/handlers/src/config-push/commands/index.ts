@@ -51,12 +51,12 @@ export const command = defineRolloutCommand(kind, {
   argument: 'file',
   examples: [
     [
-      'tserf push haproxy.cfg -to role=lb -path /etc/haproxy/haproxy.cfg',
+      'tserf push haproxy.cfg -to role=lb -path=/etc/haproxy/haproxy.cfg',
       'Update the load balancers.',
     ],
-    ['tserf push tls.crt tls.key -secret -path /etc/ssl/shop/', 'Change two files together.'],
-    ['tserf push etc/tserf/ -path /etc/tserf -dry-run', 'Show what a directory would change.'],
-    ['tserf push -secret db.env -to role=db -path /etc/db.env', 'Send a password.'],
+    ['tserf push tls.crt tls.key -secret -path=/etc/ssl/shop/', 'Change two files together.'],
+    ['tserf push etc/tserf/ -path=/etc/tserf -dry-run', 'Show what a directory would change.'],
+    ['tserf push -secret db.env -to role=db -path=/etc/db.env', 'Send a password.'],
   ],
   check({ flags: { path, secret, template } }) {
     if (secret && template) return 'A secret cannot be a template.';

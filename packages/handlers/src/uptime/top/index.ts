@@ -25,7 +25,7 @@ export const command = defineCommand({
     ...agentFlags,
   },
   examples: [
-    ['tserf top -filter=role=web', 'Watch the web servers.'],
+    ['tserf top -filter role=web', 'Watch the web servers.'],
     ['tserf top -sort=disk | head -4', 'Print the three members with the fullest disks.'],
   ],
   async run(context) {

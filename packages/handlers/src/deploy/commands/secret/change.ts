@@ -24,7 +24,7 @@ export const setCommand = defineAgentCommand({
   },
   examples: [
     ['tserf secret set notes DATABASE_URL', 'Ask for a value, and restart the app with it.'],
-    ['tserf secret set notes -env-file production.env', 'Set several secrets with one restart.'],
+    ['tserf secret set notes -env-file=production.env', 'Set several secrets with one restart.'],
   ],
   failure: 'Error setting the secret',
   check({ args: [, ...names], flags, io }) {

@@ -32,7 +32,7 @@ export const command = defineAgentCommand({
   },
   examples: [
     ['tserf logs shop', 'Show the last 100 lines of each node.'],
-    ['tserf logs shop -f -lines 0 -to name=web-1', 'Show what web-1 prints from now on.'],
+    ['tserf logs shop -f -lines=0 -to name=web-1', 'Show what web-1 prints from now on.'],
   ],
   failure: 'Error reading the logs',
   check: ({ flags }) =>
