@@ -1,4 +1,4 @@
-// Follows each runbook of docs/internals/security.md as printed while the attacker is a member, and then tries the old credentials.
+// Follows each runbook of docs/guides/security.md as printed while the attacker is a member, and then tries the old credentials.
 
 import { expect, onTestFinished, test } from 'vitest';
 import { Terminal } from '../harness/page-player.ts';

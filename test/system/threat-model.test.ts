@@ -1,4 +1,4 @@
-// Each "cannot" of docs/internals/security.md needs a test. Change a claim only together with the tests that prove it.
+// Each "cannot" of docs/internals/threat-model.md needs a test. Change a claim only together with the tests that prove it.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -111,7 +111,7 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
     dashboard("with 'disable_log_sharing', only the node itself shows its log"),
     agent('a name conflict is only logged when name resolution is disabled'),
   ],
-  'start a [maintenance](maintenance.md), revive one that has ended on a node that knows that, or retire a node':
+  'start a [maintenance](../guides/maintenance.md), revive one on a node that knows it has ended, or retire a node':
     [
       maintenanceSignatures(
         'a member cannot drain or retire a node without the signature of an operator with that role',
@@ -120,12 +120,12 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
         'a replayed command does not revive a maintenance that has ended, also after a restart',
       ),
     ],
-  'start `tserf logs`, or take over a session of it': [
+  'start `tserf logs`, or take over one of its sessions': [
     logs(
       "a member can read an app's logs neither without a signature nor with a command that it has seen",
     ),
   ],
-  "choose the image of a container's deploy": [
+  'choose the image in a container deploy': [
     containers(
       'a target refuses a digest that the tag does not lead to, unless an operator has chosen it',
     ),
@@ -154,7 +154,7 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
   'crowd out the commands of other operators': [
     operators('a forgotten order counts as used, but no signer can crowd out the orders of others'),
   ],
-  'use `logs` or `deploy remove -delete-data` with only the role for deploys': [
+  'use `logs` or `deploy remove -delete-data` with only the deploy role': [
     logs('reading logs needs its own role, is audited, and names the nodes that fail'),
     removal("deleting an app's data and secrets needs a confirmation and a role of its own"),
   ],
@@ -169,7 +169,7 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
   'drain or retire a node after it has expired': [
     maintenanceSignatures('an expired key cannot drain or retire a node with a backdated command'),
   ],
-  'change a node that has its removal or revocation, even with a backdated spec or a command signed in advance':
+  'change a node that knows of its removal or revocation, even with a backdated spec or a command signed in advance':
     [
       runbooks('the credentials on a stolen laptop are useless after its runbook'),
       runbooks('the credentials of a departing colleague are useless after their runbook'),
@@ -221,7 +221,7 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
     access('displaces only its own kind, also with the tokens that it makes'),
   ],
 
-  "gain privileges from within the service, or control a unit that root hasn't [listed](service.md#reload-and-restart-other-services)":
+  "gain privileges from within the service, or control a unit that root hasn't [listed](../guides/service.md#reload-and-restart-other-services)":
     [
       debian('cannot become root by a setuid executable, or write to /usr'),
       debian('controls a service and reads its log once root has listed it'),
@@ -232,7 +232,7 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
     asRoot('%s refuses %s, and says why'),
   ],
 
-  'exceed [its permissions](access.md#tokens), even through a temporary token': [
+  'exceed [its permissions](../guides/access.md#tokens), even through a temporary token': [
     access('allows the names in its permissions only'),
     access('is refused what needs %s (%#)'),
     access('that is temporary expires, and cannot be renewed by itself'),
@@ -252,14 +252,18 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
   ],
 };
 
-test('each "cannot" of the threat model is a row of a table, and has a proof', () => {
-  const claims = read('docs/internals/security.md')
-    .split('\n')
-    .filter((line) => /\b(cannot|can['’]t|can not)\b/i.test(line))
-    .map((line) => line.replace(/^\| cannot \| (.*) \|$/, '$1'));
+/** A list of what an attacker cannot do, with one claim per line. */
+const claimList = /^\*\*Cannot:\*\*\n\n((?:- .*\n)+)/gm;
+
+test('each "cannot" of the threat model is a list item and has a proof', () => {
+  const page = read('docs/internals/threat-model.md');
+  const claims = [...page.matchAll(claimList)]
+    .flatMap(([, list = '']) => list.trimEnd().split('\n'))
+    .map((item) => item.slice('- '.length));
   const proven = Object.keys(proofs).filter((claim) => proofs[claim]?.length);
 
   expect(claims).toEqual(proven);
+  expect(page.replace(claimList, '')).not.toMatch(/\b(cannot|can['’]t|can not)\b/i);
 });
 
 test('each proof is a test that exists', () => {

@@ -187,7 +187,7 @@ async function invitationOf(config: AgentConfig, dir: string): Promise<Invitatio
   const key = await primaryKey(config, serviceUser(dir));
   if (!key || !operators || !name || config.cluster)
     throw new CommandError(
-      `${dir} was set up by hand: copy its files to further machines (docs/guides/signed-commands.md tells how to add operators)`,
+      `${dir} was set up by hand: copy its files to further machines (docs/guides/operators.md tells how to add operators)`,
     );
   const files = { operators, revokedKeys };
   const trust = await asUser(serviceUser(dir), async () => {

@@ -7,7 +7,7 @@ export const operatorSettings = {
     isOwn: true,
     isReloadable: true,
     about: 'File with the SSH keys and roles of the people who may sign commands.',
-    more: 'A change of the file needs no reload. See [signed commands](signed-commands.md).',
+    more: 'A change of the file needs no reload. See [signed commands](operators.md).',
   },
   trust_domain: {
     field: 'trustDomain',
