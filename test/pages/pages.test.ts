@@ -153,6 +153,7 @@ const readElsewhere = {
   'docs/reference/metrics.md': 'has no blocks',
   'docs/guides/orchestrators.md': 'has no blocks',
   'docs/internals/threat-model.md': 'has no blocks',
+  'docs/plugins/README.md': 'has no blocks',
   'docs/guides/service.md': 'needs systemd; tested in test/debian',
   'docs/reference/platforms.md': 'needs other systems',
   'docs/guides/first-deploy.md': 'test/debian/debian.test.ts',
