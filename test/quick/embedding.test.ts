@@ -36,16 +36,16 @@ test('docs/guides/embedding.md has at least six programs', () => {
 const printed: Readonly<Record<string, RegExp>> = {
   'Start and stop': /api-1 is alive[\s\S]*api-2 is alive|api-2 is alive[\s\S]*api-1 is alive/,
   Members: /changed: web-1 \[ '127\.0\.0\.1:\d+' \]/,
-  'Events: tell all members': /^deploy v1\.2\n100$/m,
+  'Events: broadcast to all members': /^deploy v1\.2\n100$/m,
   'Events for some members': /^invalidate user:42 from cache-1$/m,
   'Requests: call one member': /^400\nREMOTE_ERROR .*: we don't sell gold$/m,
   'Owners: share keys among members': /^moved: \[ '\w+'[\s\S]*^moved: \[ '\w+'/m,
-  'Events from the first moment': /^member-join 1$/m,
+  'Events during startup': /^member-join 1$/m,
   'Test your handlers': /^deploying v1\.2\n0\.7$/m,
   'Queries: ask all members': /^api-1: .* over 1m$[\s\S]*answered: 1, early: true/m,
-  'Distances between members': /^api-1 is \d+\.\d{3} ms away$/m,
+  'Round-trip times': /^api-1 is \d+\.\d{3} ms away$/m,
   'Restarts and partitions': /\[ 'api-2', 'api-1' \]/,
-  'All events in one loop': /event hello/,
+  'Iterating over events': /event hello/,
   'Encryption and key rotation': /^1 1$/m,
 };
 
