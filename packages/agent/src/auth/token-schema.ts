@@ -11,17 +11,17 @@ export const rightsSchema = z.array(
 
 /** One entry of `tokens:`. */
 export const tokenSchema = z.strictObject({
-  name: z.string().min(1, 'must not be empty').describe('Names the token in logs and errors.'),
+  name: z.string().min(1, 'must not be empty').describe('Name of the token in logs and errors.'),
   sha256: z
     .string()
     .refine(
       (text) => /^[0-9a-f]{64}$/.test(text),
       'must be the SHA-256 of the token, as "tserf token new" prints it',
     )
-    .describe('SHA-256 of the token: 64 hexadecimal digits in lower case.'),
+    .describe('SHA-256 hash of the token, as 64 lowercase hexadecimal digits.'),
   permissions: rightsSchema
     .min(1, 'must name a permission')
-    .describe('What the token allows, such as read, event:NAME, plugin:deploy or all.'),
+    .describe('Permissions that the token grants, such as read, event:NAME, plugin:deploy or all.'),
 });
 
 export type TokenSettings = z.output<typeof tokenSchema>;

@@ -21,9 +21,11 @@ const interval = anyDuration.refine(
 
 const retry = z
   .strictObject({
-    attempts: z.int().min(0).max(1_000).describe('How often a failed script runs again; 0.'),
-    delay: delay.describe('Delay before the first retry; it doubles with each further one; 1s.'),
-    max_delay: delay.describe('Longest delay between retries; 1m.'),
+    attempts: z.int().min(0).max(1_000).describe('Number of retries. Default: 0.'),
+    delay: delay.describe(
+      'Delay before the first retry. It doubles after each retry. Default: 1s.',
+    ),
+    max_delay: delay.describe('Maximum delay between retries. Default: 1m.'),
   })
   .partial();
 
@@ -32,78 +34,97 @@ const entry = z.strictObject({
   name: z
     .string()
     .optional()
-    .describe('Name in logs and counters; the script or the name of the plugin by default.'),
+    .describe('Name of the handler in logs and counters. Default: the script or the plugin name.'),
   script: z
     .union([script, z.array(z.string()).min(1, 'must name an executable')])
     .optional()
     .describe(
-      'A command for the shell, or a list: an executable and its arguments, run without a shell.',
+      'A shell command, or a list of an executable and its arguments to run without a shell.',
     ),
   use: z
     .string()
     .min(1, 'must name a plugin')
     .optional()
     .describe(
-      'A plugin instead of a script: a package, or a file beside this one (./announce.js).',
+      'Plugin to run instead of a script: a package name, or a path relative to this file (./announce.js).',
     ),
-  with: z.unknown().optional().describe('Options of the plugin.'),
+  with: z.unknown().optional().describe('Options to pass to the plugin.'),
   thread: z
     .boolean()
     .optional()
     .describe(
-      'Runs the plugin in threads of its own, as many as `concurrency`, which are terminated when it hangs; false.',
+      'Run the plugin in up to `concurrency` worker threads, which are terminated if it hangs. Default: false.',
     ),
   on: z
     .union([pattern, z.array(pattern).min(1, 'must name an event')])
     .optional()
     .describe(
-      'Events that it runs for: *, member-join, user:NAME, query:NAME and the like. A plugin has a default.',
+      'Events to handle, such as *, member-join, user:NAME or query:NAME. Plugins have their own default.',
     ),
   every: interval
     .optional()
-    .describe('Runs it at this interval, such as 5m: at :00, :05 and so on.'),
+    .describe('Run at this interval, aligned to the clock: 5m runs at :00, :05 and so on.'),
   cron: z
     .string()
     .optional()
-    .describe('Runs it at the times of a cron expression, such as "30 3 * * mon-fri" or "@daily".'),
-  timezone: z.string().optional().describe('Time zone of `cron`, such as America/New_York; UTC.'),
+    .describe('Run on a cron schedule, such as "30 3 * * mon-fri" or "@daily".'),
+  timezone: z
+    .string()
+    .optional()
+    .describe('Time zone for `cron`, such as America/New_York. Default: UTC.'),
   where: z
     .record(z.string(), z.string())
     .optional()
-    .describe('Patterns for tags or `name`: the nodes on which it runs.'),
+    .describe('Run only on nodes whose tags or `name` match these patterns.'),
   from: z
     .record(z.string(), z.string())
     .optional()
-    .describe('Patterns for tags or `name`: the senders whose events it handles.'),
+    .describe('Handle only events from senders whose tags or `name` match these patterns.'),
   signed: z
     .boolean()
     .optional()
-    .describe('Handles user events and queries only if an operator has signed them; false.'),
+    .describe(
+      'Handle user events and queries only if an operator has signed them. Default: false.',
+    ),
   once: z
     .boolean()
     .optional()
     .describe(
-      'Handles each user event and query once, also when it arrives again after a restart; false.',
+      'Handle each user event and query only once, even if it is redelivered after a restart. Default: false.',
     ),
   single: z
     .boolean()
     .optional()
-    .describe('One of the members that match `where` handles each event and scheduled run; false.'),
+    .describe(
+      'Handle each event and scheduled run on only one of the members that match `where`. Default: false.',
+    ),
   permissions: rightsSchema
     .optional()
     .describe(
-      'What the token of the script allows, such as event:NAME or tags; read, or all on an open agent.',
+      "Permissions of the script's token, such as event:NAME or tags. Default: read, or all if anonymous clients have full access.",
     ),
-  timeout: delay.optional().describe('The process group of a script that runs longer is killed.'),
-  concurrency: z.int().min(1).max(1_000).optional().describe('How many runs at the same time; 1.'),
-  queue: z.int().min(0).max(1_000_000).optional().describe('How many events may wait; 1024.'),
-  retry: retry.optional().describe('Runs a failed script again.'),
+  timeout: delay
+    .optional()
+    .describe('Time limit for each run, after which the process group of a script is killed.'),
+  concurrency: z
+    .int()
+    .min(1)
+    .max(1_000)
+    .optional()
+    .describe('Maximum number of concurrent runs. Default: 1.'),
+  queue: z
+    .int()
+    .min(0)
+    .max(1_000_000)
+    .optional()
+    .describe('Maximum number of queued events. Default: 1024.'),
+  retry: retry.optional().describe('Retry failed runs with exponential backoff.'),
   output_limit: z
     .int()
     .min(0)
     .max(outputLimitBytes)
     .optional()
-    .describe('How many of the last bytes of output are kept; 8192.'),
+    .describe('Number of bytes to keep from the end of the output. Default: 8192.'),
 });
 
 /** One entry of `handlers:`. `handlerConfig` adds the defaults. */

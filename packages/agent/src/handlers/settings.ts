@@ -9,21 +9,21 @@ export const handlersSettings = {
     flag: 'event-handler=FILTER=SCRIPT',
     isReloadable: true,
     about:
-      'Scripts to run at events, such as member-join,user:deploy=./deploy.sh. Without a filter, a script runs at every event.',
+      'Scripts to run on events, such as member-join,user:deploy=./deploy.sh. Without a filter, a script runs on every event.',
   },
   event_handler_timeout: {
     field: 'eventHandlerTimeoutMs',
     type: 'duration',
     isReloadable: true,
     isOwn: true,
-    about: 'Kills the process group of an event_handlers script that runs longer than this.',
+    about: 'Time limit for an event_handlers script, after which its process group is killed.',
   },
   handlers: {
     field: 'handlers',
     type: 'entries',
     isReloadable: true,
     isOwn: true,
-    about: 'Scripts to run at events, each with its own queue, conditions and timeout.',
+    about: 'Scripts and plugins to run on events, each with its own queue, conditions and timeout.',
   },
 } as const satisfies SettingTable;
 

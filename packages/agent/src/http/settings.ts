@@ -6,7 +6,7 @@ export const httpSettings = {
     type: 'text',
     default: '',
     about: 'Address of the dashboard, its API and the metrics: HOST:PORT, such as 127.0.0.1:7380.',
-    more: 'Off by default. Addresses that other machines reach need tokens.',
+    more: 'Disabled by default. An address that other machines can reach requires a token.',
   },
   health_addr: {
     field: 'healthAddr',
@@ -15,7 +15,7 @@ export const httpSettings = {
     default: '',
     isOwn: true,
     about: 'Address that serves only /healthz and /readyz, without a token: HOST:PORT.',
-    more: 'Off unless `TSERF_HEALTH_ADDR` is set, as in the image. See [health checks](orchestrators.md#health-checks).',
+    more: 'Disabled by default, unless `TSERF_HEALTH_ADDR` is set, as it is in the container image. See [health checks](orchestrators.md#health-checks).',
   },
 } as const satisfies SettingTable;
 

@@ -15,7 +15,8 @@ export const identitySettings = {
     flag: 'tag=KEY=VALUE',
     isReloadable: true,
     isVerbatim: true,
-    about: 'Tags of this node, which every member sees: at most 512 bytes in all, encoded.',
+    about:
+      'Tags of this node, visible to every member. Limited to 512 bytes in total when encoded.',
     more: 'The flag is split at the first `=`.',
   },
   role: {
@@ -30,7 +31,7 @@ export const identitySettings = {
     field: 'tagsFile',
     type: 'file',
     flag: 'tags-file=FILE',
-    about: 'File that keeps the tags set at run time. Not allowed together with tags or a role.',
+    about: 'File that persists tags set at runtime. Cannot be combined with tags or a role.',
     more: 'See [the tags file](#the-tags-file).',
   },
   cluster: {
@@ -39,8 +40,8 @@ export const identitySettings = {
     default: '',
     isOwn: true,
     isVerbatim: true,
-    about: 'Name of the cluster: members of another cluster are refused.',
-    more: "It is memberlist's label, which Serf's agents cannot set: leave it out in a cluster with Serf.",
+    about: 'Name of the cluster. Members of other clusters are rejected.',
+    more: "This is memberlist's label, which Serf agents cannot set, so omit it in a cluster that includes them.",
   },
   protocol: {
     field: 'protocol',
@@ -48,7 +49,7 @@ export const identitySettings = {
     flag: 'protocol=N',
     default: 5,
     ignoresNegative: true,
-    about: 'Serf protocol version to speak, 2 to 5.',
+    about: 'Serf protocol version to use, from 2 to 5.',
   },
   profile: {
     field: 'profile',
@@ -56,7 +57,8 @@ export const identitySettings = {
     flag: 'profile=PROFILE',
     default: 'lan',
     choices: ['lan', 'wan', 'local'],
-    about: 'Timing for a local network (lan), for a wide one (wan), or for one machine (local).',
+    about:
+      'Timing profile: lan (local network), wan (wide-area network) or local (single machine).',
   },
 } as const satisfies SettingTable;
 
@@ -66,21 +68,21 @@ export const addressSettings = {
     type: 'address',
     flag: 'bind=ADDR',
     default: '0.0.0.0:7946',
-    about: 'Address for gossip, TCP and UDP: HOST, HOST:PORT or [IPV6]:PORT.',
-    more: 'The port is 7946 unless given; with port 0 the system chooses one.',
+    about: 'Address to bind for gossip (TCP and UDP): HOST, HOST:PORT or [IPV6]:PORT.',
+    more: 'The port defaults to 7946. With port 0, the system picks a free port.',
   },
   advertise: {
     field: 'advertise',
     type: 'address',
     flag: 'advertise=ADDR',
     defaultText: 'the bound address',
-    about: 'Address that the other members use, for example behind NAT.',
-    more: 'The port is 7946 unless given.',
+    about: 'Address to advertise to other members, for example behind NAT.',
+    more: 'The port defaults to 7946.',
   },
   interface: {
     type: 'text',
     flag: 'iface=NAME',
-    about: 'Network interface whose address is bound.',
+    about: 'Network interface to bind to.',
   },
 } as const satisfies SettingTable;
 
@@ -89,14 +91,14 @@ export const snapshotSettings = {
     field: 'snapshotPath',
     type: 'file',
     flag: 'snapshot=FILE',
-    about: 'File that keeps members and clocks over a restart.',
-    more: 'The node joins these members again, and sees no event twice.',
+    about: 'File that persists the known members and Lamport clocks across restarts.',
+    more: 'After a restart, the node rejoins these members and skips events that it has already seen.',
   },
   rejoin_after_leave: {
     field: 'rejoinAfterLeave',
     type: 'boolean',
     flag: 'rejoin',
-    about: 'Join the members of the snapshot after a graceful leave, too.',
+    about: 'Rejoin the members in the snapshot even after a graceful leave.',
   },
 } as const satisfies SettingTable;
 
@@ -105,26 +107,27 @@ export const sizeLimitSettings = {
     field: 'userEventSizeLimit',
     type: 'integer',
     default: 512,
-    about: 'Largest user event in bytes, at most 9216.',
+    about: 'Maximum size of a user event in bytes, at most 9216.',
   },
   query_size_limit: {
     field: 'querySizeLimit',
     type: 'integer',
     default: 1_024,
-    about: 'Largest query in bytes.',
+    about: 'Maximum size of a query in bytes.',
   },
   query_response_size_limit: {
     field: 'queryResponseSizeLimit',
     type: 'integer',
     default: 1_024,
-    about: 'Largest response to a query in bytes, sent as a packet.',
+    about: 'Maximum size in bytes of a query response that is sent as a packet.',
   },
   query_response_stream_limit: {
     field: 'queryResponseStreamLimit',
     type: 'integer',
     default: 1_048_576,
     isOwn: true,
-    about: 'Largest response in bytes that is sent by stream, at most 16777216.',
+    about:
+      'Maximum size in bytes of a query response that is sent over a stream, at most 16777216.',
   },
 } as const satisfies SettingTable;
 
@@ -135,15 +138,15 @@ export const encryptionSettings = {
     flag: 'encrypt=KEY',
     isSecret: true,
     isVerbatim: true,
-    about: 'Key for the encryption of gossip: base64 of 16, 24 or 32 bytes, see "tserf keygen".',
-    more: 'Prefer a file: other users of the machine can read flags.',
+    about: 'Gossip encryption key: 16, 24 or 32 bytes in base64. Generate one with "tserf keygen".',
+    more: 'Prefer a configuration file, because other users on the machine can see command-line flags.',
   },
   keyring_file: {
     field: 'keyringFile',
     type: 'file',
     flag: 'keyring-file=FILE',
     about:
-      'File with the keys, a JSON list, the primary key first. Not allowed together with a key.',
+      'File with the encryption keys as a JSON array, primary key first. Cannot be combined with encrypt_key.',
   },
 } as const satisfies SettingTable;
 
@@ -153,30 +156,30 @@ export const gossipSettings = {
     type: 'duration',
     flag: 'broadcast-timeout=DURATION',
     default: '5s',
-    about: 'How long a leave or a change of tags may take to be sent, at least 1s.',
+    about: 'Time limit for broadcasting a leave or a tag change, at least 1s.',
   },
   reconnect_interval: {
     field: 'reconnectIntervalMs',
     type: 'duration',
     default: '30s',
-    about: 'Time between two attempts to reach a failed member.',
+    about: 'Interval between attempts to reconnect to a failed member.',
   },
   reconnect_timeout: {
     field: 'reconnectTimeoutMs',
     type: 'duration',
     default: '24h',
-    about: 'A failed member is forgotten after this time.',
+    about: 'How long a failed member stays in the member list before it is reaped.',
   },
   tombstone_timeout: {
     field: 'tombstoneTimeoutMs',
     type: 'duration',
     default: '24h',
-    about: 'A member that left is forgotten after this time.',
+    about: 'How long a member that left stays in the member list before it is reaped.',
   },
   disable_name_resolution: {
     field: 'disableNameResolution',
     type: 'boolean',
-    about: 'Log a name conflict, without a vote on which node keeps the name.',
+    about: 'Only log name conflicts, instead of voting on which node keeps the name.',
   },
   disable_coordinates: {
     field: 'disableCoordinates',
@@ -187,10 +190,10 @@ export const gossipSettings = {
     field: 'compression',
     type: 'boolean',
     flag: 'disable-compression',
-    flagAbout: 'Do not compress what is sent.',
+    flagAbout: 'Do not compress outgoing messages.',
     default: true,
     isDeprecated: true,
-    about: 'Has no effect in a file, as in Serf: use the flag -disable-compression.',
+    about: 'Has no effect in a file, as in Serf. Use the -disable-compression flag.',
   },
 } as const satisfies SettingTable;
 

@@ -6,14 +6,14 @@ export const rpcSettings = {
     type: 'text',
     flag: 'rpc-addr=ADDR',
     default: '127.0.0.1:7373',
-    about: 'Address for RPC, by which the other commands talk to the agent: HOST:PORT.',
+    about: 'Address of the RPC listener, which other commands use to talk to the agent: HOST:PORT.',
   },
   rpc_socket: {
     field: 'rpcSocket',
     type: 'file',
     flag: 'rpc-socket=FILE',
     isOwn: true,
-    about: "Unix socket for RPC, by which the agent's user and group may do everything.",
+    about: "Unix socket for RPC. It gives the agent's user and group full access.",
     more: 'See [access](access.md#the-socket).',
   },
 } as const satisfies SettingTable;

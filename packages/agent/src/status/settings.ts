@@ -8,8 +8,9 @@ export const statusSettings = {
     defaultText: '`false`, unless `$TSERF_EPHEMERAL` is `true`',
     isOwn: true,
     isReloadable: true,
-    about: 'This node is not expected back after it shuts down, so it is not reported as missing.',
-    more: 'The container image and the instances of `tserf aws` set the variable.',
+    about:
+      'Mark this node as not expected to return after a shutdown, so it is not reported as missing.',
+    more: 'The container image and the instances that `tserf aws` launches set the variable.',
   },
   shutdown_grace: {
     field: 'shutdownGraceMs',
@@ -17,7 +18,7 @@ export const statusSettings = {
     default: '5m',
     isOwn: true,
     isReloadable: true,
-    about: 'How long another node may stay away after a shutdown before it is overdue.',
+    about: 'How long another node may be absent after a shutdown before it is reported as overdue.',
     more: 'Use the same value on all nodes.',
   },
   startup_grace: {
@@ -25,8 +26,9 @@ export const statusSettings = {
     type: 'duration',
     default: '1m',
     isOwn: true,
-    about: 'How long a service may fail its checks after the agent starts before it is down.',
-    more: 'It is drained until a check passes. With `0s`, the first check decides.',
+    about:
+      'How long a service may fail its checks after the agent starts before it is reported as down.',
+    more: 'The service is drained until a check passes. With `0s`, the first check decides.',
   },
 } as const satisfies SettingTable;
 

@@ -6,8 +6,8 @@ export const operatorSettings = {
     type: 'text',
     isOwn: true,
     isReloadable: true,
-    about: 'File with the SSH keys and roles of the people who may sign commands.',
-    more: 'A change of the file needs no reload. See [signed commands](operators.md).',
+    about: 'File that lists the SSH keys and roles of the operators who may sign commands.',
+    more: 'Changes to the file take effect without a reload. See [signed commands](operators.md).',
   },
   trust_domain: {
     field: 'trustDomain',
@@ -26,14 +26,14 @@ export const operatorSettings = {
     choices: ['require', 'log'],
     isOwn: true,
     isReloadable: true,
-    about: 'With "log", commands without a valid signature are logged, but still executed.',
+    about: 'With "log", commands without a valid signature are logged but still executed.',
   },
   revoked_keys: {
     field: 'revokedKeys',
     type: 'text',
     isOwn: true,
     isReloadable: true,
-    about: 'File with revoked public SSH keys, one per line.',
+    about: 'File that lists revoked SSH public keys, one per line.',
   },
   audit_log: {
     field: 'auditLog',
@@ -46,7 +46,10 @@ export const operatorSettings = {
 
 export type OperatorSettings = SettingsOf<typeof operatorSettings>;
 export interface OperatorConfig extends ConfigOf<typeof operatorSettings> {
-  /** With `false`, audit records go only to the file. No setting turns this off: it keeps tests out of the machine's syslog. */
+  /**
+   * If `false`, audit records go only to the file. This is not a user setting; tests use it to stay
+   * out of the machine's syslog.
+   */
   readonly auditsToSyslog?: boolean;
   /** The files and directories that this configuration was read from. */
   readonly configPaths?: readonly string[] | undefined;

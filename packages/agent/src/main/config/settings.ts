@@ -35,7 +35,7 @@ const pidFileSettings = {
     type: 'file',
     flag: 'pidfile=FILE',
     isOwn: true,
-    about: 'File for the process id, written when the agent runs and removed when it exits.',
+    about: 'File to write the process ID to. It is removed when the agent exits.',
   },
 } as const satisfies SettingTable;
 
@@ -44,13 +44,13 @@ const signalSettings = {
     field: 'leaveOnTerminate',
     type: 'boolean',
     isReloadable: true,
-    about: 'SIGTERM leaves the cluster gracefully, instead of exiting immediately with 1.',
+    about: 'On SIGTERM, leave the cluster gracefully instead of exiting immediately with status 1.',
   },
   skip_leave_on_interrupt: {
     field: 'skipLeaveOnInterrupt',
     type: 'boolean',
     isReloadable: true,
-    about: 'SIGINT exits immediately with 1, instead of leaving the cluster gracefully.',
+    about: 'On SIGINT, exit immediately with status 1 instead of leaving the cluster gracefully.',
   },
 } as const satisfies SettingTable;
 
@@ -58,28 +58,34 @@ const ec2Settings = {
   'ec2.node_name': {
     type: 'text',
     isOwn: true,
-    about: 'Path of the metadata that becomes the name of this node, such as instance-id.',
+    about: 'Instance metadata path to read the node name from, such as instance-id.',
   },
   'ec2.advertise': {
     type: 'text',
     isOwn: true,
-    about: 'Path of the metadata with the address to advertise, such as public-ipv4.',
-    more: 'The port is that of `bind`.',
+    about: 'Instance metadata path to read the advertise address from, such as public-ipv4.',
+    more: 'The port is taken from `bind`.',
   },
   'ec2.tags': {
     type: 'tags',
     isOwn: true,
     isReloadable: true,
     about:
-      'Tags of this node with paths of the metadata, such as zone: placement/availability-zone.',
+      'Tags whose values are read from instance metadata paths, such as zone: placement/availability-zone.',
   },
 } as const satisfies SettingTable;
 
 /** Accepted, and without effect: the first one is for editors, the others are in files of Serf. */
 const ignoredSettings = {
-  $schema: { type: 'text', about: 'Address of the JSON Schema, for editors.' },
-  validate_node_names: { type: 'boolean', about: 'Accepted as in Serf, without effect.' },
-  MsgpackUseNewTimeFormat: { type: 'boolean', about: 'Accepted as in Serf, without effect.' },
+  $schema: { type: 'text', about: 'URL of the JSON Schema, for editors.' },
+  validate_node_names: {
+    type: 'boolean',
+    about: 'Accepted for compatibility with Serf. Has no effect.',
+  },
+  MsgpackUseNewTimeFormat: {
+    type: 'boolean',
+    about: 'Accepted for compatibility with Serf. Has no effect.',
+  },
 } as const satisfies SettingTable;
 
 const node = { ...identitySettings, ...pidFileSettings };
