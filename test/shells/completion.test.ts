@@ -73,7 +73,7 @@ describe.each(shells)('%s', (shell) => {
     const commands = [...listed.stderr.matchAll(/^ {4}(\S+) /gm)].map(([, name]) => name);
 
     expect(commands.length).toBeGreaterThan(15);
-    expect(await offered(shell, 'tserf ')).toEqual(commands);
+    expect(await offered(shell, 'tserf ')).toEqual(commands.sort());
   });
 
   test('the shell offers files for flags that take a file', async () => {

@@ -30,4 +30,4 @@ export {
 } from './node/provider-address.js';
 export { dataDirOf } from './system/data-dir.js';
 export type { LogRecord } from './system/log/log-record.js';
-export { AgentStartError } from './system/start-error.js';
+export { AgentStartError, type AgentStartErrorCode } from './system/start-error.js';

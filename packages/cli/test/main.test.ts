@@ -5,7 +5,7 @@ import { run } from './support/terminal.js';
 const commands = listCommands();
 
 const LIST =
-  /^Usage: tserf \[--version\] \[--help\] <command> \[<args>\]\n\nAvailable commands are:\n( {4}\S.*\n)+\n"tserf <command> -h" explains .*\n$/;
+  /^Usage: tserf \[--version\] \[--help\] <command> \[<args>\]\n\n([A-Z].*:\n( {4}\S.*\n)+\n)+"tserf <command> -h" explains .*\n$/;
 describe('the list of commands', () => {
   test.each([
     [[], 127],
@@ -26,12 +26,12 @@ describe('the list of commands', () => {
     expect(result.stderr).toMatch(LIST);
   });
 
-  test('the list is sorted, and the names have the same width', async () => {
+  test('the list has every command once, and the names have the same width', async () => {
     const { stderr } = await run([]);
 
     const rows = stderr.split('\n').filter((line) => line.startsWith('    '));
     const names = rows.map((row) => row.trim().split(' ')[0]);
-    expect(names).toEqual(commands.map(({ name }) => name).sort());
+    expect(names.sort()).toEqual(commands.map(({ name }) => name).sort());
     expect(new Set(rows.map((row) => row.search(/(?<= {4})\S[^ ]* \S|(?<=\S {4,})\S/))).size).toBe(
       1,
     );

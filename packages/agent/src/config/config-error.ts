@@ -31,15 +31,19 @@ interface ConfigErrorOptions {
 }
 
 export type ConfigErrorCode =
+  /** A configuration file or directory cannot be read. */
   | 'UNREADABLE_FILE'
+  /** A file has a syntax error, an unknown key or a value of the wrong type, or must not be used. */
   | 'BAD_FILE'
+  /** A setting has an invalid value. */
   | 'BAD_VALUE'
+  /** An address or a network interface cannot be used. */
   | 'BAD_ADDRESS'
-  /** The value needs another setting, which another file may provide. */
+  /** A value requires another setting, which another file may provide. */
   | 'MISSING_SETTING'
-  /** The value names a plugin or a provider that this machine does not have. */
+  /** A value names a plugin or a join provider that is not installed on this machine. */
   | 'NOT_INSTALLED'
-  /** A value with which the start fails. The agent reports it there, in Serf's words. */
+  /** A value would make the agent fail at startup, where it is reported with Serf's message. */
   | 'BAD_START';
 
 /** Throws the errors as one, if there are any. */

@@ -16,79 +16,133 @@ export const checkTargetShape = {
     .max(2_048)
     .regex(/^https?:\/\/./, 'must be http://… or https://…')
     .refine((text) => URL.canParse(text), 'is not a valid address')
-    .optional(),
+    .optional()
+    .describe('A URL to request. The check passes if the response has the expected `status`.'),
   tcp: z
     .string()
     .max(300)
     .regex(/^tcp:\/\/.+:\d+$/, 'must be http://…, https://…, tcp://HOST:PORT or a command')
     .refine((text) => URL.canParse(text), 'is not a valid address')
-    .optional(),
-  /** For `http`, such as `Host` for servers with many sites. */
-  headers: z.record(z.string().max(100), z.string().max(2_048)).default({}),
-  /** `2xx` by default. A redirect with an expected status is not followed. */
-  status: expectedStatusSchema.optional(),
-  /** Text that the body must contain. */
-  contains: z.string().min(1).max(200).optional(),
-  /** Accepts any certificate. */
-  insecure: z.boolean().optional(),
-  /** How long before a certificate expires the check warns: 14 by default, and 0 for never. */
-  certificate_warning_days: z.number().min(0).max(3_650).optional(),
+    .optional()
+    .describe(
+      'An address of the form `tcp://HOST:PORT`. The check passes if it accepts a connection.',
+    ),
+  headers: z
+    .record(z.string().max(100), z.string().max(2_048))
+    .default({})
+    .describe(
+      'Request headers for an `http` check, such as `Host` for a server with several sites. The certificate must then be valid for that name.',
+    ),
+  status: expectedStatusSchema
+    .optional()
+    .describe(
+      'The expected status of an `http` check: `401`, `3xx`, `200-399`, or a list of these. A redirect with an expected status is not followed. Default: `2xx`.',
+    ),
+  contains: z
+    .string()
+    .min(1)
+    .max(200)
+    .optional()
+    .describe('Text that an `http` check must find in the first MiB of the response body.'),
+  insecure: z
+    .boolean()
+    .optional()
+    .describe('Whether an `http` check accepts any certificate. Default: `false`.'),
+  certificate_warning_days: z
+    .number()
+    .min(0)
+    .max(3_650)
+    .optional()
+    .describe(
+      'An `http` check raises a warning this many days before the certificate expires. `0` disables the warning, for example for short-lived certificates. Default: `14`.',
+    ),
 };
 
 const httpOptions = ['status', 'contains', 'ca', 'insecure', 'certificate_warning_days'] as const;
 
 /** A check of a service: `http://…`, `https://…`, `tcp://HOST:PORT`, a command, or an object with one of them and more settings. */
-export const checkSchema = z.preprocess(
-  expandText,
-  z
-    .strictObject({
-      ...checkTargetShape,
-      command: z.string().min(1).optional(),
-      /** A PEM file with the certificates to trust, instead of the machine's. */
-      ca: z.string().min(1).optional(),
-      /** A slower response fails the check. */
-      max_response_time: duration().optional(),
-      /** The time from one check to the next: 5 s by default, and 30 s for a command, which costs more. */
-      every: duration().optional(),
-      /** A check that takes longer has failed. */
-      timeout: duration('5s'),
-      /** The service is down after so many failures in a row. */
-      failures: z.int().min(1).max(1_000).default(3),
-      /** It is up again after so many good answers in a row. */
-      recoveries: z.int().min(1).max(1_000).default(2),
-      /** How many other members run the check. The service is down when all of them agree. */
-      from: z.int().min(1).max(10).optional(),
-    })
-    .refine(({ http, tcp, command }) => [http, tcp, command].filter(Boolean).length === 1, {
-      error: "needs one of 'http', 'tcp' and 'command'",
-    })
-    .refine(({ command, from }) => command === undefined || from === undefined, {
-      error: "'from' needs 'http' or 'tcp': members run no commands for each other",
-    })
-    .superRefine((check, context) => {
-      const reject = (option: string, message: string) =>
-        context.addIssue({ code: 'custom', path: [option], message });
-      for (const option of httpOptions)
-        if (check.http === undefined && check[option] !== undefined)
-          reject(option, "is only for 'http' checks");
-      if (check.ca !== undefined && check.insecure)
-        reject('ca', "has no effect with 'insecure'; remove one of them");
-      if (check.ca !== undefined && check.from !== undefined)
-        reject(
-          'ca',
-          "cannot be used with 'from'; add the CA to the trust store of the other members",
-        );
-      if (check.max_response_time === undefined) return;
-      if (check.command !== undefined)
-        reject('max_response_time', "is only for 'http' and 'tcp' checks; use 'timeout'");
-      else if (check.max_response_time > check.timeout)
-        reject('max_response_time', "is longer than 'timeout' (5s by default); raise that, too");
-    })
-    .transform((check) => ({
-      ...check,
-      every: check.every ?? (check.command === undefined ? 5_000 : 30_000),
-    })),
-);
+export const checkSchema = z
+  .preprocess(
+    expandText,
+    z
+      .strictObject({
+        ...checkTargetShape,
+        command: z
+          .string()
+          .min(1)
+          .optional()
+          .describe('A shell command. The check passes if it exits with 0.'),
+        ca: z
+          .string()
+          .min(1)
+          .optional()
+          .describe(
+            "A PEM file with the certificates that an `http` check trusts instead of the system's. It may be the server's own certificate.",
+          ),
+        max_response_time: duration()
+          .optional()
+          .describe(
+            'An `http` or `tcp` check fails if the response is slower than this. It cannot exceed `timeout`.',
+          ),
+        every: duration()
+          .optional()
+          .describe('The interval between checks. Default: `5s`, or `30s` for a command.'),
+        timeout: duration('5s').describe(
+          "A check that takes longer fails. A command's process group is killed, except for daemons.",
+        ),
+        failures: z
+          .int()
+          .min(1)
+          .max(1_000)
+          .default(3)
+          .describe('The number of consecutive failures after which the service is down.'),
+        recoveries: z
+          .int()
+          .min(1)
+          .max(1_000)
+          .default(2)
+          .describe('The number of consecutive successes after which the service is up again.'),
+        from: z
+          .int()
+          .min(1)
+          .max(10)
+          .optional()
+          .describe(
+            'The number of other members that run this `http` or `tcp` check. The service is down when all of them agree. Only for the `uptime` plugin.',
+          ),
+      })
+      .refine(({ http, tcp, command }) => [http, tcp, command].filter(Boolean).length === 1, {
+        error: "needs one of 'http', 'tcp' and 'command'",
+      })
+      .refine(({ command, from }) => command === undefined || from === undefined, {
+        error: "'from' needs 'http' or 'tcp': members run no commands for each other",
+      })
+      .superRefine((check, context) => {
+        const reject = (option: string, message: string) =>
+          context.addIssue({ code: 'custom', path: [option], message });
+        for (const option of httpOptions)
+          if (check.http === undefined && check[option] !== undefined)
+            reject(option, "is only for 'http' checks");
+        if (check.ca !== undefined && check.insecure)
+          reject('ca', "has no effect with 'insecure'; remove one of them");
+        if (check.ca !== undefined && check.from !== undefined)
+          reject(
+            'ca',
+            "cannot be used with 'from'; add the CA to the trust store of the other members",
+          );
+        if (check.max_response_time === undefined) return;
+        if (check.command !== undefined)
+          reject('max_response_time', "is only for 'http' and 'tcp' checks; use 'timeout'");
+        else if (check.max_response_time > check.timeout)
+          reject('max_response_time', "is longer than 'timeout' (5s by default); raise that, too");
+      })
+      .transform((check) => ({
+        ...check,
+        every: check.every ?? (check.command === undefined ? 5_000 : 30_000),
+      })),
+  )
+  // JSON Schema cannot see that `expandText` accepts strings.
+  .meta({ title: 'check', type: ['string', 'object'] });
 
 export type Check = Readonly<z.output<typeof checkSchema>>;
 

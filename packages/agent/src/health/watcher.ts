@@ -3,6 +3,7 @@ import { downTag } from '../node/tags/down-tag.js';
 import { reasonOf } from '../system/reason-of.js';
 import type { CheckResult } from './check.js';
 import type { Check } from './check-schema.js';
+import type { HealthGauge } from './gauges.js';
 import { afterChange, afterCheck, newService, type ServiceState } from './service-state.js';
 
 /** A service to be watched. */
@@ -13,7 +14,11 @@ export interface Service extends Pick<Check, 'every' | 'failures' | 'recoveries'
 
 export interface WatcherHost {
   readonly log: Readonly<Record<'debug' | 'info' | 'warn' | 'error', (text: string) => void>>;
-  gauge(name: string, value: number | undefined, labels: Readonly<Record<string, string>>): void;
+  gauge(
+    name: HealthGauge,
+    value: number | undefined,
+    labels: Readonly<Record<string, string>>,
+  ): void;
   setTag(name: string, value: string | undefined): Promise<void>;
   /** Whether the scheduled checks of a service are skipped at present. */
   isPaused?(name: string): boolean;

@@ -9,7 +9,9 @@ export type HttpErrorCode =
   | 'PROXY'
   /** The handshake failed, or the certificate is not trusted. */
   | 'TLS'
+  /** The response is not valid HTTP, or its headers are too large. */
   | 'INVALID_RESPONSE'
+  /** The server redirected too many times. */
   | 'TOO_MANY_REDIRECTS';
 
 /** A request that failed. The message is the reason in a few words, such as `connection refused`, without the URL or any credentials. */

@@ -1,58 +1,61 @@
 import type { Metric } from '@tserf/core/internal';
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
+import { healthGauges } from '../health/gauges.js';
 import type { Agent } from '../node/agent.js';
 import { type ClusterStatus, statusProtocol } from '../status/protocol.js';
 import { nodeStates, serviceStates } from '../status/states.js';
+import { type FamilyName, families } from './prometheus-families.js';
 
 type Labels = Readonly<Record<string, string>>;
 
+/** How a metric of the agent's registry appears in `/metrics`. */
 interface Row {
-  readonly name: string;
-  readonly help: string;
+  /** Receives the value of a gauge, the sum of a counter, or the newest value of a sample. */
+  readonly name: FamilyName;
+  /** For a sample of durations: receives their sum, while `name` receives their count. */
+  readonly seconds?: FamilyName;
   readonly labels?: Labels;
-  /** What the label of the registry means. Series without a label are left out: they are sums of the others. */
+  /** The name for the registry's label. Series without a label are skipped, because they are sums of the others. */
   readonly label?: string;
-  /** The newest value counts, not the sum of all. */
-  readonly isLevel?: boolean;
 }
 
-const changes = 'Changes of members.';
-const queued = 'Messages that wait to be sent by gossip.';
-const sent = 'Bytes that were sent to other members.';
-
-/** The metrics of the registry that have another name here. Names follow Prometheus' conventions. */
 const rows: Readonly<Record<string, Row>> = {
-  'memberlist.health.score': { name: 'health_score', help: 'Above 0, this node is too slow.' },
-  'serf.member.join': { name: 'member_changes', help: changes, labels: { change: 'join' } },
-  'serf.member.left': { name: 'member_changes', help: changes, labels: { change: 'leave' } },
-  'serf.member.failed': { name: 'member_changes', help: changes, labels: { change: 'fail' } },
-  'serf.member.update': { name: 'member_changes', help: changes, labels: { change: 'update' } },
-  'serf.member.flap': { name: 'member_changes', help: changes, labels: { change: 'flap' } },
-  'serf.events': { name: 'events', help: 'Events that have arrived.', label: 'event' },
-  'serf.queries': { name: 'queries', help: 'Queries that have arrived.', label: 'query' },
-  'memberlist.queue.broadcasts': {
-    name: 'queue',
-    help: queued,
-    labels: { queue: 'membership' },
-    isLevel: true,
+  'memberlist.health.score': { name: 'health_score' },
+  'serf.member.join': { name: 'member_changes_total', labels: { change: 'join' } },
+  'serf.member.left': { name: 'member_changes_total', labels: { change: 'leave' } },
+  'serf.member.failed': { name: 'member_changes_total', labels: { change: 'fail' } },
+  'serf.member.update': { name: 'member_changes_total', labels: { change: 'update' } },
+  'serf.member.flap': { name: 'member_changes_total', labels: { change: 'flap' } },
+  'serf.events': { name: 'events_total', label: 'event' },
+  'serf.queries': { name: 'queries_total', label: 'query' },
+  'memberlist.queue.broadcasts': { name: 'queue', labels: { queue: 'membership' } },
+  'serf.queue.Intent': { name: 'queue', labels: { queue: 'intent' } },
+  'serf.queue.Event': { name: 'queue', labels: { queue: 'event' } },
+  'serf.queue.Query': { name: 'queue', labels: { queue: 'query' } },
+  'memberlist.probeNode': { name: 'probes_total', seconds: 'probe_seconds_total' },
+  'tserf.rtt': { name: 'round_trips_total', seconds: 'round_trip_seconds_total' },
+  'memberlist.pushPullNode': {
+    name: 'state_exchanges_total',
+    seconds: 'state_exchange_seconds_total',
   },
-  'serf.queue.Intent': { name: 'queue', help: queued, labels: { queue: 'intent' }, isLevel: true },
-  'serf.queue.Event': { name: 'queue', help: queued, labels: { queue: 'event' }, isLevel: true },
-  'serf.queue.Query': { name: 'queue', help: queued, labels: { queue: 'query' }, isLevel: true },
-  'memberlist.probeNode': { name: 'probe', help: 'Probes: questions whether a member is alive.' },
-  'tserf.rtt': { name: 'round_trip', help: 'Probes that were answered directly and in time.' },
-  'memberlist.pushPullNode': { name: 'state_exchange', help: 'Exchanges of the member list.' },
-  'agent.invoke': { name: 'handler_run', help: 'Runs of handlers.', label: 'handler' },
-  'memberlist.udp.sent': { name: 'sent_bytes', help: sent, labels: { protocol: 'udp' } },
-  'memberlist.tcp.sent': { name: 'sent_bytes', help: sent, labels: { protocol: 'tcp' } },
-  'memberlist.udp.received': { name: 'received_bytes', help: 'Bytes that arrived by UDP.' },
+  'agent.invoke': {
+    name: 'handler_runs_total',
+    seconds: 'handler_run_seconds_total',
+    label: 'handler',
+  },
+  'memberlist.udp.sent': { name: 'sent_bytes_total', labels: { protocol: 'udp' } },
+  'memberlist.tcp.sent': { name: 'sent_bytes_total', labels: { protocol: 'tcp' } },
+  'memberlist.udp.received': { name: 'received_bytes_total' },
 };
 
-const losses: Readonly<Record<string, string>> = {
-  dropped: 'What was dropped because a queue was full or a limit was reached.',
-  refused: 'Invalid or forbidden input of other members, by reason.',
-  failed: 'What has failed.',
+/** Counters such as `dropped_events` share one family per first word. */
+const losses: Readonly<Record<string, FamilyName>> = {
+  dropped: 'dropped_total',
+  refused: 'refused_total',
+  failed: 'failed_total',
 };
+
+const gaugeHelp = new Map(Object.entries(healthGauges).map(([name, { help }]) => [name, help]));
 
 /** Figures of Node.js, such as the delay of the event loop. They are measured from the first request on. */
 let runtime: Registry | undefined;
@@ -70,50 +73,42 @@ export async function metricsText(agent: Agent): Promise<string> {
   // The gauge of the registry is Serf's, which forgets a failed member after half a minute.
   for (const state of ['alive', 'leaving', 'left', 'failed']) {
     const { length } = agent.members().filter(({ status }) => status === state);
-    page.set('members', 'Members by state.', length, { state });
+    page.add('members', length, { state });
   }
   addStatus(page, await agent.call(statusProtocol.requests.status, {}));
   for (const metric of await agent.telemetry.read()) addMetric(page, metric);
   for (const handler of agent.handlers()) {
     const labels = { handler: handler.name };
-    const runs = 'Runs of handlers, by result.';
     const { succeeded, failed, timedOut, retried, dropped } = handler;
     for (const [result, count] of Object.entries({ succeeded, failed, timed_out: timedOut }))
-      page.count('handler_results', runs, count, { ...labels, result });
-    page.count('handler_retries', 'Runs after a failure.', retried, labels);
-    page.count('handler_dropped', 'Events without a place in the queue.', dropped, labels);
-    page.set('handler_waiting', 'Events that wait for the handler.', handler.waiting, labels);
-    const hasProblem = handler.problem === undefined ? 0 : 1;
-    page.set('handler_problem', 'Whether the handler reports a problem.', hasProblem, labels);
-    const counted = 'What a plugin counts itself.';
+      page.add('handler_results_total', count, { ...labels, result });
+    page.add('handler_retries_total', retried, labels);
+    page.add('handler_dropped_total', dropped, labels);
+    page.add('handler_waiting', handler.waiting, labels);
+    page.add('handler_problem', handler.problem === undefined ? 0 : 1, labels);
     for (const [what, count] of Object.entries(handler.counters))
-      page.count('handler_counts', counted, count, { ...labels, what });
+      page.add('handler_counts_total', count, { ...labels, what });
   }
   const own = new Set(page.registry.getMetricsAsArray().map(({ name }) => name));
   const gauges = agent.gauges().filter(({ name }) => !own.has(`tserf_${name}`));
   const labelNames = [...new Set(gauges.flatMap(({ labels }) => Object.keys(labels)))];
-  for (const { name, value, labels } of gauges)
-    page.set(name, 'Reported by a plugin.', value, labels, labelNames);
+  for (const { name, value, labels } of gauges) {
+    const help = gaugeHelp.get(name) ?? 'Reported by a plugin.';
+    page.gauge(name, { help, labels: labelNames }).set(labels, value);
+  }
   return Registry.merge([page.registry, runtime]).metrics();
 }
 
 function addStatus(page: Page, { services, nodes }: ClusterStatus): void {
   for (const { name: service, state: current, serving, total } of services) {
-    for (const state of serviceStates) {
-      const help = 'Whether a service is in this state, across the cluster.';
-      page.set('cluster_service_state', help, Number(state === current), { service, state });
-    }
-    page.set('cluster_service_serving', 'Nodes that serve a service.', serving, { service });
-    page.set('cluster_service_nodes', 'Nodes that should serve a service.', total, { service });
+    for (const state of serviceStates)
+      page.add('cluster_service_state', Number(state === current), { service, state });
+    page.add('cluster_service_serving', serving, { service });
+    page.add('cluster_service_nodes', total, { service });
   }
-  for (const state of nodeStates) {
-    const { length } = nodes.filter((node) => node.state === state);
-    page.set('cluster_nodes', 'Nodes by state, without those that were removed.', length, {
-      state,
-    });
-  }
-  const overdue = nodes.filter(({ isOverdue }) => isOverdue).length;
-  page.set('cluster_nodes_overdue', 'Nodes that have shut down and are not back in time.', overdue);
+  for (const state of nodeStates)
+    page.add('cluster_nodes', nodes.filter((node) => node.state === state).length, { state });
+  page.add('cluster_nodes_overdue', nodes.filter(({ isOverdue }) => isOverdue).length);
 }
 
 function addMetric(page: Page, metric: Metric): void {
@@ -123,7 +118,7 @@ function addMetric(page: Page, metric: Metric): void {
   const row = rows[name];
   if (row === undefined) {
     if (loss !== undefined && type === 'counter')
-      page.count(kind, loss, metric.sum, {
+      page.add(loss, metric.sum, {
         what: what.join('_'),
         ...(kind === 'refused' && { reason: label ?? '' }),
       });
@@ -131,39 +126,41 @@ function addMetric(page: Page, metric: Metric): void {
   }
   if ((row.label === undefined) !== (label === undefined)) return;
   const labels = { ...row.labels, ...(row.label !== undefined && { [row.label]: label ?? '' }) };
-  if (type === 'gauge') page.set(row.name, row.help, metric.value, labels);
-  else if (type === 'counter') page.count(row.name, row.help, metric.sum, labels);
-  else if (row.isLevel) page.set(row.name, row.help, metric.newest.at(-1) ?? 0, labels);
+  if (type === 'gauge') page.add(row.name, metric.value, labels);
+  else if (type === 'counter') page.add(row.name, metric.sum, labels);
+  else if (row.seconds === undefined) page.add(row.name, metric.newest.at(-1) ?? 0, labels);
   else {
-    page.count(`${row.name}s`, row.help, metric.count, labels);
-    page.count(`${row.name}_seconds`, `${row.help} Their duration.`, metric.sum / 1_000, labels);
+    page.add(row.name, metric.count, labels);
+    page.add(row.seconds, metric.sum / 1_000, labels);
   }
 }
 
-/** The figures of one request. */
+interface Family {
+  readonly help: string;
+  readonly labels: readonly string[];
+}
+
+/** The metrics of one scrape. */
 class Page {
   readonly registry = new Registry();
 
-  /** `labelNames`: those of all series with this name. */
-  set(
-    name: string,
-    help: string,
-    value: number,
-    labels: Labels = {},
-    labelNames = Object.keys(labels),
-  ): void {
-    const gauge = this.registry.getSingleMetric(`tserf_${name}`) as Gauge | undefined;
-    (gauge ?? new Gauge(this.#options(name, help, labelNames))).set(labels, value);
+  /** Adds a series with the current value of a gauge, or the total of a counter since startup. */
+  add(name: FamilyName, value: number, labels: Labels = {}): void {
+    if (name.endsWith('_total')) this.#counter(name, families[name]).inc(labels, value);
+    else this.gauge(name, families[name]).set(labels, value);
   }
 
-  /** The total of something since the start. */
-  count(name: string, help: string, total: number, labels: Labels = {}): void {
-    const full = `${name}_total`;
-    const counter = this.registry.getSingleMetric(`tserf_${full}`) as Counter | undefined;
-    (counter ?? new Counter(this.#options(full, help, Object.keys(labels)))).inc(labels, total);
+  gauge(name: string, family: Family): Gauge {
+    const known = this.registry.getSingleMetric(`tserf_${name}`) as Gauge | undefined;
+    return known ?? new Gauge(this.#options(name, family));
   }
 
-  #options(name: string, help: string, labelNames: string[]) {
-    return { name: `tserf_${name}`, help, labelNames, registers: [this.registry] };
+  #counter(name: string, family: Family): Counter {
+    const known = this.registry.getSingleMetric(`tserf_${name}`) as Counter | undefined;
+    return known ?? new Counter(this.#options(name, family));
+  }
+
+  #options(name: string, { help, labels }: Family) {
+    return { name: `tserf_${name}`, help, labelNames: labels, registers: [this.registry] };
   }
 }

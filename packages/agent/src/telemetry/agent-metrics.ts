@@ -5,22 +5,29 @@ import type { Metrics, MetricTable } from '@tserf/core/internal';
  * The metrics of the agent's own thread; those of the engine are in core's `node-metrics.ts`. To add a counter, add a row
  * and call `agent.telemetry.metrics.add(name)` where it counts.
  *
+ * The comment above a row is its description in docs/reference/metrics.md.
+ *
  * Give it a name without dots: then statsd, statsite, SIGUSR1 and `tserf info` show it. Names with dots are Serf's
  * (protocol/agent §13.2); `tserf info` does not show them.
  */
 export const agentMetrics = {
-  /** RPC connections and commands. */
+  /** RPC connections accepted. */
   'agent.ipc.accept': 'counter',
+  /** RPC commands received. */
   'agent.ipc.command': 'counter',
-  /** Milliseconds of each handler run, by script. */
+  /** Duration of a handler run, in milliseconds, with the script as a suffix. */
   'agent.invoke': 'sample',
-  /** What keeps the event loop busy. */
+  /** Active resources, such as sockets and timers, that keep the event loop alive. */
   'runtime.num_goroutines': 'gauge',
-  /** Bytes of the heap, and of the whole process. */
+  /** Heap in use, in bytes. */
   'runtime.alloc_bytes': 'gauge',
+  /** Resident memory of the process, in bytes. */
   'runtime.sys_bytes': 'gauge',
+  /** Total time spent in garbage collection, in nanoseconds. */
   'runtime.total_gc_pause_ns': 'gauge',
+  /** Number of garbage collections. */
   'runtime.total_gc_runs': 'gauge',
+  /** Duration of a garbage collection, in nanoseconds. */
   'runtime.gc_pause_ns': 'sample',
 } as const satisfies MetricTable;
 

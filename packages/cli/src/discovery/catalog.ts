@@ -60,10 +60,13 @@ export class Catalog {
       (name) => findDependency(this.#cliDir, name) ?? [],
     );
     const found = collect(packages, ['help', ...namesOf(this.#own)], loadBuiltIn);
-    for (const { name, summary, packageName } of optionalCommands) {
+    for (const { name, summary, group, packageName } of optionalCommands) {
       if (named([...found.commands, ...found.broken], name) !== undefined) continue;
       const message = `"tserf ${name}" needs the package ${packageName}`;
-      found.commands.push(failing(name, summary, message, `npm install -g ${packageName}`));
+      found.commands.push({
+        ...failing(name, summary, message, `npm install -g ${packageName}`),
+        group,
+      });
     }
     this.#builtIn = found;
     return found;
@@ -108,7 +111,12 @@ function collect(
   for (const [name, declarations] of claims) {
     const [first] = declarations;
     if (declarations.length === 1) {
-      found.commands.push({ name, summary: first.summary, load: () => load(first) });
+      found.commands.push({
+        name,
+        summary: first.summary,
+        group: first.group,
+        load: () => load(first),
+      });
       continue;
     }
     // Picking one would let a newly installed package take over a command unnoticed.

@@ -11,6 +11,8 @@ export const commandName = /^[a-z][a-z0-9-]{0,31}$/;
 export interface Declaration {
   readonly name: string;
   readonly summary: string;
+  /** Its heading in `tserf --help`. */
+  readonly group: string | undefined;
   /** What to import, such as `@acme/backup/commands`. */
   readonly specifier: string;
   readonly owner: PackageLocation;
@@ -54,14 +56,22 @@ export function readDeclarations(
         'the name must be up to 32 lowercase letters, digits and "-", starting with a letter',
       );
     if (!isObject(entry)) return invalid('expected an object with "summary" and "export"');
-    const { summary, export: subpath } = entry;
+    const { summary, group, export: subpath } = entry;
     if (typeof summary !== 'string' || summary === '')
       return invalid('"summary" must be a line of text');
+    if (group !== undefined && (typeof group !== 'string' || group === ''))
+      return invalid('"group" must be a line of text');
     if (typeof subpath !== 'string' || !isSubpath(subpath) || !exports)
       return invalid(
         '"export" must be a subpath in the package\'s "exports", such as "./commands"',
       );
-    return { name, summary: showValue(summary), specifier: owner.name + subpath.slice(1), owner };
+    return {
+      name,
+      summary: showValue(summary),
+      group: group && showValue(group),
+      specifier: owner.name + subpath.slice(1),
+      owner,
+    };
   });
 }
 

@@ -3,10 +3,16 @@
  * `tserf` can say what to install, and so that no other package can take their place.
  */
 export const optionalCommands = [
-  { name: 'aws', summary: 'Runs clusters on Amazon EC2', packageName: '@tserf/aws-tools' },
+  {
+    name: 'aws',
+    summary: 'Runs clusters on Amazon EC2',
+    group: 'Create and simulate clusters',
+    packageName: '@tserf/aws-tools',
+  },
   {
     name: 'docker',
     summary: 'Runs clusters in Docker containers',
+    group: 'Create and simulate clusters',
     packageName: '@tserf/docker-tools',
   },
 ] as const;

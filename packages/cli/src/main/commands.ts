@@ -1,7 +1,7 @@
 import { type CommandEntry, commandTable } from '@tserf/command';
 import type { Catalog } from '../discovery/catalog.js';
 
-/** The commands that are part of this package. To add one, add a file in `commands/` and a row here. */
+/** The commands that are part of this package. To add one, add a file in `commands/`, a row here, and its name in `command-groups.ts`. */
 export const ownCommands = (catalog: () => Catalog): readonly CommandEntry[] =>
   commandTable({
     agent: ['Runs an agent: one node of a cluster', () => import('../commands/agent.js')],

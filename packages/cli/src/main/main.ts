@@ -5,7 +5,6 @@ import {
   type CommandEntry,
   type Connect,
   didYouMean,
-  formatCommandRows,
   type Io,
   isHelpFlag,
   printLine,
@@ -13,6 +12,7 @@ import {
 } from '@tserf/command';
 import { Catalog } from '../discovery/catalog.js';
 import { LoadError } from '../discovery/load.js';
+import { formatCommandGroups } from './command-groups.js';
 import { ownCommands } from './commands.js';
 
 /** Exit code for a missing or unknown command. */
@@ -86,14 +86,14 @@ function versionLine(argv: readonly string[]): readonly string[] {
   return ['version', ...beforeDoubleDash(argv).filter(isHelpFlag)];
 }
 
-/** Answers a command line without a known command, with Serf's list of commands and the reason. */
+/** Answers a command line without a known command, with the list of commands and the reason. */
 function explainCommands(
   catalog: Catalog,
   { name, wantsHelp }: CommandLine,
   { stderr }: Io,
 ): number {
   const { commands, problems } = catalog.list();
-  const list = `Usage: tserf [--version] [--help] <command> [<args>]\n\nAvailable commands are:\n${formatCommandRows(commands)}\n`;
+  const list = `Usage: tserf [--version] [--help] <command> [<args>]\n\n${formatCommandGroups(commands)}`;
   const warnings = problems.map((problem) => `Warning: ${showText(problem)}\n`).join('');
   if (name === undefined || name === 'help') {
     printLine(stderr, list + warnings + NEXT_STEPS);

@@ -144,10 +144,10 @@ test("finding one of the CLI's own commands reads nothing from disk", () => {
 });
 
 test.each(optionalCommands)('$packageName declares $name as tserf expects', (optional) => {
-  const { name, summary, packageName } = optional;
+  const { name, summary, group, packageName } = optional;
   const file = new URL(`../../../../node_modules/${packageName}/package.json`, import.meta.url);
 
   expect(JSON.parse(readFileSync(file, 'utf8')).tserf.commands).toEqual({
-    [name]: { summary, export: './commands' },
+    [name]: { summary, group, export: './commands' },
   });
 });

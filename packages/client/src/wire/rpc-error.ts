@@ -1,36 +1,34 @@
 export const callErrorCodes = [
+  /** The plugin is not running on that node, or does not declare this call. */
   'NO_PLUGIN',
+  /** The input is too large or does not match its schema. */
   'INVALID_INPUT',
+  /** The signature was not accepted, or the plugin declined the call. */
   'REFUSED',
+  /** Too many calls are waiting, so this one was not started. */
   'BUSY',
+  /** The plugin threw an error or timed out. */
   'FAILED',
+  /** The reply does not match its schema. */
   'INVALID_REPLY',
 ] as const;
 
-/**
- * Why a declared request or query did not succeed.
- *
- * - `NO_PLUGIN`: the plugin does not run on that node, or does not declare this call.
- * - `INVALID_INPUT`: the input is too large or does not match its schema.
- * - `REFUSED`: the signature was not accepted, or the plugin declined.
- * - `BUSY`: too many calls are waiting; this one was not started.
- * - `FAILED`: the plugin threw an error or timed out.
- * - `INVALID_REPLY`: the reply does not match its schema.
- */
+/** Why a declared request or query failed. docs/reference/errors.md explains each code. */
 export type CallErrorCode = (typeof callErrorCodes)[number];
 
 export type RpcErrorCode =
   | CallErrorCode
-  /** The connection failed; `cause` is the error of Node.js, if there is one. */
+  /** No agent is listening at the address. `cause` is the Node.js error, if there is one. */
   | 'CONNECT_FAILED'
-  /** The connection ended before the reply (`client closed`) or within it (`EOF`). */
+  /** The connection closed before the reply was complete, so the request may have run. From `Client.connect`, check that the port is the RPC port. */
   | 'CLOSED'
+  /** The agent did not reply in time. */
   | 'TIMEOUT'
-  /** The agent runs Serf, so it cannot send a declared query. */
+  /** The agent runs Serf, which cannot send a declared query. */
   | 'UNSUPPORTED'
-  /** The agent refused the request. The message is the agent's. */
+  /** The agent refused the request, and the message says why. A key change fails with a `KeyError`, which has a `report`. */
   | 'REFUSED'
-  /** The other side does not speak this protocol. `cause` has the details. Serf's message is `client closed`. */
+  /** The server does not speak Serf's RPC protocol. `cause` has the details; the message is Serf's `client closed`. */
   | 'PROTOCOL';
 
 /** A request to an agent failed. */

@@ -8,6 +8,8 @@ export interface CommandEntry {
   readonly name: string;
   /** One line for the list of commands. */
   readonly summary: string;
+  /** The heading under which `tserf --help` lists a top-level command. */
+  readonly group?: string | undefined;
   load(): Promise<Command>;
 }
 
@@ -25,6 +27,10 @@ export interface CommandEnvironment {
 /** A command, or a group of commands such as `tserf config`. `defineCommand` and `defineCommandGroup` create them. */
 export interface Command {
   readonly flags: FlagTable;
+  /** The source of its help. A group that only has subcommands has none. */
+  readonly text?: CommandText;
+  /** The description of a group. */
+  readonly overview?: CommandText['description'];
   readonly argument?: ArgumentKind | undefined;
   /** The commands of a group. */
   readonly commands?: readonly CommandEntry[];

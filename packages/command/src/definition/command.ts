@@ -60,7 +60,7 @@ export function defineCommand<const T extends FlagTable>(
       return printUsageError(context, error.message + guess);
     }
   };
-  return { flags, argument, help, run };
+  return { flags, text: definition, argument, help, run };
 }
 
 /** Whether `args` has a help flag that is meant for this command, and not for a program that the command runs. */
@@ -182,6 +182,7 @@ export function defineCommandGroup(group: CommandGroupDefinition): Command {
   return {
     flags: {},
     ...otherwise,
+    overview: group.description,
     commands,
     help,
     async run(args, parent) {

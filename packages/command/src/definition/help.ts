@@ -42,19 +42,30 @@ export function didYouMean(typed: string | undefined, words: readonly string[]):
   return nearest === undefined ? '' : `. Did you mean "${nearest}"?`;
 }
 
-/** One indented line for each command, sorted by name, in Serf's layout (protocol/command-line §2). */
-export function formatCommandRows(table: readonly CommandEntry[]): string {
-  const width = Math.max(0, ...table.map(({ name }) => name.length));
+/** One indented line for each command, sorted by name. Names are padded to `width`, by default that of the longest. */
+export function formatCommandRows(
+  table: readonly CommandEntry[],
+  width = Math.max(0, ...table.map(({ name }) => name.length)),
+): string {
   return sortedByName(table)
     .map(({ name, summary }) => `    ${name.padEnd(width)}    ${summary}\n`)
     .join('');
 }
 
-function formatFlags(flags: FlagTable): string {
-  const rows = Object.entries(flags).map(([name, flag]) => ({
-    form: flag.value === '' ? `-${name}` : `-${name}=${flag.value}`,
+/** How the help shows a flag: its form, such as `-format=FORMAT`, and its description. */
+export function describeFlag(
+  name: string,
+  flag: FlagTable[string],
+): { form: string; about: string } {
+  const separator = flag.value.includes('=') ? ' ' : '=';
+  return {
+    form: flag.value === '' ? `-${name}` : `-${name}${separator}${flag.value}`,
     about: flag.about + choicesNote(flag) + defaultNote(flag),
-  }));
+  };
+}
+
+function formatFlags(flags: FlagTable): string {
+  const rows = Object.entries(flags).map(([name, flag]) => describeFlag(name, flag));
   const column = Math.max(0, ...rows.map(({ form }) => form.length)) + 2;
   return rows
     .map(({ form, about }) => {

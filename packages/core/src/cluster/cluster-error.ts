@@ -2,21 +2,21 @@ import type { EngineStartErrorCode } from '../engine/engine-parts.js';
 import type { KeyReport } from '../serf/output.js';
 
 export type ClusterErrorCode =
-  /** The start failed. */
   | EngineStartErrorCode
+  /** The keyring file is not a JSON list of valid keys. */
   | 'BAD_KEYRING_FILE'
-  /** None of the addresses to join answered. */
+  /** No address answered. A `JoinError` has each reason in `errors`. Fix the addresses, or use `seeds` instead of `join`. */
   | 'JOIN_FAILED'
-  /** The node refused a request, or could not finish it in time. */
+  /** The node refused the operation, such as an event that is too large, or could not finish it in time. */
   | 'REFUSED'
   | RequestErrorCode
-  /** A change of keys failed on some members. */
+  /** A key change failed on some members. A `KeysError` names them in `report`. Retry when they are back. */
   | 'KEYS_FAILED'
-  /** Another member has this node's name and won the vote of the cluster. The node was shut down. */
+  /** Another member has the same name and won the cluster's vote, so this node was shut down. Use unique names. */
   | 'NAME_CONFLICT'
-  /** The handle was shut down. */
+  /** The `Cluster` has been shut down. */
   | 'SHUT_DOWN'
-  /** The engine failed. `cause` is the error. */
+  /** The gossip engine crashed with the error in `cause`. Start a new `Cluster`, and report the bug. */
   | 'ENGINE_DIED';
 
 /** Why a request failed. After `UNREACHABLE` and `TIMEOUT`, the responder may or may not have run. */

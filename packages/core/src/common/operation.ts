@@ -1,14 +1,18 @@
 /** What kind of problem ended an operation. The command line has an exit code for each. */
 export type OperationErrorCode =
-  /** Docker or AWS does not answer, or does not accept this user. */
+  /** Docker or AWS does not respond, or does not accept this user. */
   | 'UNREACHABLE'
+  /** The named resource does not exist. */
   | 'NOT_FOUND'
-  /** Something else has the name or the addresses, or what exists has other settings. */
+  /** The name or the addresses are taken, or an existing resource has different settings. */
   | 'CONFLICT'
+  /** The operation did not finish in time. */
   | 'TIMEOUT'
+  /** The operation was interrupted. */
   | 'ABORTED'
-  /** An argument is wrong. */
+  /** An argument is invalid. */
   | 'INVALID'
+  /** The operation failed for another reason. */
   | 'FAILED';
 
 export interface OperationErrorOptions extends ErrorOptions {

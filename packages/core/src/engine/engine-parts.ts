@@ -26,11 +26,17 @@ export class EngineStartError extends Error {
 }
 
 export type EngineStartErrorCode =
+  /** An option has the wrong type or an invalid value. The message names it. */
   | 'BAD_OPTION'
+  /** The gossip port is already in use. Choose another `bind` address. */
   | 'ADDRESS_IN_USE'
+  /** The gossip address cannot be bound. Choose another `bind` address. */
   | 'BIND_FAILED'
+  /** The machine has no private address to advertise. Set `advertise`, or `bind` to one address. */
   | 'NO_ADDRESS'
+  /** A key is not the base64 encoding of 16, 24 or 32 bytes. `tserf keygen` generates one. */
   | 'BAD_KEY'
+  /** The snapshot cannot be opened. Check its directory and owner. */
   | 'BAD_SNAPSHOT';
 
 /** The largest packet: it fits into any network, including tunnels (protocol/wire §4.3). */

@@ -3,113 +3,175 @@ import type { Metrics, MetricTable } from './metrics.js';
 /**
  * Every metric of a node. To add a counter, add a row and call `metrics.add(name)` where it counts.
  *
+ * The comment above a row is its description in docs/reference/metrics.md.
+ *
  * Give it a name without dots: then statsd, statsite, SIGUSR1 and `tserf info` show it. Names with dots are Serf's
  * (protocol/agent §13.2); `tserf info` does not show them.
  */
 export const nodeMetrics = {
   // Membership
+  /** This node's Lifeguard health score, from 0 (healthy) to 8. */
   'memberlist.health.score': 'gauge',
-  /** Members by state. */
+  /** Members by state, with the suffix `.alive`, `.suspect`, `.dead` or `.left`. */
   'memberlist.node.instances': 'gauge',
-  /** Messages that changed what this node knows about a member. */
+  /** Alive messages that changed this node's view of a member. */
   'memberlist.msg.alive': 'counter',
+  /** Suspect messages that changed this node's view of a member. */
   'memberlist.msg.suspect': 'counter',
+  /** Dead messages that changed this node's view of a member. */
   'memberlist.msg.dead': 'counter',
-  /** Probes without any answer. */
+  /** Probes that got no response. */
   'memberlist.degraded.probe': 'counter',
-  /** Members that were declared failed before enough other members confirmed the suspicion. */
+  /** Members declared failed before enough others confirmed the suspicion. */
   'memberlist.degraded.timeout': 'counter',
+  /** Membership messages waiting to be gossiped. */
   'memberlist.queue.broadcasts': 'sample',
-  /** Milliseconds of each probe, gossip round, and state exchange that this node began. */
+  /** Duration of a probe, in milliseconds. */
   'memberlist.probeNode': 'sample',
+  /** Duration of a gossip round, in milliseconds. */
   'memberlist.gossip': 'sample',
+  /** Duration of a push/pull that this node started, in milliseconds. */
   'memberlist.pushPullNode': 'sample',
-  /** Milliseconds until the direct answer to a probe. Serf does not have it. */
+  /** Round-trip time of a direct probe, in milliseconds. Serf does not have this metric. */
   'tserf.rtt': 'sample',
+  /** Membership messages dropped because the gossip queue was full. */
   dropped_broadcasts: 'counter',
-  /** By reason. */
+  /** Messages that were rejected, by reason. */
   refused_message: 'counter',
 
   // Events, queries and members
-  /** Delivered to the application: all, and by name. */
+  /** User events delivered, in total and with the event name as a suffix. */
   'serf.events': 'counter',
+  /** Queries delivered, in total and with the query name as a suffix. */
   'serf.queries': 'counter',
+  /** Acknowledgments of this node's queries. */
   'serf.query_acks': 'counter',
+  /** Duplicate acknowledgments of this node's queries. */
   'serf.query_duplicate_acks': 'counter',
+  /** Responses to this node's queries. */
   'serf.query_responses': 'counter',
+  /** Duplicate responses to this node's queries. */
   'serf.query_duplicate_responses': 'counter',
+  /** Members that joined. */
   'serf.member.join': 'counter',
+  /** Members that left. */
   'serf.member.left': 'counter',
+  /** Members that failed. */
   'serf.member.failed': 'counter',
+  /** Changes to the tags of members. */
   'serf.member.update': 'counter',
+  /** Failed members that came back within a minute. */
   'serf.member.flap': 'counter',
-  /** Bytes of each message. */
+  /** Size of a received message, in bytes. */
   'serf.msgs.received': 'sample',
+  /** Size of a sent message, in bytes. */
   'serf.msgs.sent': 'sample',
-  /** Messages that wait to be sent. */
+  /** Join and leave intents waiting to be gossiped. */
   'serf.queue.Intent': 'sample',
+  /** User events waiting to be gossiped. */
   'serf.queue.Event': 'sample',
+  /** Queries waiting to be gossiped. */
   'serf.queue.Query': 'sample',
+  /** Failed members that came back within a minute. An increase points to overloaded members or a bad network. */
   flaps: 'counter',
+  /** Malformed messages. An increase means that another process, or an attacker, sends to this port. */
   bad_messages: 'counter',
+  /** Events that arrived too late to be checked for duplicates. */
   old_events: 'counter',
+  /** Queries that arrived too late to be checked for duplicates. */
   old_queries: 'counter',
+  /** Join and leave intents for unknown members that exceeded the limit. */
   refused_intents: 'counter',
+  /** Join and leave intents dropped because the gossip queue was full. */
   dropped_intents: 'counter',
+  /** User events dropped because the gossip queue was full. Send fewer events. */
   dropped_event_messages: 'counter',
+  /** Queries dropped because the gossip queue was full. Send fewer queries. */
   dropped_query_messages: 'counter',
+  /** Former members that this node still tries to contact occasionally. */
   lost_peers: 'gauge',
 
   // Coordinates
-  /** How far this node moved with each round trip, in milliseconds. */
+  /** How far a round trip moved this node's coordinate, in milliseconds. */
   'serf.coordinate.adjustment-ms': 'sample',
+  /** Invalid coordinates received from other members. */
   'serf.coordinate.rejected': 'counter',
+  /** Round trips that were measured as zero. */
   'serf.coordinate.zero-rtt': 'counter',
+  /** Invalid coordinates received from other members. */
   rejected_coordinates: 'counter',
 
   // Network
-  /** Bytes. */
+  /** Bytes sent over UDP. */
   'memberlist.udp.sent': 'counter',
+  /** Bytes received over UDP. */
   'memberlist.udp.received': 'counter',
+  /** Bytes sent over TCP. */
   'memberlist.tcp.sent': 'counter',
-  /** Connections. */
+  /** TCP connections accepted. */
   'memberlist.tcp.accept': 'counter',
+  /** TCP connections opened. */
   'memberlist.tcp.connect': 'counter',
-  /** Bytes of the last state that this node sent, and of each that it received. */
+  /** Size of the state that this node last sent in a push/pull, in bytes. */
   'memberlist.size.local': 'gauge',
+  /** Size of the state received in a push/pull, in bytes. */
   'memberlist.size.remote': 'sample',
+  /** UDP packets received. It should never stop increasing. */
   packets_received: 'counter',
+  /** Packets dropped because too many were waiting to be sent. */
   dropped_sends: 'counter',
+  /** Packets that the operating system failed to send. */
   failed_sends: 'counter',
-  /** By reason. */
+  /** UDP packets that were rejected, by reason. */
   refused_packet: 'counter',
+  /** TCP streams that were rejected, by reason. */
   refused_stream: 'counter',
+  /** Input rejected because its source address is not allowed. */
   refused_source: 'counter',
+  /** TCP connections closed because the connection limit was reached. */
   dropped_streams: 'counter',
+  /** Push/pulls refused because too many were in progress. */
   dropped_push_pulls: 'counter',
+  /** Direct queries, their responses, and large responses sent over TCP. */
   sent_user_streams: 'counter',
+  /** Direct queries and responses that could not be sent over TCP. */
   failed_user_streams: 'counter',
+  /** Direct queries and responses over TCP that were dropped at a limit. */
   dropped_user_streams: 'counter',
+  /** Messages that could not be decrypted. */
   encryption_failures: 'counter',
 
-  /** Timers that are not due yet. */
+  /** Pending timers of the gossip engine. It should not keep growing. */
   timers: 'gauge',
 
   // Files
+  /** Duration of a write to the snapshot, in milliseconds. */
   'serf.snapshot.appendLine': 'sample',
+  /** Duration of a snapshot compaction, in milliseconds. */
   'serf.snapshot.compact': 'sample',
+  /** Size of the snapshot, in bytes. */
   snapshot_bytes: 'gauge',
+  /** Lines written to the snapshot. */
   snapshot_lines: 'counter',
+  /** Compactions of the snapshot. */
   snapshot_compactions: 'counter',
+  /** Failed writes to the snapshot, usually because the disk is full or not writable. */
   snapshot_errors: 'counter',
+  /** Members left out of the snapshot because its format cannot hold their name. */
   snapshot_unwritable_names: 'counter',
+  /** Failed writes to the keyring file. */
   failed_keyring_writes: 'counter',
 
   // The way to the application
+  /** Events dropped because the main thread was too busy to receive them. */
   dropped_events: 'counter',
+  /** Log lines dropped because the main thread was too busy to receive them. */
   dropped_log_lines: 'counter',
+  /** Query responses dropped because the main thread was too busy to receive them. */
   dropped_query_answers: 'counter',
+  /** Events dropped because a reader of `cluster.events()` was too slow. */
   dropped_deliveries: 'counter',
+  /** Queries left unanswered because too many were already in progress. */
   unanswered_queries: 'counter',
 } as const satisfies MetricTable;
 

@@ -210,10 +210,20 @@ export const changeSchema = z.object({
 
 export const historyRequestSchema = z.strictObject({
   before: z.string().optional().describe('The `id` of the last entry of the previous page.'),
-  kind: z.string().max(100).optional().describe('Kinds of entries, separated by commas.'),
+  kind: z
+    .string()
+    .max(100)
+    .optional()
+    .describe('Comma-separated kinds of entries: `node`, `release`, `event`, `query` or `plugin`.'),
   node: z.string().optional().describe('Only entries about this node.'),
   text: z.string().max(200).optional().describe('Words that must all occur, ignoring case.'),
-  limit: z.coerce.number().int().min(1).max(1_000).default(100),
+  limit: z.coerce
+    .number()
+    .int()
+    .min(1)
+    .max(1_000)
+    .default(100)
+    .describe('The maximum number of entries.'),
 });
 
 export const historySchema = z.object({

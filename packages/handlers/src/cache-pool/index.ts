@@ -6,30 +6,45 @@ import { keepPool, type PoolTarget } from '../shared/pool/pool-keeper.js';
 const options = z
   .strictObject({
     ...backEndOptions,
-    /** The name of the pool in twemproxy's statistics. */
     pool: z
       .string()
       .regex(/^[\w-]+$/, 'expected letters, digits, - and _')
-      .default('cache'),
-    /** Where twemproxy listens: `host:port`, or the path of a socket. */
+      .default('cache')
+      .describe('The name of the pool in twemproxy.'),
     listen: z
       .string()
       .regex(/^[\w.:/[\]-]+$/, 'expected an address such as 127.0.0.1:22121')
-      .default('127.0.0.1:22121'),
-    /** Whether the servers are Redis, and not memcached. */
-    redis: z.boolean().default(false),
-    /** More settings of twemproxy, such as `timeout`. */
+      .default('127.0.0.1:22121')
+      .describe('The address that twemproxy listens on: `HOST:PORT` or the path of a socket.'),
+    redis: z.boolean().default(false).describe('`true` for Redis servers, `false` for memcached.'),
     settings: z
       .record(z.string().regex(/^\w+$/), z.union([z.string(), z.int(), z.boolean()]))
-      .default({}),
-    /** The configuration file of twemproxy. */
-    file: z.string().min(1).optional(),
-    /** A command that fails when `file` is wrong. */
-    check: z.string().default('nutcracker -t -c {}'),
-    /** A command that runs when `file` has changed; or `json`, when there is no `file`. */
-    reload: z.string().optional(),
-    /** A JSON list of the servers, for applications. */
-    json: z.string().min(1).optional(),
+      .default({})
+      .describe(
+        'Additional twemproxy settings, such as `{ timeout: 400 }`. `hash` is `murmur` unless you set it here.',
+      ),
+    file: z
+      .string()
+      .min(1)
+      .optional()
+      .describe(
+        'The twemproxy configuration file. The plugin writes all of it. At least one of `file` and `json` is required.',
+      ),
+    check: z
+      .string()
+      .default('nutcracker -t -c {}')
+      .describe('A command that fails if `file` is invalid. `{}` is the path of the file.'),
+    reload: z
+      .string()
+      .optional()
+      .describe(
+        'A command that runs after `file` has changed, or after `json` has changed if there is no `file`.',
+      ),
+    json: z
+      .string()
+      .min(1)
+      .optional()
+      .describe('The path of a JSON list of the servers, for applications to read.'),
   })
   .refine(({ file, json }) => file !== undefined || json !== undefined, {
     error: "needs 'file', 'json' or both",

@@ -3,22 +3,42 @@ import { serviceShape } from '@tserf/rollout';
 
 export const ruleSchema = z
   .strictObject({
-    /** An absolute path. `*` stands for any characters except a slash, and `**` for any characters. */
-    path: z.string().startsWith('/', 'must be an absolute path'),
-    /** Must succeed before the file is replaced. `{}` is the path of the new file. */
-    validate: z.string().min(1).optional(),
-    /** Runs after the file was replaced. */
-    reload: z.string().min(1).optional(),
-    /** Whether the sender of a file may bring other commands: it can then do everything that the user of this agent can do. */
-    allow_commands: z.boolean().default(false),
-    /** The service that reads the file. Without it, a change drains nothing, and `health` is not watched between rollouts. */
+    path: z
+      .string()
+      .startsWith('/', 'must be an absolute path')
+      .describe(
+        'An absolute path. `*` matches any characters except a slash, and `**` matches any characters.',
+      ),
+    validate: z
+      .string()
+      .min(1)
+      .optional()
+      .describe(
+        'A command that must succeed before the file is replaced. `{}` is the path of the new file.',
+      ),
+    reload: z
+      .string()
+      .min(1)
+      .optional()
+      .describe(
+        'A command that makes the service read the file after it was replaced. `{}` is the path of the file, here and in `health` and `log`.',
+      ),
+    allow_commands: z
+      .boolean()
+      .default(false)
+      .describe(
+        "Whether a push may supply its own commands. The sender can then do anything that the agent's user can.",
+      ),
     service: z
       .string()
       .regex(
         serviceNamePattern,
         "must have 1 to 64 letters, digits, dots, dashes or underscores, and be neither 'true' nor 'false'",
       )
-      .optional(),
+      .optional()
+      .describe(
+        'The service that reads the file, which `drain` requires. With it, `health` keeps running between rollouts, and a node where the check fails lists the service in its `down` tag.',
+      ),
     ...serviceShape,
   })
   .refine(({ drain, service }) => drain === undefined || service !== undefined, {
@@ -29,12 +49,21 @@ export const ruleSchema = z
 export type Rule = z.output<typeof ruleSchema>;
 
 export const options = z.strictObject({
-  /** The files that others may write on this node. */
-  files: z.array(ruleSchema).superRefine(reportShadowed).default([]),
-  /** The directory that paths begin in: where a container sees the files of its host, for example. */
-  root: z.string().startsWith('/', 'must be an absolute path').default('/'),
-  /** Templates are rendered again when no member has changed for this time. */
-  quiet_period: duration('2s'),
+  files: z
+    .array(ruleSchema)
+    .superRefine(reportShadowed)
+    .default([])
+    .describe('The files that this node accepts. The first entry that matches a path applies.'),
+  root: z
+    .string()
+    .startsWith('/', 'must be an absolute path')
+    .default('/')
+    .describe(
+      "The directory that paths are resolved against, for an agent in a container that has the host's files mounted elsewhere.",
+    ),
+  quiet_period: duration('2s').describe(
+    'Templates are rendered again once the membership has been stable for this long.',
+  ),
 });
 
 /** Every rollout plugin also has the option `unsigned`. */

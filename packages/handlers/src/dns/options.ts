@@ -24,7 +24,6 @@ const seconds = z
 const portError = 'must be a port number from 1 to 65535';
 
 const updateOptions = z.strictObject({
-  /** The primary server of the zone: `ns1.example.com`, `10.0.0.53`, `10.0.0.53:5353` or `[fd00::53]:53`. */
   server: z
     .string({ error: 'must be the address of a DNS server, such as 10.0.0.53' })
     .transform((text, context) => {
@@ -32,78 +31,110 @@ const updateOptions = z.strictObject({
       if (server !== undefined) return server;
       context.addIssue('must be the address of a DNS server, such as 10.0.0.53 or 10.0.0.53:5353');
       return z.NEVER;
-    }),
-  key: z.strictObject(
-    {
-      name: domain('ddns-key'),
-      algorithm: z
-        .enum(['hmac-sha256', 'hmac-sha512', 'hmac-sha384', 'hmac-sha224', 'hmac-sha1'], {
-          error: 'must be hmac-sha256, hmac-sha512, hmac-sha384, hmac-sha224 or hmac-sha1',
-        })
-        .default('hmac-sha256'),
-      // The messages never contain the value.
-      secret: z
-        .string({ error: 'must be the secret of the key, as text in base64' })
-        .regex(/^([A-Za-z0-9+/]{4})+([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/, {
-          error: 'must be the secret of the key in base64, as tsig-keygen prints it',
-        })
-        .transform((text) => Buffer.from(text, 'base64')),
-    },
-    { error: 'must have the name and the secret of a TSIG key' },
-  ),
-  /** Marks the records that this cluster has written. Clusters that write into the same zone need different ones. */
+    })
+    .describe(
+      'The primary server of the zones, with a port unless it is 53: `ns1.example.com`, `10.0.0.53:5353` or `[fd00::53]:53`.',
+    ),
+  key: z
+    .strictObject(
+      {
+        name: domain('ddns-key').describe('The name of the key.'),
+        algorithm: z
+          .enum(['hmac-sha256', 'hmac-sha512', 'hmac-sha384', 'hmac-sha224', 'hmac-sha1'], {
+            error: 'must be hmac-sha256, hmac-sha512, hmac-sha384, hmac-sha224 or hmac-sha1',
+          })
+          .default('hmac-sha256')
+          .describe('The algorithm of the key.'),
+        // The messages never contain the value.
+        secret: z
+          .string({ error: 'must be the secret of the key, as text in base64' })
+          .regex(/^([A-Za-z0-9+/]{4})+([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/, {
+            error: 'must be the secret of the key in base64, as tsig-keygen prints it',
+          })
+          .transform((text) => Buffer.from(text, 'base64'))
+          .describe('The secret of the key in base64, as `tsig-keygen` prints it.'),
+      },
+      { error: 'must have the name and the secret of a TSIG key' },
+    )
+    .describe('The TSIG key that signs the updates.'),
   owner: z
     .string()
     .regex(/^[a-z0-9]([a-z0-9-]{0,60}[a-z0-9])?$/, {
       error: 'must consist of lower-case letters, digits and hyphens',
     })
-    .default('tserf'),
-  /** Servers refuse more records of one type at one name. BIND's limit is `max-records-per-type`. */
-  max_records: z.int().min(1).max(1_000).default(100),
-  /** Seconds after the start until records of members that this agent does not know are deleted. */
-  cleanup_after: seconds.default(30),
+    .default('tserf')
+    .describe(
+      'Marks the records that this cluster has written. Clusters that write to the same zone need different owners.',
+    ),
+  max_records: z
+    .int()
+    .min(1)
+    .max(1_000)
+    .default(100)
+    .describe(
+      'The maximum number of records of one type per name. BIND refuses more than 100 unless you raise its `max-records-per-type`.',
+    ),
+  cleanup_after: seconds
+    .default(30)
+    .describe(
+      'How many seconds after startup the agent deletes the records of members that it does not know. Until then, they may still join.',
+    ),
 });
 
 export const options = z
   .strictObject({
-    /** The domain of the cluster. */
-    zone: domain('cluster.internal').refine((text) => !reverseZonePattern.test(text), {
-      error: 'must be a domain for names; reverse zones belong into reverse_zones',
-    }),
-    /** The zones for reverse lookups. */
+    zone: domain('cluster.internal')
+      .refine((text) => !reverseZonePattern.test(text), {
+        error: 'must be a domain for names; reverse zones belong into reverse_zones',
+      })
+      .describe('The domain of the cluster, such as `cluster.internal`.'),
     reverse_zones: z
       .array(
         domain('10.in-addr.arpa').refine((text) => reverseZonePattern.test(text), {
           error: 'must be a reverse zone such as 10.in-addr.arpa for 10.0.0.0/8',
         }),
       )
-      .default([]),
-    /** The tag of a member that contains the port of its service, for SRV records. */
-    port_tag: z.string().min(1).default('port'),
-    /** The service of each role: members leave the role while it is down or drained. */
+      .default([])
+      .describe(
+        "The reverse zones of the cluster's networks, such as `[0.10.in-addr.arpa]` for 10.0.0.0/16. The server then also answers that other addresses in these zones have no name. Without this option, it answers only for the addresses of members.",
+      ),
+    port_tag: z
+      .string()
+      .min(1)
+      .default('port')
+      .describe("The tag that holds the port of a member's service, for `SRV` records."),
     services: z
       .record(
         z.string(),
         z.string().regex(serviceNamePattern, 'must be the name of a check, such as web'),
       )
-      .default({}),
-    /** How many seconds resolvers may cache a record. */
-    ttl: seconds.default(10),
-    /** The address of this machine on which the server answers. Default: 127.0.0.1. */
+      .default({})
+      .describe(
+        'The service behind each role, such as `{ web: shop }`. A member is left out of the role while that service is down or drained. For a role without an entry, the check named after the role counts, as does a drain of any service.',
+      ),
+    ttl: seconds.default(10).describe('How many seconds resolvers may cache a record.'),
     listen: z
       .string()
       .refine((text) => isIP(text) !== 0, {
         error: 'must be an IP address of this machine, without a port, or 0.0.0.0 for all',
       })
-      .optional(),
-    /** The UDP and TCP port of the server. Default: 5300. */
+      .optional()
+      .describe(
+        'The IP address that the server listens on, or `0.0.0.0` for all addresses. Default: `127.0.0.1`.',
+      ),
     port: z
       .int({ error: `${portError} (the tag with the port of a service is port_tag)` })
       .min(1, { error: portError })
       .max(65_535, { error: portError })
-      .optional(),
-    /** Writes the records to an existing DNS server instead of answering queries. */
-    update: updateOptions.optional(),
+      .optional()
+      .describe(
+        'The UDP and TCP port of the server. Port 53 requires root or the `CAP_NET_BIND_SERVICE` capability; for the systemd service, set `AmbientCapabilities` in a drop-in. Default: `5300`.',
+      ),
+    update: updateOptions
+      .optional()
+      .describe(
+        'Writes the records to an existing DNS server instead of answering queries. It cannot be combined with `listen` or `port`.',
+      ),
   })
   .superRefine(({ update, listen, port }, context) => {
     if (update === undefined || (listen === undefined && port === undefined)) return;

@@ -4,12 +4,18 @@ export const optionsSchema = z.strictObject({
   allow: z
     .array(z.string().min(1))
     .optional()
-    .describe('The only commands that may run. `*` stands for a plain word. Default: all.'),
+    .describe(
+      'The only commands that may run. `*` matches one word of letters, digits and `_./@%+=:,-` that does not start with `-` or contain `..`. Default: all commands.',
+    ),
   allow_stdin: z
     .boolean()
     .optional()
-    .describe('Whether commands may get standard input. Default: only without `allow`.'),
-  time_limit: duration('1h').describe('A command is killed after this time.'),
+    .describe(
+      'Whether commands may receive standard input, from which an allowed program might read further commands. Default: `true` unless `allow` is set.',
+    ),
+  time_limit: duration('1h').describe(
+    'A command is killed after this time. The `-timeout` flag can only shorten it.',
+  ),
 });
 
 /** Has no meaning for a shell, is no flag, and leads into no parent directory. */

@@ -13,24 +13,47 @@ const options = z
     ...backEndOptions,
     haproxy: z
       .strictObject({
-        /** The path of the stats socket, with `level admin`. */
-        socket: z.string().min(1),
-        backend: name,
-        /** The state file that HAProxy reads at its start. */
-        state: z.string().min(1).optional(),
+        socket: z
+          .string()
+          .min(1)
+          .describe('The path of the stats socket, which needs `level admin`.'),
+        backend: name.describe('The name of the backend.'),
+        state: z
+          .string()
+          .min(1)
+          .optional()
+          .describe(
+            'The server state file to maintain, which HAProxy reads when it starts or reloads.',
+          ),
       })
-      .optional(),
+      .optional()
+      .describe(
+        'Updates an HAProxy backend through the runtime API, without a reload. At least one of `haproxy` and `nginx` is required.',
+      ),
     nginx: z
       .strictObject({
-        /** The name of the upstream block. Without it, the file has only the servers, for an `include` inside a block. */
-        upstream: name.optional(),
-        file: z.string().min(1),
-        check: z.string().default('nginx -t'),
-        reload: z.string().default('nginx -s reload'),
-        /** A change of weights alone waits until the last reload is this old. */
-        weight_interval: duration('1m'),
+        upstream: name
+          .optional()
+          .describe(
+            'The name of the upstream block. Without it, the file contains only the servers, for an `include` in your own block.',
+          ),
+        file: z
+          .string()
+          .min(1)
+          .describe('The file to write. The agent needs write access to its directory.'),
+        check: z
+          .string()
+          .default('nginx -t')
+          .describe(
+            'A command that validates the configuration. If it fails, the last good file is restored.',
+          ),
+        reload: z.string().default('nginx -s reload').describe('A command that reloads nginx.'),
+        weight_interval: duration('1m').describe(
+          'The minimum time between a reload and the next one that only changes weights.',
+        ),
       })
-      .optional(),
+      .optional()
+      .describe('Writes an nginx upstream to a file, and reloads nginx.'),
   })
   .refine(({ haproxy, nginx }) => haproxy !== undefined || nginx !== undefined, {
     error: "needs 'haproxy', 'nginx' or both",

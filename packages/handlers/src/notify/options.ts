@@ -7,17 +7,23 @@ export const webhookNames = Object.keys(webhooks) as (keyof typeof webhooks)[];
 export const optionsSchema = z
   .strictObject({
     ...z.strictObject(webhooks).partial().shape,
-    mail: mailOptions.optional(),
-    /** Whether to report on services, nodes and warnings. Without it, only events are sent. */
-    alerts: z.boolean().default(true),
-    /** A change waits this long for others, so that one cause gives one message. */
-    collect: duration('10s'),
-    /** A node that fails is reported after this time, unless a service is down because of it. */
-    failed_for: duration('1m'),
-    /** A problem that returns within this time is flapping. An event with the same text is sent at most once in it. */
-    quiet: duration('5m'),
-    /** Whether to mention new nodes. */
-    joins: z.boolean().default(false),
+    mail: mailOptions.optional().describe('Sends email through an SMTP server.'),
+    alerts: z
+      .boolean()
+      .default(true)
+      .describe(
+        'Whether to send alerts about services, nodes and warnings. With `false`, only events are sent.',
+      ),
+    collect: duration('10s').describe(
+      'How long a change waits for related ones, so that one cause produces one message. Raise it if your checks run less often than every 10 seconds.',
+    ),
+    failed_for: duration('1m').describe(
+      'How long a failed node may stay away before it is reported, unless a service is down because of it.',
+    ),
+    quiet: duration('5m').describe(
+      'A problem that returns within this time is reported as flapping, and its recovery is reported only once it has lasted this long. Events with the same text are sent once in this time, and the next message says how often they occurred.',
+    ),
+    joins: z.boolean().default(false).describe('Whether to report new nodes too.'),
   })
   .refine(
     (given) => given.mail !== undefined || webhookNames.some((name) => given[name] !== undefined),

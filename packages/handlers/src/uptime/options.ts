@@ -10,17 +10,24 @@ const network = z.string().refine((text) => {
 }, 'must be a network, such as 10.0.0.0/8');
 
 export const optionsSchema = z.strictObject({
-  /** The file system that `disk` reports: any path on it. */
-  disk: z.string().default('/'),
-  /** The services of this node, by name. */
+  disk: z
+    .string()
+    .default('/')
+    .describe('Any path on the file system whose usage this node reports.'),
   checks: z
     .record(z.string(), checkSchema)
     .refine((checks) => Object.keys(checks).every((name) => serviceNamePattern.test(name)), {
       error: 'names of services have 1 to 64 letters, digits, dots, dashes and underscores',
     })
-    .default({}),
-  /** How full disks and memory may get before this node warns. */
-  thresholds: thresholdsSchema.prefault({}),
-  /** Whether this node runs checks for other members: of public addresses, and of the networks in a list. */
-  help_others: z.union([z.boolean(), z.array(network)]).default(true),
+    .default({})
+    .describe("The health checks of this node's services, by service name."),
+  thresholds: thresholdsSchema
+    .prefault({})
+    .describe('How full disks and memory may get before this node raises a warning.'),
+  help_others: z
+    .union([z.boolean(), z.array(network)])
+    .default(true)
+    .describe(
+      'Whether this node runs checks on behalf of other members. `true` allows public addresses only. A list of networks, such as `[10.0.0.0/8]`, allows those too.',
+    ),
 });

@@ -9,15 +9,18 @@ const percentage = z
   .refine((text) => Number.parseFloat(text) !== 0, percentError);
 
 export const thresholdsSchema = z.strictObject({
-  /** For the file system of the option `disk`, or for several by their paths. */
   disk: z
     .union([percentage, z.record(z.string().min(1), percentage)], {
       error: 'must be a percentage, such as 90%, or one for each path: { /: 90%, /srv: 80% }',
     })
-    .optional(),
-  memory: percentage.optional(),
-  /** The time between two measurements. */
-  every: duration('30s'),
+    .optional()
+    .describe(
+      'A percentage such as `90%` for the file system of the `disk` option, or one per path: `{ /: 90%, /srv: 80% }`. A disk that cannot be read also raises a warning.',
+    ),
+  memory: percentage
+    .optional()
+    .describe('A percentage such as `95%`. The file cache does not count.'),
+  every: duration('30s').describe('The interval between measurements.'),
 });
 
 /** Something that can fill up. */

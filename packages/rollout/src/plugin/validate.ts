@@ -16,7 +16,14 @@ export async function problemWith(
 /** Maximum length of a problem, which must fit into an answer. */
 const problemLimit = 1_000;
 
-const unsignedSchema = z.looseObject({ unsigned: z.boolean().default(false) });
+const unsignedSchema = z.looseObject({
+  unsigned: z
+    .boolean()
+    .default(false)
+    .describe(
+      'Accepts commands without a signature, so that any member can send them. Otherwise the plugin requires the agent setting `operators`.',
+    ),
+});
 
 /** A complete Standard Schema, as the agent needs it for options. */
 export type OptionsSchema<Options> = Schema<unknown, Options> & {

@@ -15,20 +15,33 @@ const shownCharacters = 4_000;
 
 /** The settings of a service that uses a resource, such as an app or a file. */
 export const serviceShape = {
-  /** Takes the service out of the load balancers first, with the tag `drain`, and waits this long for open requests. */
-  drain: duration().optional(),
-  /** Whether the service is healthy. It is also checked while nothing changes. */
+  drain: duration()
+    .optional()
+    .describe(
+      'Removes the service from load balancers before a change, using the `drain` tag, and waits this long for open requests.',
+    ),
   health: checkSchema
     .refine(({ from }) => from === undefined, "'from' is only for the checks of the plugin uptime")
-    .optional(),
-  /** How long the service may take until `health` succeeds, counted from the end of the command that starts it. */
-  health_timeout: duration('30s'),
-  /** How long `health` must succeed then, before the next nodes change. */
-  healthy_for: duration('10s'),
-  /** A command that prints the last output of the service. It is shown when the service does not become healthy. */
-  log: z.string().min(1).optional(),
-  /** The time limit of each command. */
-  command_timeout: duration('5m'),
+    .optional()
+    .describe(
+      'The health check. It is retried after a change until it passes, and keeps running between rollouts.',
+    ),
+  health_timeout: duration('30s').describe(
+    'How long the service may take to pass `health`, counted from the end of the command that starts or reloads it.',
+  ),
+  healthy_for: duration('10s').describe(
+    'How long the service must then stay healthy before the next batch starts. Two consecutive failed checks fail the rollout.',
+  ),
+  log: z
+    .string()
+    .min(1)
+    .optional()
+    .describe(
+      'A command that prints the recent output of the service. It is shown when the service does not become healthy.',
+    ),
+  command_timeout: duration('5m').describe(
+    'The time limit for each command. A command that exceeds it fails, and its process group is killed.',
+  ),
 };
 
 type ServiceSettings = z.output<z.ZodObject<typeof serviceShape>>;

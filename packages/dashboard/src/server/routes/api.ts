@@ -13,14 +13,15 @@ import { rolloutRoutes } from './rollout-routes.js';
 import type { Call, Route } from './route.js';
 import { sendRoutes } from './send-routes.js';
 
-const routes: Readonly<Record<string, Route>> = {
+export const routes: Readonly<Record<string, Route>> = {
   ...readRoutes,
   ...sendRoutes,
   ...rolloutRoutes,
   openapi: {
     method: 'GET',
     path: '/api/openapi.json',
-    summary: 'This document.',
+    summary: 'The OpenAPI 3.1 description of this API, with every field.',
+    permissions: '`read`',
     run: async () => openApiDocument(routes),
   },
 };

@@ -22,12 +22,17 @@ export function openApiDocument(routes: Readonly<Record<string, Route>>): object
     security: [{ token: [] }, {}],
     paths: {
       ...Object.fromEntries(paths),
-      '/healthz': textPage('health', 'Status 200 while the agent runs, 503 when it leaves.'),
+      '/healthz': textPage(
+        'health',
+        'Status 200 while the agent is running, and 503 once it is leaving.',
+        'none',
+      ),
       '/readyz': textPage(
         'readiness',
-        'Status 200 once the agent has found its cluster, else 503.',
+        'Status 200 once the agent has found its cluster, and 503 otherwise.',
+        'none',
       ),
-      '/metrics': textPage('metrics', 'The metrics in the format of Prometheus.'),
+      '/metrics': textPage('metrics', 'The metrics in Prometheus text format.', '`read`'),
     },
     components: {
       securitySchemes: { token: { type: 'http', scheme: 'bearer' } },
@@ -38,7 +43,7 @@ export function openApiDocument(routes: Readonly<Record<string, Route>>): object
   };
 }
 
-function operationOf({ method, path, summary, input, output, events }: Route): object {
+function operationOf({ method, path, summary, permissions, input, output, events }: Route): object {
   const answer = events
     ? {
         description: `Server-sent events with JSON as their data: ${Object.keys(events).join(', ')}.`,
@@ -48,7 +53,11 @@ function operationOf({ method, path, summary, input, output, events }: Route): o
       }
     : { description: 'The answer.', content: json(output ?? z.looseObject({})) };
   const failure = { description: 'What went wrong.', content: json(schemas.failureSchema) };
-  const operation = { summary, responses: { 200: answer, default: failure } };
+  const operation = {
+    summary,
+    'x-permissions': permissions,
+    responses: { 200: answer, default: failure },
+  };
   if (input === undefined) return operation;
   if (method === 'POST')
     return { ...operation, requestBody: { required: true, content: json(input) } };
@@ -68,7 +77,9 @@ function schemaOf(schema: z.ZodType): object {
   return name ? { $ref: uri(idOf(name)) } : z.toJSONSchema(schema, { io: 'input' });
 }
 
-function textPage(operationId: string, summary: string): object {
+function textPage(operationId: string, summary: string, permissions: string): object {
   const answer = { description: 'Text.', content: { 'text/plain': {} } };
-  return { get: { operationId, summary, responses: { 200: answer } } };
+  return {
+    get: { operationId, summary, 'x-permissions': permissions, responses: { 200: answer } },
+  };
 }

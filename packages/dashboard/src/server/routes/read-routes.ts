@@ -26,7 +26,9 @@ export const readRoutes = {
   status: defineRoute({
     method: 'GET',
     path: '/api/status',
-    summary: 'The state of all services and nodes. It sends no queries, so it is cheap to poll.',
+    summary:
+      'The headline and the state of each service and node, as in `tserf status`. It sends no queries, so it is cheap to poll.',
+    permissions: '`read`',
     output: statusSchema,
     run: ({ host }) => host.status(),
   }),
@@ -35,7 +37,9 @@ export const readRoutes = {
     method: 'GET',
     path: '/api/state',
     summary:
-      'All services, nodes and resources. The first request can take two seconds, because the nodes are queried.',
+      'The headline, all services with their availability, all nodes with their load, memory and disk usage, and the rollout kinds and resources. The first request can take two seconds, because it queries the nodes.',
+    permissions:
+      '`read`; `monitor` or `plugin:NAME` to see the output of failed rollouts and reconciliations',
     output: stateSchema,
     async run(call) {
       const view = await call.viewers.completeView();
@@ -46,7 +50,10 @@ export const readRoutes = {
   changes: defineRoute({
     method: 'GET',
     path: '/api/changes',
-    summary: 'The state at once, and then each change. An event comes at least every 5 seconds.',
+    summary:
+      'The current state, followed by each change. An event is sent at least every 5 seconds.',
+    permissions:
+      '`read`; `monitor` or `plugin:NAME` to see the output of failed rollouts and reconciliations',
     events: { state: stateSchema, change: changeSchema },
     async run(call) {
       const { viewers, client, response } = call;
@@ -67,7 +74,8 @@ export const readRoutes = {
   history: defineRoute({
     method: 'GET',
     path: '/api/history',
-    summary: 'What has happened. Payloads need the permission `monitor`.',
+    summary: 'The timeline, newest entry first.',
+    permissions: '`read`; `monitor` to see payloads',
     input: historyRequestSchema,
     output: historySchema,
     async run({ viewers, recorder, client }, request) {
@@ -88,7 +96,9 @@ export const readRoutes = {
   service: defineRoute({
     method: 'GET',
     path: '/api/services/{name}',
-    summary: 'The health checks of a service on each of its nodes.',
+    summary:
+      "A service's health check on each live node: availability, response time, and the reason for the most recent failure.",
+    permissions: '`read`',
     input: nodeSchema.pick({ name: true }),
     output: serviceDetailSchema,
     async run({ viewers }, { name }) {
@@ -101,8 +111,8 @@ export const readRoutes = {
   node: defineRoute({
     method: 'GET',
     path: '/api/nodes/{name}',
-    summary:
-      'The health checks, handlers and log of any node. The log needs the permission `monitor`.',
+    summary: "Any node's health checks, its handlers with their counters and gauges, and its log.",
+    permissions: '`read`; `monitor` to see the log',
     input: nodeSchema.pick({ name: true }),
     output: detailSchema,
     async run({ host, client }, { name }) {

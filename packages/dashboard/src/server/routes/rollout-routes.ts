@@ -32,7 +32,8 @@ export const rolloutRoutes = {
   rollback: defineRoute({
     ...action,
     path: '/api/rollback',
-    summary: 'Starts a rollback to the version before a spec.',
+    summary: 'Rolls back to the version before the given spec.',
+    permissions: '`read` and `plugin:KIND`',
     input: rollbackRequestSchema,
     run: (call, request) =>
       change(call, request, ({ name: resource, spec, rollout }) => {
@@ -49,7 +50,8 @@ export const rolloutRoutes = {
   restart: defineRoute({
     ...action,
     path: '/api/restart',
-    summary: 'Repeats a rollout that has not succeeded, with the same content, targets and plan.',
+    summary: 'Retries a rollout that did not succeed, with the same content, targets and plan.',
+    permissions: '`read` and `plugin:KIND`',
     input: rolloutRequestSchema,
     run: (call, request) =>
       change(call, request, (resource) => {
@@ -62,7 +64,8 @@ export const rolloutRoutes = {
   promote: defineRoute({
     ...action,
     path: '/api/promote',
-    summary: 'Continues a rollout that is paused after its canaries.',
+    summary: 'Resumes a rollout that is paused after its canaries.',
+    permissions: '`read` and `plugin:KIND`',
     input: rolloutRequestSchema,
     run: (call, request) =>
       change(call, request, (resource) => {
@@ -80,7 +83,8 @@ export const rolloutRoutes = {
   cancel: defineRoute({
     ...action,
     path: '/api/cancel',
-    summary: 'Cancels a running or paused rollout. Its nodes return to the version that they had.',
+    summary: 'Cancels a running or paused rollout. Its nodes return to their previous version.',
+    permissions: '`read` and `plugin:KIND`',
     input: rolloutRequestSchema,
     run: (call, request) =>
       change(call, request, (resource) => {

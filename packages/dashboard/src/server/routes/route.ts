@@ -27,6 +27,8 @@ export interface Route<Input = unknown, Output = unknown> {
   /** It may end with `{name}`. */
   readonly path: string;
   readonly summary: string;
+  /** The permissions that a client needs, in Markdown. This only documents them. */
+  readonly permissions: string;
   /** The body, or the parameters of a `GET`. */
   readonly input?: z.ZodType<Input>;
   readonly output?: z.ZodType<Output>;

@@ -14,7 +14,9 @@ export const sendRoutes = {
   query: defineRoute({
     ...stream,
     path: '/api/query',
-    summary: 'Sends a query. Each event has all confirmations and answers so far.',
+    summary:
+      'Sends a query. Each event lists the acknowledgments and responses so far, with their latency in milliseconds.',
+    permissions: '`query:NAME`',
     input: sendRequestSchema,
     async run(call, request) {
       if (/^_t?serf_/.test(request.name))
@@ -26,7 +28,9 @@ export const sendRoutes = {
   event: defineRoute({
     ...stream,
     path: '/api/event',
-    summary: 'Sends an event, as `tserf event -to` does. Members that run Serf do not get it.',
+    summary:
+      'Sends a user event, like `tserf event -to`, and reports its acknowledgments. Members that run Serf do not receive it.',
+    permissions: '`event:NAME`',
     input: sendRequestSchema,
     run: (call, request) => send(call, 'event', request),
   }),
@@ -34,7 +38,8 @@ export const sendRoutes = {
   ping: defineRoute({
     ...stream,
     path: '/api/ping',
-    summary: 'Measures how fast a message reaches all nodes. It starts no handler.',
+    summary: 'Measures how fast a message reaches all nodes, without running a handler.',
+    permissions: '`read`',
     input: sendRequestSchema.pick({}),
     run: (call) => send(call, 'ping', { name: 'ping' }),
   }),

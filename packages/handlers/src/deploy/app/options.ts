@@ -63,37 +63,72 @@ const variableValueSchema = z
 const commandSchema = z.string().min(1).optional();
 
 const appFieldsSchema = z.strictObject({
-  ...serviceShape,
-  /** The command that runs the app in the foreground. systemd supervises it, as the app's own user. */
-  run: commandSchema,
-  /** For an app that you run yourself. It contains `releases/VERSION` for each release, and `current`, a link to the one in use. */
-  dir: z.string().regex(/^\//, 'must be an absolute path').optional(),
-  /** The app runs in a container of this image. The version is its tag. */
+  run: commandSchema.describe(
+    "The command that runs the app in the foreground. systemd supervises it, under the app's own user.",
+  ),
+  dir: z
+    .string()
+    .regex(/^\//, 'must be an absolute path')
+    .optional()
+    .describe(
+      "The directory of an app that you run yourself. It contains `releases/VERSION` for each release, `current`, a link to the active one, and `shared`. It must belong to the agent's user.",
+    ),
   image: z
     .string()
     .regex(/^[a-z0-9][a-z0-9._:/-]*$/, 'must be the name of an image')
     .refine((name) => !/:[^/]*$/.test(name), 'must not have a tag: the version is the tag')
-    .optional(),
-  /** Runs once for each release on each node, in the release's directory, while the previous release still serves. */
-  build: commandSchema,
-  /** Runs once for each new version, on one node, before any node switches to it. */
-  migrate: commandSchema,
-  /** Environment variables for the app and its commands. */
-  env: z.record(variableNameSchema, variableValueSchema).default({}),
-  /** Directories that outlive releases, such as `uploads`. For a container, they are absolute paths in it. */
-  shared: z.array(z.string().transform((path) => path.replace(/(?<=.)\/$/, ''))).default([]),
-  /** Runs once for each release, when the node is drained and about to switch to it. */
-  before: commandSchema,
-  /** Runs after each switch, also after a rollback. With `dir`, it restarts or reloads the app. */
-  after: commandSchema,
-  /** Files and directories outside of a release to which its links may lead. */
-  links: z.array(z.string().min(1)).default([]),
-  /** Options of `docker run`, such as `-p 80:8080`. */
-  docker_options: commandSchema,
-  /** What follows the image in `docker run`. */
-  command: commandSchema,
-  /** How many releases are kept. The current one and the one before always stay. */
-  keep: z.int().min(2).default(5),
+    .optional()
+    .describe('The container image of the app, without a tag. The version is the tag.'),
+  build: commandSchema.describe(
+    'A command that runs once per release on each node, in the release directory, while the previous release is still serving. Not for apps with `image`.',
+  ),
+  migrate: commandSchema.describe(
+    "A command that runs once per new version, on one node, before any node switches to it. With `image`, it replaces the entrypoint of a one-off container, which gets the app's variables, volumes and `docker_options`, except published ports, labels, fixed addresses and network aliases. The image needs `/bin/sh` only if the command uses shell syntax.",
+  ),
+  env: z
+    .record(variableNameSchema, variableValueSchema)
+    .default({})
+    .describe(
+      'Environment variables for the app and its commands, such as `{ PORT: 8000 }`. Use `tserf secret` for passwords. In a container, they never appear on a command line, but `docker inspect` shows them, and `-e` in `docker_options` overrides them.',
+    ),
+  shared: z
+    .array(z.string().transform((path) => path.replace(/(?<=.)\/$/, '')))
+    .default([])
+    .describe(
+      "Directories that outlive releases, such as `[uploads, var/log]`. With `image`, they are absolute paths in the container, and each is a Docker volume. A volume starts with the image's files and owner at that path, so create the directory in the image if the app does not run as root.",
+    ),
+  before: commandSchema.describe(
+    'A command that runs once per release on each node, after the node is drained and before it switches. Use `migrate` for databases. Only for apps with `dir` or `image`. With `image`, it runs on the node with `DEPLOY_IMAGE` set and, like `after`, `health` and `log`, gets neither `env` nor secrets.',
+  ),
+  after: commandSchema.describe(
+    'A command that runs after each switch, including a rollback. With `dir`, it restarts or reloads the app. Only for apps with `dir` or `image`.',
+  ),
+  links: z
+    .array(z.string().min(1))
+    .default([])
+    .describe(
+      'Files and directories outside a release that its symbolic links may point to, such as `[/etc/shop.conf]`. A relative path is resolved against `dir`. Only for apps with `dir`.',
+    ),
+  docker_options: commandSchema.describe(
+    'Options for `docker run`, such as `-p 80:8080`, split and expanded as in a shell. The container is named after the app, and has `--restart unless-stopped` unless you set another policy. Only for apps with `image`.',
+  ),
+  command: commandSchema.describe(
+    'The arguments that follow the image in `docker run`. Only for apps with `image`.',
+  ),
+  ...serviceShape,
+  drain: serviceShape.drain.describe(
+    'Removes the app from load balancers before a change, and waits this long for open requests. Default: `5s`, or none with `dir`.',
+  ),
+  log: serviceShape.log.describe(
+    'A command that prints the recent output of the app. It is shown when a release does not become healthy. Only for apps with `dir` or `image`.',
+  ),
+  keep: z
+    .int()
+    .min(2)
+    .default(5)
+    .describe(
+      'The number of releases to keep, not counting failed ones. The current and the previous release are always kept.',
+    ),
 });
 
 export type AppOptions = Readonly<z.output<typeof appFieldsSchema>>;
@@ -159,17 +194,29 @@ function sharedProblem(
 /** Without any app, the agent can only start deploys. */
 export const optionsSchema = z
   .strictObject({
-    /** How large a release may be. */
     limits: z
       .strictObject({
-        /** The size of all files together. */
-        max_mib: z.int().positive().default(4_096),
-        /** The number of files, directories and links. */
-        max_files: z.int().positive().default(250_000),
+        max_mib: z
+          .int()
+          .positive()
+          .default(4_096)
+          .describe('The maximum total size of the files of a release, in MiB.'),
+        max_files: z
+          .int()
+          .positive()
+          .default(250_000)
+          .describe('The maximum number of files, directories and links in a release.'),
       })
-      .prefault({}),
-    /** The apps that may be deployed to this node. */
-    apps: z.record(appNameSchema, appSchema).default({}),
+      .prefault({})
+      .describe(
+        'Size limits for the releases of all apps. The limits of the coordinating agent apply too.',
+      ),
+    apps: z
+      .record(appNameSchema, appSchema)
+      .default({})
+      .describe(
+        'The apps that may be deployed to this node, by name. Each needs exactly one of `run`, `dir` and `image`. Without any app, the agent can only start deploys.',
+      ),
   })
   .refine(
     ({ apps }) => {

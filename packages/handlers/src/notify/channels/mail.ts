@@ -7,26 +7,49 @@ import { render, template } from './template.js';
 
 export const mailOptions = z
   .strictObject({
-    /** `smtp://USER:PASSWORD@HOST:PORT`, or `smtps://` for TLS from the start. */
-    server: z.string().transform((text, context) => {
-      const server = parseServer(text);
-      if (server === undefined)
-        context.addIssue({
-          code: 'custom',
-          message: 'expected smtp://HOST or smtps://HOST, with an optional login and port',
-        });
-      return server ?? z.NEVER;
-    }),
-    /** Like `password`, it is taken literally, and replaces that of `server`. */
-    user: z.string().min(1).optional(),
-    password: z.string().min(1).optional(),
-    /** A PEM file with the certificates to trust, instead of the machine's. */
-    ca: z.string().min(1).optional(),
-    /** Accepts any certificate, and sends the login even if the server has no TLS. */
-    insecure: z.boolean().default(false),
-    from: z.string().min(1),
-    to: z.union([z.string().min(1), z.array(z.string().min(1)).min(1)]),
-    subject: template.pipe(z.string()).default('{{ title }}'),
+    server: z
+      .string()
+      .transform((text, context) => {
+        const server = parseServer(text);
+        if (server === undefined)
+          context.addIssue({
+            code: 'custom',
+            message: 'expected smtp://HOST or smtps://HOST, with an optional login and port',
+          });
+        return server ?? z.NEVER;
+      })
+      .describe(
+        '`smtp://USER:PASSWORD@HOST:PORT`, or `smtps://` for implicit TLS, which port 465 also selects. The login is optional. Without a port, it is 25, or 587 with a login, or 465 for `smtps://`.',
+      ),
+    user: z
+      .string()
+      .min(1)
+      .optional()
+      .describe('The user name, taken literally. It overrides the one in `server`.'),
+    password: z
+      .string()
+      .min(1)
+      .optional()
+      .describe('The password, taken literally. It overrides the one in `server`.'),
+    ca: z
+      .string()
+      .min(1)
+      .optional()
+      .describe("A PEM file with the certificates to trust instead of the system's."),
+    insecure: z
+      .boolean()
+      .default(false)
+      .describe(
+        'Accepts any certificate, and sends the login even if the server does not offer TLS.',
+      ),
+    from: z.string().min(1).describe('The sender address.'),
+    to: z
+      .union([z.string().min(1), z.array(z.string().min(1)).min(1)])
+      .describe('The recipient address, or a list of them.'),
+    subject: template
+      .pipe(z.string())
+      .default('{{ title }}')
+      .describe('A Liquid template with the variables `title`, `text` and `node`.'),
   })
   .transform(({ server, user = server.user, password = server.password, ...rest }) => {
     const submissionPort = user === undefined ? 25 : 587;

@@ -22,29 +22,33 @@ const word = z.string().regex(/^\S+$/, 'expected a text without spaces');
 
 /** The services that messages can be posted to, by the name of their option. */
 export const webhooks = {
-  slack: address.transform(
-    (url): Post => ({
-      url,
-      body: ({ text }) => ({ text, mrkdwn: false, unfurl_links: false }),
-      limit: 40_000,
-      plain: (text) =>
-        text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;'),
-    }),
-  ),
-  discord: address.transform(
-    (url): Post => ({
-      url,
-      // The flag turns off previews of links.
-      body: ({ text }) => ({ content: text, allowed_mentions: { parse: [] }, flags: 4 }),
-      limit: 2_000,
-      plain: (text) => text.replace(/[\\*_~`|>#[\]()<:@]/g, '\\$&'),
-    }),
-  ),
+  slack: address
+    .transform(
+      (url): Post => ({
+        url,
+        body: ({ text }) => ({ text, mrkdwn: false, unfurl_links: false }),
+        limit: 40_000,
+        plain: (text) =>
+          text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;'),
+      }),
+    )
+    .describe('The URL of a Slack incoming webhook.'),
+  discord: address
+    .transform(
+      (url): Post => ({
+        url,
+        // The flag turns off previews of links.
+        body: ({ text }) => ({ content: text, allowed_mentions: { parse: [] }, flags: 4 }),
+        limit: 2_000,
+        plain: (text) => text.replace(/[\\*_~`|>#[\]()<:@]/g, '\\$&'),
+      }),
+    )
+    .describe('The URL of a Discord webhook.'),
   telegram: z
     .strictObject({
-      token: word,
-      chat: z.union([z.int(), word]),
-      server: server('https://api.telegram.org'),
+      token: word.describe('The token of the bot.'),
+      chat: z.union([z.int(), word]).describe('The ID of the chat.'),
+      server: server('https://api.telegram.org').describe('The URL of the Bot API.'),
     })
     .transform(
       ({ token, chat, server }): Post => ({
@@ -56,9 +60,14 @@ export const webhooks = {
         }),
         limit: 4_096,
       }),
-    ),
+    )
+    .describe('Sends messages through a Telegram bot.'),
   ntfy: z
-    .strictObject({ topic: word, token: word.optional(), server: server('https://ntfy.sh') })
+    .strictObject({
+      topic: word.describe('The name of the topic. Anyone who knows it can read the messages.'),
+      token: word.optional().describe('An access token.'),
+      server: server('https://ntfy.sh').describe('The URL of the ntfy server.'),
+    })
     .transform(
       ({ topic, token, server }): Post => ({
         url: server,
@@ -73,9 +82,15 @@ export const webhooks = {
         // The topic works like a password: it is enough to read the messages.
         secret: topic,
       }),
-    ),
+    )
+    .describe('Publishes messages to an ntfy topic.'),
   pagerduty: z
-    .strictObject({ key: word, server: server('https://events.pagerduty.com') })
+    .strictObject({
+      key: word.describe('The routing key of the integration.'),
+      server: server('https://events.pagerduty.com').describe(
+        'The URL of the Events API, such as `https://events.eu.pagerduty.com`.',
+      ),
+    })
     .transform(
       ({ key, server }): Post => ({
         url: `${server}/v2/enqueue`,
@@ -89,13 +104,20 @@ export const webhooks = {
         isIncident: true,
         secret: key,
       }),
-    ),
+    )
+    .describe('Opens and resolves a PagerDuty incident for each alert. Events are not sent.'),
   webhook: z
     .strictObject({
-      url: address,
-      /** The default is what Mattermost, Rocket.Chat and others expect. */
-      body: template.default({ text: '{{ text }}' }),
-      headers: z.record(z.string(), z.string()).default({}),
+      url: address.describe('The URL to post to. A login in it is sent as Basic authentication.'),
+      body: template
+        .default({ text: '{{ text }}' })
+        .describe(
+          'A string or any JSON value. Strings are Liquid templates with the variables `title`, `text` and `node`.',
+        ),
+      headers: z
+        .record(z.string(), z.string())
+        .default({})
+        .describe('Additional request headers, such as `Authorization`.'),
     })
     .transform(
       ({ url, headers, body }): Post => ({
@@ -103,5 +125,6 @@ export const webhooks = {
         headers,
         body: (message) => render(body, message),
       }),
-    ),
+    )
+    .describe('Posts messages to any URL. The default body works with Mattermost and Rocket.Chat.'),
 };

@@ -21,21 +21,37 @@ export interface BackEnd {
 
 /** The options that choose the servers of a pool, for the schema of a plugin. */
 export const backEndOptions = {
-  /** Selects the members that belong to the pool: see `memberSelector`. */
-  select: z.record(z.string(), z.string()).superRefine(async (select, context) => {
-    await memberSelector(select).catch((error) => context.addIssue(errorText(error)));
-  }),
-  /** Members leave the pool while this service is down or drained. Without it, their role counts for `down`, and any service for `drain`. */
+  select: z
+    .record(z.string(), z.string())
+    .superRefine(async (select, context) => {
+      await memberSelector(select).catch((error) => context.addIssue(errorText(error)));
+    })
+    .describe('Patterns for tags and `name` that select the members of the pool, as with `-to`.'),
   service: z
     .string()
     .regex(serviceNamePattern, 'expected the name of a service, such as web')
-    .optional(),
-  /** The port of the service, or the name of the tag that contains it. */
-  port: z.union([z.int().min(1).max(65_535), z.string().min(1)]),
-  /** The name of the tag that contains the weight. Without it, or for members without this tag, the weight is 1. */
-  weight: z.string().min(1).optional(),
-  /** When a larger share of the pool fails within a minute, failed servers stay in the pool. */
-  max_loss: z.number().min(0).max(1).default(0.5),
+    .optional()
+    .describe(
+      'The service behind the pool: the name of a `deploy` app or an `uptime` check. A member leaves the pool while this service is down or drained. Without it, the check named after the role in `select` counts, as does a drain of any service.',
+    ),
+  port: z
+    .union([z.int().min(1).max(65_535), z.string().min(1)])
+    .describe('The port of the service, or the name of the tag that holds it.'),
+  weight: z
+    .string()
+    .min(1)
+    .optional()
+    .describe(
+      "The name of the tag that holds a server's weight, from 0 to 256. A server without the tag has weight 1, and one with weight 0 gets no requests.",
+    ),
+  max_loss: z
+    .number()
+    .min(0)
+    .max(1)
+    .default(0.5)
+    .describe(
+      'If a larger fraction of the servers fails or goes down within a minute, they stay in the pool. With `1`, failed servers are always removed.',
+    ),
 };
 
 export type BackEndOptions = z.output<z.ZodObject<typeof backEndOptions>>;

@@ -1,0 +1,80 @@
+/**
+ * The metric families of `/metrics`, without the prefix `tserf_`. A name that ends in `_total` is a counter; the others are gauges.
+ * docs/reference/metrics.md is generated from this table, and from `healthGauges`.
+ */
+export const families = {
+  members: {
+    labels: ['state'],
+    help: 'Members by state: `alive`, `leaving`, `left` or `failed`, as in `tserf members`.',
+  },
+  member_changes_total: {
+    labels: ['change'],
+    help: 'Membership changes: `join`, `leave`, `fail`, `update`, or `flap` for a member that failed and came back within a minute.',
+  },
+  health_score: {
+    labels: [],
+    help: '0 is healthy. Above 0, this node is slow or its network is losing packets.',
+  },
+  cluster_service_state: {
+    labels: ['service', 'state'],
+    help: '1 for the current cluster-wide state of a service, such as `outage`, and 0 for the other states.',
+  },
+  cluster_service_serving: { labels: ['service'], help: 'Nodes that are serving a service.' },
+  cluster_service_nodes: { labels: ['service'], help: 'Nodes that should be serving a service.' },
+  cluster_nodes: {
+    labels: ['state'],
+    help: 'Nodes by state, as in `tserf status`: `alive`, `failed`, `stopped` or `maintenance`.',
+  },
+  cluster_nodes_overdue: {
+    labels: [],
+    help: 'Nodes that shut down and did not return within `shutdown_grace`.',
+  },
+  events_total: { labels: ['event'], help: 'User events received.' },
+  queries_total: { labels: ['query'], help: 'Queries received.' },
+  handler_runs_total: { labels: ['handler'], help: 'Handler runs.' },
+  handler_run_seconds_total: { labels: ['handler'], help: 'Total duration of handler runs.' },
+  handler_results_total: {
+    labels: ['handler', 'result'],
+    help: 'Handler runs by result: `succeeded`, `failed` or `timed_out`.',
+  },
+  handler_retries_total: { labels: ['handler'], help: 'Retries of failed handler runs.' },
+  handler_dropped_total: {
+    labels: ['handler'],
+    help: "Events dropped because the handler's queue was full.",
+  },
+  handler_waiting: { labels: ['handler'], help: "Events waiting in the handler's queue." },
+  handler_problem: { labels: ['handler'], help: '1 while the handler reports a problem.' },
+  handler_counts_total: {
+    labels: ['handler', 'what'],
+    help: 'Counters that plugins define. Rollout plugins count the rollouts of this coordinator that `succeeded` or `failed`.',
+  },
+  queue: {
+    labels: ['queue'],
+    help: 'Messages waiting to be gossiped: `membership`, `intent`, `event` or `query`.',
+  },
+  dropped_total: {
+    labels: ['what'],
+    help: 'Work dropped because a queue was full or a limit was reached. It should not increase.',
+  },
+  failed_total: { labels: ['what'], help: 'Operations that failed. It should not increase.' },
+  refused_total: {
+    labels: ['what', 'reason'],
+    help: 'Invalid or forbidden input from other members. It should not increase.',
+  },
+  probes_total: {
+    labels: [],
+    help: 'Probes of other members, including those without a response.',
+  },
+  probe_seconds_total: { labels: [], help: 'Total duration of probes.' },
+  round_trips_total: { labels: [], help: 'Probes that were answered directly and in time.' },
+  round_trip_seconds_total: {
+    labels: [],
+    help: 'Total duration of those round trips. Divide by their count for the mean response time of other members.',
+  },
+  state_exchanges_total: { labels: [], help: 'Push/pulls that this node started.' },
+  state_exchange_seconds_total: { labels: [], help: 'Total duration of those push/pulls.' },
+  sent_bytes_total: { labels: ['protocol'], help: 'Gossip bytes sent, over `udp` or `tcp`.' },
+  received_bytes_total: { labels: [], help: 'Gossip bytes received over UDP.' },
+} as const;
+
+export type FamilyName = keyof typeof families;

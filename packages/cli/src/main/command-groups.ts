@@ -1,0 +1,48 @@
+import { type CommandEntry, formatCommandRows } from '@tserf/command';
+
+/**
+ * The headings of `tserf --help` in their order, each with the commands of this package that belong there. A command of another
+ * package names its heading in its package.json.
+ */
+const ownGroups: Readonly<Record<string, readonly string[]>> = {
+  'Set up and run an agent': ['agent', 'config', 'dev', 'init', 'reload'],
+  'Manage members': ['force-leave', 'join', 'leave', 'maintenance', 'members', 'retire', 'tags'],
+  'Monitor the cluster': ['dashboard', 'info', 'monitor', 'reachability', 'rtt', 'status'],
+  'Deploy and operate apps': ['unit'],
+  'Send events and queries': ['event', 'handlers', 'query'],
+  'Manage keys and access': ['keygen', 'keys', 'operators', 'relay', 'token'],
+  'Create and simulate clusters': ['simulate'],
+  Utilities: ['completion', 'plugin', 'version'],
+};
+
+const defaultGroup = 'Other commands';
+
+export interface CommandGroup {
+  readonly heading: string;
+  readonly commands: readonly CommandEntry[];
+}
+
+/** Groups commands by task: first the built-in groups, then those that packages introduce, then commands without a group. */
+export function groupCommands(commands: readonly CommandEntry[]): readonly CommandGroup[] {
+  const declared = commands.map(headingOf).filter((heading) => heading !== defaultGroup);
+  const headings = new Set([...Object.keys(ownGroups), ...declared.sort(), defaultGroup]);
+  return [...headings]
+    .map((heading) => ({
+      heading,
+      commands: commands.filter((entry) => headingOf(entry) === heading),
+    }))
+    .filter((group) => group.commands.length > 0);
+}
+
+/** The list of commands in `tserf --help`. Every group ends with an empty line. */
+export function formatCommandGroups(commands: readonly CommandEntry[]): string {
+  const width = Math.max(...commands.map(({ name }) => name.length));
+  return groupCommands(commands)
+    .map((group) => `${group.heading}:\n${formatCommandRows(group.commands, width)}\n`)
+    .join('');
+}
+
+function headingOf({ name, group }: CommandEntry): string {
+  const [own] = Object.entries(ownGroups).find(([, names]) => names.includes(name)) ?? [];
+  return own ?? group ?? defaultGroup;
+}
