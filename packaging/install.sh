@@ -10,7 +10,7 @@ help() {
   cat <<EOF
 Installs tserf on this Linux server, or upgrades it:
 
-  curl -fsSL $release/install.sh | sudo sh
+  sudo sh install.sh
 
 It downloads the package for this machine (.deb, .rpm, or .tar.gz where there is
 neither dpkg nor rpm), verifies its signature, and installs it. The agent then
@@ -42,7 +42,7 @@ check_requirements() {
     release_key=$(cat "$TSERF_RELEASE_KEY") || fail 'cannot read the file in TSERF_RELEASE_KEY'
   fi
   [ -n "$release_key" ] ||
-    fail 'this installer has no release key, so it cannot verify a package. Use the installer of a release, or set TSERF_RELEASE_KEY'
+    fail 'this installer has no release key, so it cannot verify a package. Install a package that you have built with apt or dnf, or set TSERF_RELEASE_KEY'
 }
 
 # Usage: make_work_dir PARENT
@@ -85,7 +85,7 @@ install_package() {
     'Linux aarch64') arch=arm64 ;;
     *) fail "there are packages for Linux on x86_64 and aarch64, not for $(uname -sm)" ;;
   esac
-  [ "$(id -u)" = 0 ] || fail 'only root can install tserf: curl … | sudo sh'
+  [ "$(id -u)" = 0 ] || fail 'only root can install tserf: run this with sudo'
   if command -v dpkg >/dev/null; then format=deb; elif command -v rpm >/dev/null; then format=rpm; else format=tar.gz; fi
 
   # Not in /tmp, which may be mounted with noexec.

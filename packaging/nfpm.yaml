@@ -2,11 +2,11 @@
 name: tserf
 version: ${VERSION}
 arch: ${ARCH}
-maintainer: The tserf authors <https://github.com/tserf/tserf/issues>
+maintainer: The tserf authors <${PROJECT_URL}/issues>
 description: |-
   Cluster membership, failure detection and events by gossip
   Agents on all machines tell each other which ones are up, and start handlers when that changes.
-homepage: https://github.com/tserf/tserf
+homepage: ${PROJECT_URL}
 license: Apache-2.0
 section: net
 # For the official Node.js.

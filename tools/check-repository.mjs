@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { deadReferences } from './check-references.mjs';
+import { projectUrlProblem } from './project-url.mjs';
 
 const files = execFileSync('git', ['ls-files', '-z'], { encoding: 'utf8' })
   .split('\0')
@@ -42,6 +43,12 @@ for (const file of files) {
         `${file}: Node's timers fire at once for delays above 24.8 days; use after, pause, within or withSignal of @tserf/core/internal`,
       );
     }
+  }
+  const urlProblem = projectUrlProblem(file, text);
+  if (urlProblem !== undefined) problems.push(urlProblem);
+  // Until the project owns these names, they could resolve to a stranger's packages.
+  if (/npm (install|i|add)( --?[\w-]+)* (@tserf\/|tserf(?![\w-]))/.test(text)) {
+    problems.push(`${file} installs tserf from the npm registry; link to docs/guides/install.md`);
   }
   problems.push(...deadReferences(file, text));
 }

@@ -33,8 +33,8 @@ export const chromiumPath = onPath('chromium');
 export const motoPath = firstExisting(cached('moto/bin/moto_server'), onPath('moto_server'));
 /** nfpm builds .deb and .rpm packages. */
 export const nfpmPath = firstExisting(cached('nfpm/nfpm'), onPath('nfpm'));
-export const nfpmRemedy =
-  'GOBIN="$PWD/.cache/nfpm" go install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0';
+export const nfpmModule = 'github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0';
+const nfpmRemedy = `GOBIN="$PWD/.cache/nfpm" go install ${nfpmModule}`;
 
 export const composePath = firstExisting(
   cached('compose/bin/docker-compose'),

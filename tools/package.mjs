@@ -1,11 +1,13 @@
-// `npm run package` makes packages for Linux servers in `dist`, each with its own Node.js. `npm run package -- x64` makes those for one
-// architecture, and `npm run package -- x64.deb` a single one.
-import { execFileSync } from 'node:child_process';
+// `npm run package` builds the packages for Linux servers in `dist`, each with its own Node.js.
+// `npm run package -- x64` builds those for one architecture, and `npm run package -- x64.deb` a
+// single one.
+import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { nodeVersion, verifyNodeArchive } from './bundled-node.mjs';
-import { nfpmPath, nfpmRemedy } from './components.mjs';
+import { nfpmModule, nfpmPath } from './components.mjs';
+import { projectUrl } from './project-url.mjs';
 import { prepare, root } from './setup.mjs';
 
 const wanted = process.argv[2] ?? '';
@@ -16,11 +18,12 @@ const chosen = files.filter(({ name }) => name.startsWith(wanted));
 if (chosen.length === 0) {
   fail(`no package is called "${wanted}"; there are ${files.map(({ name }) => name).join(', ')}`);
 }
-if (nfpmPath === undefined)
-  fail(`nfpm is missing. Install it with Go 1.26 or later:\n  ${nfpmRemedy}`);
+const needsNfpm = chosen.some(({ format }) => format !== 'tar.gz');
+const nfpm = needsNfpm ? (nfpmPath ?? installNfpm()) : '';
 
 const { version } = JSON.parse(readFileSync(join(root, 'packages/cli/package.json'), 'utf8'));
 process.env['VERSION'] = version;
+process.env['PROJECT_URL'] = projectUrl;
 await prepare();
 
 const dist = join(root, 'dist');
@@ -39,6 +42,10 @@ rmSync(join(dir, 'tserf/node_modules/ssh2/lib/protocol/crypto/build'), {
 cpSync(join(root, 'packaging'), dir, { recursive: true });
 cpSync(join(root, 'packaging/install.sh'), join(dir, 'tserf/install.sh'));
 cpSync(join(root, 'LICENSE'), join(dir, 'tserf/LICENSE'));
+cpSync(join(root, 'docs'), join(dir, 'tserf/docs'), {
+  recursive: true,
+  filter: (path) => path !== join(root, 'docs/site'),
+});
 rmSync(dist, { recursive: true, force: true });
 mkdirSync(dist);
 cpSync(join(root, 'packaging/install.sh'), join(dist, 'install.sh'));
@@ -59,11 +66,23 @@ for (const { arch, format, name } of chosen) {
     run('tar', '-czf', file, '--owner=0', '--group=0', 'tserf');
   } else {
     process.env['ARCH'] = arch === 'x64' ? 'amd64' : arch;
-    run(nfpmPath, 'package', `--packager=${format}`, `--target=${file}`);
+    run(nfpm, 'package', `--packager=${format}`, `--target=${file}`);
   }
 }
 execFileSync('sh', ['-c', 'sha256sum tserf-* >SHA256SUMS'], { cwd: dist });
 console.log(`Packages and install.sh: ${dist}`);
+
+function installNfpm() {
+  const binDir = join(root, '.cache/nfpm');
+  console.log('Building nfpm, which creates .deb and .rpm files …');
+  const { status } = spawnSync('go', ['install', nfpmModule], {
+    env: { ...process.env, GOBIN: binDir, GOTOOLCHAIN: 'auto' },
+    stdio: 'inherit',
+  });
+  if (status !== 0)
+    fail('Cannot build nfpm. Install Go 1.21 or later, or nfpm: https://nfpm.goreleaser.com');
+  return join(binDir, 'nfpm');
+}
 
 function fail(message) {
   console.error(message);

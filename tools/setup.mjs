@@ -21,17 +21,21 @@ export function testTempDir() {
 
 /** Installs and builds what has changed since the last time. */
 export async function prepare() {
-  if (!isInstalled(root)) {
-    console.log('Installing dependencies, which takes a minute or two …');
-    // Unlike `npm ci`, this keeps what is up to date: agents may be running from here.
-    const { status } = spawnSync('npm', ['install', '--no-save', '--loglevel=error'], {
-      cwd: root,
-      stdio: 'inherit',
-      shell: process.platform === 'win32',
-    });
-    if (status !== 0) process.exit(1);
-  }
+  install(root);
   await build();
+}
+
+/** Installs the dependencies of the project in `dir`, unless they are up to date. */
+export function install(dir) {
+  if (isInstalled(dir)) return;
+  console.log('Installing dependencies, which takes a minute or two …');
+  // Unlike `npm ci`, this keeps what is up to date: agents may be running from here.
+  const { status } = spawnSync('npm', ['install', '--no-save', '--loglevel=error'], {
+    cwd: dir,
+    stdio: 'inherit',
+    shell: process.platform === 'win32',
+  });
+  if (status !== 0) process.exit(1);
 }
 
 /** Whether `node_modules` has what the lock file asks for. npm records what it has installed in a file of the same format. */

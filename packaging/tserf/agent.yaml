@@ -1,7 +1,7 @@
 # The tserf agent of this server. "tserf init" replaces this file, unless you have changed it. After a change:
 #   tserf config check /etc/tserf && systemctl restart tserf
 # All .yaml and .json files in this directory are read, in the order of their names.
-# All options: https://github.com/tserf/tserf/blob/main/docs/reference/configuration.md
+# All options: /usr/lib/tserf/docs/reference/configuration.md
 
 # The address by which the other members reach this server. With 127.0.0.1, no other machine can reach the agent.
 # Allow port 7946 between the members, TCP and UDP.
@@ -30,5 +30,5 @@ rejoin_after_leave: true
 
 # Everybody who has the key and reaches port 7946 can join. The installation adds a random one below, which keeps other users of
 # this machine out. For a cluster, replace it with a keyring file that has the same key on all members:
-# https://github.com/tserf/tserf/blob/main/docs/guides/encryption.md
+# /usr/lib/tserf/docs/guides/encryption.md
 # keyring_file: /var/lib/tserf/keyring

@@ -28,6 +28,7 @@ test('docs/guides/aws.md works as printed', async () => {
     {
       page: 'docs/guides/aws.md',
       given: `${startMoto}
+        mkdir packed; touch packed/tserf-0.1.0.tgz
         mkdir ~/.ssh; ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519
         curl --silent --fail --output moto.txt \\
           --header 'Authorization: AWS4-HMAC-SHA256 ${credential}, SignedHeaders=host, Signature=0' \\
@@ -38,7 +39,6 @@ test('docs/guides/aws.md works as printed', async () => {
         '7946  alive': 'its output',
         'pip install': 'done by the test',
         'npm pack': 'needs a clone; tested in test/user-data/user-data.test.ts',
-        'cd packed': 'the same',
       },
     },
     mkdtempSync(join(folder, 'reader-')),

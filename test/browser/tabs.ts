@@ -45,8 +45,18 @@ export const expectText = (locator: Locator) =>
     patience,
   );
 
-export const click = (page: Page, name: string) =>
-  page.getByRole('button', { name, exact: true }).click();
+/**
+ * Clicks a button, and waits for the resulting render. The page renders in a separate task, which
+ * the next input could otherwise overtake and so reach the previous form.
+ */
+export async function click(page: Page, name: string): Promise<void> {
+  await page.getByRole('button', { name, exact: true }).click();
+  await page.evaluate(`new Promise((resolve) => {
+    const { port1, port2 } = new MessageChannel();
+    port1.onmessage = () => resolve();
+    port2.postMessage(undefined);
+  })`);
+}
 
 /** Waits for what the page does after it has measured its elements. */
 export async function settle(page: Page): Promise<void> {

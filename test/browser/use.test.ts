@@ -42,9 +42,11 @@ test('the keyboard reaches a node far down in a list of 1,000', async () => {
   await page.keyboard.press('1');
   await click(page, 'Node');
   await page.keyboard.type('/web');
+  await expectText(rows(page).first()).toBe('web-1');
   for (let row = 1; row <= 45; row += 1) {
+    // The list renders more rows after it has scrolled.
+    await rows(page).getByText(`web-${row}`, { exact: true }).waitFor({ state: 'attached' });
     await page.keyboard.press('ArrowDown');
-    await page.evaluate('new Promise(requestAnimationFrame)');
   }
   expect(await rows(page).count()).toBeLessThan(45);
   await page.keyboard.press('Enter');

@@ -100,21 +100,21 @@ describe.concurrent('the image', () => {
   });
 });
 
-// On its own, because the guide also changes Docker's networks and firewall rules.
+// Not concurrent, because the guide also changes Docker's networks and firewall rules.
 test('the image warns when it joins over another network than the one that it advertises', async () => {
   // The agent chooses among the interfaces that are up when it starts.
   const start = `until grep -q up /sys/class/net/eth0/operstate && grep -q up /sys/class/net/eth1/operstate
     do sleep 0.1; done; exec tserf agent -retry-join=seed -retry-interval=2s`;
-  // Docker routes through the network that is not internal.
+  // A container that starts with two networks gets the address of either one for its host name, so
+  // the second network is connected after the start.
   await machine.run(`
     docker network create --subnet=10.77.1.0/24 front
     docker network create --subnet=10.77.2.0/24 --internal gossip
     docker run -d --name=seed --network=gossip tserf:local`);
   await until('docker inspect -f {{.State.Health.Status}} seed', /^healthy$/m);
   await machine.run(`
-    docker create --name=both --network=front --entrypoint=sh tserf:local -c '${start}'
-    docker network connect gossip both
-    docker start both`);
+    docker run -d --name=both --network=front --entrypoint=sh tserf:local -c '${start}'
+    docker network connect gossip both`);
 
   await until(
     'docker logs both | grep -e Advertising -e Join || true',

@@ -247,6 +247,8 @@ const balancer = machine('balancer');
 
 /** On which machines the commands of a section run. */
 const places: Readonly<Record<string, readonly string[]>> = {
+  // `buildRelease` has done this.
+  'Build the package': [],
   'All machines: install tserf': [balancer, ...webServers],
   'Web servers': webServers,
   'All machines: alerts': [balancer, ...webServers],
@@ -255,7 +257,7 @@ const places: Readonly<Record<string, readonly string[]>> = {
 
 /** What stands for the internet and for the secrets of the reader. */
 const own: Record<string, string> = {
-  'https://github.com/tserf/tserf/releases/latest/download': 'file:///dist',
+  './tserf-x64.deb': `/dist/tserf-${process.arch}.deb`,
   'apt-get update && ': '',
   'topic: TOPIC': 'topic: shop, server: "http://10.0.0.5:9999"',
 };

@@ -174,7 +174,7 @@ async function setUpCi(): Promise<void> {
   await site.run(
     'ci',
     `dpkg-deb --fsys-tarfile /dist/tserf-*.deb | tar -xC / ./usr/bin ./usr/lib/tserf
-    tar -xzf main.tar.gz --strip-components=2
+    cp -r /opt/examples/notes .
     mkdir -p .ssh
     ssh-keyscan ${siteName} > .ssh/known_hosts
     (umask 077; echo '${await site.run('balancer', 'cat ci')}' > .ssh/id_ed25519)

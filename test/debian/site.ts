@@ -33,8 +33,7 @@ const wheels = join(root, '.cache/wheels');
 export class Site {
   /** What is typed in place of the text of a page. */
   readonly replacements = new Map([
-    ['https://github.com/tserf/tserf/releases/latest/download', 'file:///dist'],
-    ['https://github.com/tserf/tserf/archive', 'file:///root'],
+    ['./tserf-x64.deb', `/dist/tserf-${process.arch}.deb`],
     ['apt-get update && ', ''],
   ]);
   readonly #network = `guides-${process.pid}`;
@@ -64,7 +63,7 @@ export class Site {
         `--ip=${this.address(machine)}`,
         `--add-host=${siteName}:${this.address('balancer')}`,
         `--volume=${wheels}:/opt/wheels:ro`,
-        `--volume=${join(root, 'examples')}:/opt/tserf-main/examples:ro`,
+        `--volume=${join(root, 'examples')}:/opt/examples:ro`,
         '--workdir=/root',
         '--env=DEBIAN_FRONTEND=noninteractive',
       ];
@@ -75,7 +74,7 @@ export class Site {
       await this.run(
         machine,
         `printf '[global]\\nno-index = yes\\nfind-links = /opt/wheels\\n' > /etc/pip.conf
-        tar -czf main.tar.gz -C /opt tserf-main/examples/notes`,
+        cp -r /opt/examples/notes .`,
       );
     }
   }

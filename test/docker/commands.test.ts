@@ -349,7 +349,6 @@ const readings: readonly Reading[] = [
         'firewall audit',
         'INPUT rules',
         'npm install @acme',
-        'npm install -g @tserf/docker-tools',
       ].map((words) => [words, 'the page is played in a network of its own; tested elsewhere']),
     ),
   },

@@ -2,24 +2,16 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, realpathSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { root } from './pages.ts';
 
-interface Manifest {
-  readonly name: string;
-  readonly version: string;
-}
-
 /**
- * What a new machine downloads from the internet: Node.js, and the packages of this repository as npm's registry would offer them.
- * Requests for other packages are sent on to the real registry.
+ * What a new machine downloads: Node.js, the packed packages of this repository, and third-party
+ * packages, for which it redirects to the real npm registry. Its registry has no tserf packages.
  */
 export class DownloadSite {
-  readonly #folder: string;
+  readonly packageUrls: string[] = [];
   readonly #server: Server;
-  readonly #registry: string;
-  /** By name. */
-  readonly #packages = new Map<string, Manifest & { readonly dist: { tarball: string } }>();
 
   /** Writes its files into `folder`. */
   static async start(folder: string): Promise<DownloadSite> {
@@ -30,23 +22,24 @@ export class DownloadSite {
   }
 
   private constructor(folder: string, server: Server) {
-    this.#folder = folder;
     this.#server = server;
-    this.#registry = execFileSync('npm', ['config', 'get', 'registry'], {
+    const registry = execFileSync('npm', ['config', 'get', 'registry'], {
       encoding: 'utf8',
     }).trim();
     for (const name of readdirSync(join(root, 'packages'))) {
-      const source = join(root, 'packages', name);
-      const flags = ['--silent', `--pack-destination=${folder}`];
-      const file = execFileSync('npm', ['pack', source, ...flags], { encoding: 'utf8' }).trim();
-      const manifest: Manifest = JSON.parse(readFileSync(join(source, 'package.json'), 'utf8'));
-      const dist = { tarball: `${this.url}/files/${file}` };
-      this.#packages.set(manifest.name, { ...manifest, dist });
+      const args = [
+        'pack',
+        join(root, 'packages', name),
+        '--silent',
+        `--pack-destination=${folder}`,
+      ];
+      const file = execFileSync('npm', args, { encoding: 'utf8' }).trim();
+      this.packageUrls.push(`${this.url}/files/${file}`);
     }
     server.on('request', ({ url = '' }, response) => {
-      const answer = this.#answer(decodeURIComponent(url));
-      if (answer !== undefined) response.end(answer);
-      else response.writeHead(302, { location: new URL(url.slice(1), this.#registry).href }).end();
+      if (url.startsWith('/files/')) response.end(readFileSync(join(folder, basename(url))));
+      else if (/^\/@?tserf/.test(url)) response.writeHead(404).end();
+      else response.writeHead(302, { location: new URL(url.slice(1), registry).href }).end();
     });
   }
 
@@ -58,18 +51,6 @@ export class DownloadSite {
   async stop(): Promise<void> {
     this.#server.closeAllConnections();
     await new Promise((resolve) => this.#server.close(resolve));
-  }
-
-  #answer(path: string): string | Buffer | undefined {
-    if (path.startsWith('/files/')) return readFileSync(join(this.#folder, path.slice(7)));
-    const manifest = this.#packages.get(path.slice(1));
-    if (manifest === undefined) return undefined;
-    const { name, version } = manifest;
-    return JSON.stringify({
-      name,
-      'dist-tags': { latest: version },
-      versions: { [version]: manifest },
-    });
   }
 }
 

@@ -21,7 +21,7 @@ export const pages: readonly string[] = [
   'README.md',
   ...['guides', 'plugins', 'reference', 'internals'].flatMap((part) =>
     readdirSync(join(root, 'docs', part))
-      .filter((file) => file.endsWith('.md'))
+      .filter((file) => file.endsWith('.md') && file !== 'README.md')
       .map((file) => `docs/${part}/${file}`),
   ),
   'examples/README.md',
@@ -32,11 +32,12 @@ export const pages: readonly string[] = [
   ),
 ];
 
-/** The code blocks of a page, in order. */
+/** The code blocks of a page, in order, without diagrams. */
 export function blocksOf(page: string): readonly Block[] {
   const text = readFileSync(join(root, page), 'utf8');
   const fenced = /^```(.*)\n([\s\S]*?)^```$/gm;
-  return [...text.matchAll(fenced)].map((match) => {
+  const matches = [...text.matchAll(fenced)].filter(([, language]) => language !== 'mermaid');
+  return matches.map((match) => {
     const before = text.slice(0, match.index);
     // A comment in a block looks like a heading.
     const prose = before.replace(fenced, '');

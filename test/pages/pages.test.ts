@@ -19,10 +19,12 @@ const readings: readonly Reading[] = [
     page: 'README.md',
     left: {
       'npm start': 'installs and builds this repository, which the test setup has done',
-      'install.sh': 'installs the newest release; test/debian/debian.test.ts installs this version',
-      'npm ci': 'installs this repository, which the test setup has done',
     },
     prints: { "from '@tserf/core'": /^deploy v1\.2$/m },
+  },
+  {
+    page: 'docs/guides/getting-started.md',
+    left: { 'npm start': 'installs and builds this repository, which the test setup has done' },
   },
   { page: 'docs/guides/events-and-queries.md' },
   {
@@ -154,6 +156,7 @@ const readElsewhere = {
   'docs/guides/orchestrators.md': 'has no blocks',
   'docs/internals/threat-model.md': 'has no blocks',
   'docs/plugins/README.md': 'has no blocks',
+  'docs/guides/install.md': 'test/debian/debian.test.ts and test/packages/install.test.ts',
   'docs/guides/service.md': 'needs systemd; tested in test/debian',
   'docs/reference/platforms.md': 'needs other systems',
   'docs/guides/first-deploy.md': 'test/debian/debian.test.ts',

@@ -46,7 +46,8 @@ ec2: { tags: { zone: placement/availability-zone } }
   );
 
   const flags = ['-cluster=lab', `-subnet=${instances.subnet}`, `-agent=${config}`, '-wait=none'];
-  const launch = [...tserf.before, 'aws', 'launch', ...flags, '-format=json'];
+  const packages = site.packageUrls.map((url) => `-agent-package=${url}`);
+  const launch = [...tserf.before, 'aws', 'launch', ...flags, ...packages, '-format=json'];
   const launched = await run(tserf.command, launch, moto.environment);
   expect(launched.code, launched.stdout + launched.stderr).toBe(0);
   const { id } = JSON.parse(launched.stdout).instances[0];

@@ -88,7 +88,7 @@ describe('a plugin that cannot be used is refused, and the old configuration sta
     ['./', /^'\.\/' is a directory \(name the module in it, such as \.\/index\.js\)$/],
     [
       '@tserf/none/dns',
-      /^'@tserf\/none\/dns' is not installed \(install it beside tserf, as with npm install -g @tserf\/none, or in \//,
+      /^'@tserf\/none\/dns' is not installed \(install the package @tserf\/none beside tserf, or in \//,
     ],
     ['announce.js', /^there is no package 'announce\.js' \(for a file, write \.\/announce\.js\)$/],
     ['node:fs', /^the package node:fs has no plugin 'node:fs'$/],

@@ -60,8 +60,8 @@ export const command = defineAwsCommand({
       'Launch three instances of a cluster.',
     ],
     [
-      'tserf aws launch -cluster=lab -n=3 -sg=lab -instance-profile=tserf -agent=agent.yaml',
-      'Launch three instances with agents that join each other.',
+      'tserf aws launch -cluster=lab -n=3 -sg=lab -instance-profile=tserf -agent=agent.yaml $packages',
+      'Launch three agents that join each other. $packages holds the -agent-package flags.',
     ],
   ],
   check({ flags: { ami, 'ami-owner': owner, 'ami-name': name } }) {

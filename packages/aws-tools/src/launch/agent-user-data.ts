@@ -1,14 +1,13 @@
 import { isLoopback, OperationError } from '@tserf/core/internal';
 import { tagKeys } from '../api/tags.js';
-import { version } from '../api/version.js';
 
 export interface AgentUserData {
   /** The configuration of the agent, as YAML. */
   readonly config: string;
   /** The agent joins the other instances of this cluster. */
   readonly cluster: string;
-  /** What npm installs: packages, or addresses of packages. By default tserf and this package in their present version. */
-  readonly packages?: readonly string[] | undefined;
+  /** What npm installs: the URLs of the archives of all tserf packages, and any plugins. */
+  readonly packages: readonly string[];
   /** The directory of a release of Node.js. By default the newest one of version 22. */
   readonly nodeUrl?: string | undefined;
 }
@@ -23,7 +22,7 @@ export interface AgentUserData {
 export function agentUserData({
   config,
   cluster,
-  packages = [`tserf@${version}`, `@tserf/aws-tools@${version}`],
+  packages,
   nodeUrl = 'https://nodejs.org/dist/latest-v22.x',
 }: AgentUserData): string {
   for (const source of [nodeUrl, ...packages]) refusePlainHttp(source);

@@ -11,13 +11,16 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(folder, { recursive: true }));
 
-function launching(config: string, { name = 'agent.yaml', userData = '' } = {}) {
+function launching(
+  config: string,
+  { name = 'agent.yaml', userData = '', packages = ['https://example.com/tserf.tgz'] } = {},
+) {
   const agent = join(folder, name);
   writeFileSync(agent, config);
   return userDataOf(tools, {
     agent,
     'user-data': userData || undefined,
-    'agent-package': [],
+    'agent-package': packages,
     cluster: 'lab',
     n: 3,
   });
@@ -35,6 +38,7 @@ test.each([
   ['nodename: a', {}, /agent\.yaml:1:1: 'nodename' is not a known key/],
   ['node_name: a', {}, /sets node_name, but 3 instances get this file/],
   ['{}', { name: 'agent.json' }, /agent\.json must be a YAML file/],
+  ['', { packages: [] }, /-agent needs -agent-package/],
   ['', { userData: 'x.sh' }, /-agent and -user-data exclude each other/],
 ])('%j with %j is refused', async (config, options, message) => {
   await expect(launching(config, options)).rejects.toMatchObject({

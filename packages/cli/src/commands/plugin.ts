@@ -109,10 +109,7 @@ function ownPackages(): Pick<Scaffold, 'version' | 'sourceOf'> {
   const { version } = JSON.parse(readFileSync(manifestOf('@tserf/agent'), 'utf8'));
   return {
     version,
-    sourceOf(name) {
-      const dir = dirname(manifestOf(name));
-      // In a clone of the repository, the packages are outside of node_modules and may not be published.
-      return dir.split(sep).includes('node_modules') ? `^${version}` : `file:${dir}`;
-    },
+    // tserf is not on the npm registry, so the new package links to this installation.
+    sourceOf: (name) => `file:${dirname(manifestOf(name))}`,
   };
 }

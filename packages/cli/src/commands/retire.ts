@@ -6,7 +6,7 @@ import { submitIntent } from '../maintenance/submit.js';
 const reminder = [
   'Power the machine off or wipe it: its apps may still run, and it still has the gossip key and its secrets.',
   'If it leaves your control, run "tserf keys rotate", change those secrets, and remove it from your recipients. The steps:',
-  'https://github.com/tserf/tserf/blob/main/docs/guides/security.md#a-compromised-server',
+  'docs/guides/security.md#a-compromised-server',
 ];
 
 export const command = defineAgentCommand({

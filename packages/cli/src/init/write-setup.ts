@@ -114,7 +114,7 @@ async function share(path: string, uid: number, gid: number, mode: number): Prom
 function agentYaml(invitation: Invitation, own: OwnAddress, dir: string, state: string): string {
   const quote = JSON.stringify;
   return `# Written by "tserf init". All .yaml files in this directory are read, so tags and handlers can have their own.
-# All options: https://github.com/tserf/tserf/blob/main/docs/reference/configuration.md
+# All options: /usr/lib/tserf/docs/reference/configuration.md
 
 # Where the other members reach this node. Allow port 7946 between them, TCP and UDP.
 ${own.name ? `interface: ${quote(own.name)}` : `bind: ${quote(own.address)}`}

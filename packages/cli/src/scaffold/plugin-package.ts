@@ -6,7 +6,7 @@ export interface Scaffold {
   readonly isTypeScript: boolean;
   /** The version of tserf. */
   readonly version: string;
-  /** What npm installs for a tserf package in development: a version range, or a `file:` path. */
+  /** The specifier of a tserf package in `devDependencies`. */
   sourceOf(packageName: string): string;
 }
 

@@ -106,7 +106,10 @@ test.each([
     /^Error: cannot load "tserf empty" from empty\/commands: the module must export "command"/,
   ],
   ['escapes', /^Error: cannot load "tserf escapes" from escapes: \S+ is outside of /],
-  ['docker', /^Error: "tserf docker" needs the package (\S+)\nWhat to do: npm install -g \1\n$/],
+  [
+    'docker',
+    /^Error: "tserf docker" needs the package \S+\nWhat to do: install it beside tserf.*\n$/,
+  ],
 ])('tserf %s says why it cannot run', (name, reason) => {
   expect(tserf([name])).toEqual({ code: 1, stdout: '', stderr: expect.stringMatching(reason) });
 });

@@ -19,7 +19,7 @@ export async function importTools(
     // A module that is missing inside the package is another error.
     const isMissing = code === 'ERR_MODULE_NOT_FOUND' && message.includes(`'${name}'`);
     const problem = isMissing
-      ? `${neededBy} needs the package ${name} (run npm install -g ${name})`
+      ? `${neededBy} needs the package ${name} (install it beside tserf: see docs/guides/install.md)`
       : `cannot load the package ${name}: ${reasonOf(cause)}`;
     throw new ProviderError(problem, { code: 'FAILED', cause, isNotInstalled: isMissing });
   }

@@ -12,7 +12,7 @@ export const userDataFlags = {
   ),
   'agent-package': list(
     'PACKAGE',
-    'What npm installs for -agent, instead of tserf and @tserf/aws-tools: a package, or the URL of one.',
+    'What npm installs for -agent: the URL of each packed tserf package, and any plugins.',
   ),
 } satisfies FlagTable;
 
@@ -38,6 +38,11 @@ export async function userDataOf(
   }
   if (file !== undefined)
     throw new OperationError('INVALID', '-agent and -user-data exclude each other');
+  if (packages.length === 0) {
+    throw new OperationError('INVALID', '-agent needs -agent-package', {
+      remedy: 'tserf is not on npm yet, so pack and host it: see docs/guides/aws.md#launch',
+    });
+  }
   const config = await read(agent);
   if (!/\.ya?ml$/.test(agent))
     throw new OperationError('INVALID', `${agent} must be a YAML file: its name ends with .yaml`);
@@ -52,8 +57,7 @@ export async function userDataOf(
   const reports = await checkConfigFiles([agent], { isElsewhere: true, hasOtherFiles: false });
   const problems = reports.flatMap((report) => report.problems);
   if (problems.length > 0) throw new OperationError('INVALID', problems.join('\n'));
-  const make = (content: string) =>
-    tools.agentUserData({ config: content, cluster, ...(packages.length > 0 && { packages }) });
+  const make = (content: string) => tools.agentUserData({ config: content, cluster, packages });
   const notices = reports.flatMap(({ warnings, unchecked }) => [...warnings, ...unchecked]);
   return { script: make(config), shown: make(`# (the content of ${agent})`), notices };
 }

@@ -1,0 +1,24 @@
+import { useData } from 'vitepress';
+import { h, onMounted, ref, watch } from 'vue';
+
+let renderCount = 0;
+
+/** A Mermaid diagram, rendered in the browser in the current color scheme. */
+export const Diagram = {
+  props: ['source'],
+  setup(props) {
+    const { isDark } = useData();
+    const svg = ref('');
+
+    async function render() {
+      const { default: mermaid } = await import('mermaid');
+      mermaid.initialize({ startOnLoad: false, theme: isDark.value ? 'dark' : 'neutral' });
+      renderCount += 1;
+      const result = await mermaid.render(`diagram-${renderCount}`, decodeURIComponent(props.source));
+      svg.value = result.svg;
+    }
+
+    onMounted(() => watch([isDark, () => props.source], render, { immediate: true }));
+    return () => h('div', { class: 'diagram', innerHTML: svg.value });
+  },
+};

@@ -1,0 +1,81 @@
+// Generates the API reference in `api`, one page for each public entry point, from the built
+// declaration files. TypeDoc needs TypeScript 6, which is why this directory has its own.
+import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { Application, Converter, TSConfigReader } from 'typedoc';
+import { root } from '../../tools/setup.mjs';
+
+/** Entry points that exist only for tserf's own packages. */
+const internal = new Set([
+  '@tserf/agent/installation',
+  '@tserf/agent/run',
+  '@tserf/agent/settings',
+  '@tserf/core/engine-thread',
+  '@tserf/core/free-bytes',
+  '@tserf/core/go-regex',
+  '@tserf/core/internal',
+  '@tserf/core/pure',
+  '@tserf/rollout/history',
+  '@tserf/aws-tools/commands',
+  '@tserf/aws-tools/provider',
+  '@tserf/docker-tools/commands',
+  '@tserf/docker-tools/provider',
+]);
+
+/** The import specifier of each declaration file. */
+const specifiers = new Map(readdirSync(join(root, 'packages')).flatMap(entryPointsOf));
+const out = join(import.meta.dirname, 'api');
+
+const app = await Application.bootstrapWithPlugins(
+  {
+    entryPoints: [...specifiers.keys()].map((file) => file.replaceAll('\\', '/')),
+    tsconfig: join(import.meta.dirname, 'tsconfig.api.json'),
+    name: 'Overview',
+    plugin: ['typedoc-plugin-markdown'],
+    out,
+    readme: 'none',
+    router: 'module',
+    flattenOutputFiles: true,
+    disableSources: true,
+    skipErrorChecking: true,
+    excludeExternals: true,
+    excludePrivate: true,
+    hidePageHeader: true,
+    hideBreadcrumbs: true,
+    useCodeBlocks: true,
+    useHTMLEncodedBrackets: true,
+    sanitizeComments: true,
+    expandParameters: true,
+    parametersFormat: 'table',
+    interfacePropertiesFormat: 'table',
+    classPropertiesFormat: 'table',
+    typeAliasPropertiesFormat: 'table',
+    typeDeclarationFormat: 'table',
+    tableColumnSettings: { hideModifiers: true, hideInherited: true, hideOverrides: true },
+    validation: { notExported: false },
+    logLevel: 'Warn',
+  },
+  [new TSConfigReader()],
+);
+app.converter.on(Converter.EVENT_CREATE_DECLARATION, (context, reflection) => {
+  const [declaration] = context.getSymbolFromReflection(reflection)?.declarations ?? [];
+  if (reflection.parent !== context.project || declaration === undefined) return;
+  reflection.name = specifiers.get(join(declaration.getSourceFile().fileName));
+});
+
+const project = await app.convert();
+if (project === undefined) process.exit(1);
+app.validate(project);
+rmSync(out, { recursive: true, force: true });
+await app.generateOutputs(project);
+if (app.logger.hasErrors() || app.logger.hasWarnings()) process.exit(1);
+
+function entryPointsOf(name) {
+  const dir = join(root, 'packages', name);
+  const manifest = JSON.parse(readFileSync(join(dir, 'package.json'), 'utf8'));
+  return Object.entries(manifest.exports)
+    // The built-in plugins, which `./*` matches, have their options as their only API.
+    .filter(([path, { types }]) => types !== undefined && !path.includes('*'))
+    .map(([path, { types }]) => [join(dir, types), manifest.name + path.slice(1)])
+    .filter(([, specifier]) => !internal.has(specifier));
+}

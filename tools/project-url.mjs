@@ -1,0 +1,33 @@
+// `repository` in the root package.json is the one setting for where the project is hosted. The
+// package manifests and the installer need copies of it: `node tools/project-url.mjs` updates them.
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { root } from './setup.mjs';
+
+const read = (file) => readFileSync(join(root, file), 'utf8');
+
+export const projectUrl = JSON.parse(read('package.json')).repository;
+
+const copies = [
+  ...readdirSync(join(root, 'packages')).map((name) => ({
+    file: `packages/${name}/package.json`,
+    pattern: /(?<="url": "git\+).*(?=\.git")/,
+  })),
+  { file: 'packaging/install.sh', pattern: /(?<=^release=).*(?=\/releases\/)/m },
+];
+
+/** The problem with the project's URL in `text`, the content of `file`, or `undefined`. */
+export function projectUrlProblem(file, text) {
+  const copy = copies.find((candidate) => candidate.file === file);
+  if (copy !== undefined) {
+    if (copy.pattern.exec(text)?.[0] === projectUrl) return undefined;
+    return `${file} has an outdated project URL; run node tools/project-url.mjs`;
+  }
+  if (file === 'package.json' || !text.includes(projectUrl)) return undefined;
+  return `${file} contains the project URL, which is not published yet; use a relative path`;
+}
+
+if (process.argv[1] === import.meta.filename) {
+  for (const { file, pattern } of copies)
+    writeFileSync(join(root, file), read(file).replace(pattern, projectUrl));
+}
