@@ -73,9 +73,11 @@ if (app.logger.hasErrors() || app.logger.hasWarnings()) process.exit(1);
 function entryPointsOf(name) {
   const dir = join(root, 'packages', name);
   const manifest = JSON.parse(readFileSync(join(dir, 'package.json'), 'utf8'));
-  return Object.entries(manifest.exports)
-    // The built-in plugins, which `./*` matches, have their options as their only API.
-    .filter(([path, { types }]) => types !== undefined && !path.includes('*'))
-    .map(([path, { types }]) => [join(dir, types), manifest.name + path.slice(1)])
-    .filter(([, specifier]) => !internal.has(specifier));
+  return (
+    Object.entries(manifest.exports)
+      // The built-in plugins, which `./*` matches, have their options as their only API.
+      .filter(([path, { types }]) => types !== undefined && !path.includes('*'))
+      .map(([path, { types }]) => [join(dir, types), manifest.name + path.slice(1)])
+      .filter(([, specifier]) => !internal.has(specifier))
+  );
 }

@@ -14,7 +14,10 @@ export const Diagram = {
       const { default: mermaid } = await import('mermaid');
       mermaid.initialize({ startOnLoad: false, theme: isDark.value ? 'dark' : 'neutral' });
       renderCount += 1;
-      const result = await mermaid.render(`diagram-${renderCount}`, decodeURIComponent(props.source));
+      const result = await mermaid.render(
+        `diagram-${renderCount}`,
+        decodeURIComponent(props.source),
+      );
       svg.value = result.svg;
     }
 
