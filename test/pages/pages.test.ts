@@ -155,7 +155,7 @@ const readElsewhere = {
   'docs/reference/metrics.md': 'has no blocks',
   'docs/guides/orchestrators.md': 'has no blocks',
   'docs/internals/threat-model.md': 'has no blocks',
-  'docs/plugins/README.md': 'has no blocks',
+  'docs/plugins/README.md': 'has only configuration, which test/system/pages.test.ts checks',
   'docs/guides/install.md': 'test/debian/debian.test.ts and test/packages/install.test.ts',
   'docs/guides/service.md': 'needs systemd; tested in test/debian',
   'docs/reference/platforms.md': 'needs other systems',
