@@ -109,7 +109,8 @@ const readings: readonly Reading[] = [
     agentThere: true,
     given: `echo '{"node_name": "web-1", "snapshot_path": "/var/lib/serf/snapshot"}' > /etc/serf/agent.json`,
   },
-  { page: 'packages/cli/README.md', left: { 'tserf completion': otherShells } },
+  { page: 'packages/cli/README.md' },
+  { page: 'docs/reference/cli/README.md', left: { 'tserf completion': otherShells } },
   {
     page: 'packages/agent/README.md',
     before: {
@@ -150,6 +151,7 @@ const readElsewhere = {
   'docs/reference/differences.md': 'has no blocks',
   'docs/reference/glossary.md': 'has no blocks',
   'docs/guides/security.md': 'test/runbooks/runbooks.test.ts',
+  'docs/reference/plugin-options.md': 'has no commands in blocks',
   'docs/reference/errors.md': 'has no blocks',
   'docs/guides/proxies.md': 'has no blocks',
   'docs/reference/metrics.md': 'has no blocks',

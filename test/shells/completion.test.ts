@@ -61,7 +61,7 @@ describe.each(shells)('%s', (shell) => {
       zsh: ['autoload -U compinit; compinit -u; ', 'print $_comps[tserf]'],
       fish: ['', 'complete -c tserf'],
     }[shell];
-    const [line] = blocksOf('packages/cli/README.md')
+    const [line] = blocksOf('docs/reference/cli/README.md')
       .flatMap(({ text }) => text.split('\n'))
       .filter((each) => each.includes(`tserf completion ${shell}`));
 

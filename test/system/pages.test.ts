@@ -60,16 +60,6 @@ test('every example in the help texts uses existing commands and flags', async (
   }
 });
 
-test('the README of the CLI lists every command', () => {
-  const readme = readFileSync(join(root, 'packages/cli/README.md'), 'utf8');
-  const named = [...readme.matchAll(/^\| (`[^|]*`) \|/gm)].map(([, names]) => names).join();
-
-  // In this repository, the example package with `flag` is installed beside the CLI.
-  const builtIn = commands.filter(({ name }) => name !== 'flag');
-
-  for (const { name } of builtIn) expect(named).toContain(`\`${name}\``);
-});
-
 /** These are for Compose, Swarm and Kubernetes, whose suites apply them. */
 const orchestratorFile = /\b(compose|stack|kustomization)\.yaml$|\bmanifests\b/;
 

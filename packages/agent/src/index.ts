@@ -13,7 +13,6 @@ export {
   type FileReport,
 } from './main/config/check-files.js';
 export type { AgentFlags } from './main/config/flags.js';
-export { configJsonSchema } from './main/config/json-schema.js';
 export { readConfig, readSettings, resolveConfig } from './main/config/resolve-config.js';
 export { type ShowOptions, showConfig } from './main/config/show-config.js';
 export type { TextSink } from './main/console/console.js';

@@ -1,3 +1,4 @@
+import { readFile } from 'node:fs/promises';
 import {
   bool,
   choice,
@@ -8,6 +9,9 @@ import {
   text,
 } from '@tserf/command';
 import { agentFlags, agentFlagTable } from './agent-flags.js';
+
+/** `npm run docs:reference` generates it. The relative path is the same from `src/commands` and from `dist/bundle`. */
+const schemaUrl = new URL('../../tserf.schema.json', import.meta.url);
 
 const configCheck = defineCommand({
   usage: 'config check [options] file ...',
@@ -58,8 +62,7 @@ const configSchema = defineCommand({
     ],
   ],
   async run({ io }) {
-    const { configJsonSchema } = await import('@tserf/agent');
-    printLine(io.stdout, JSON.stringify(await configJsonSchema(), undefined, 2));
+    io.stdout.write(await readFile(schemaUrl, 'utf8'));
     return 0;
   },
 });

@@ -29,7 +29,7 @@ export function installedPackages(dirs: readonly string[]): readonly InstalledPa
 }
 
 /** What of our own packages runs, or is copied by what runs. */
-const ownParts = ['', 'package.json', 'bin', 'dist', 'image', 'systemd'];
+const ownParts = ['', 'package.json', 'bin', 'dist', 'image', 'systemd', 'tserf.schema.json'];
 
 /**
  * Copies packages and everything that they depend on to `node_modules` in the directory `target`: of our own packages the build, of

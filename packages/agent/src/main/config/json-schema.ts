@@ -2,11 +2,16 @@ import * as z from 'zod';
 import { handlerSchema } from '../../handlers/handler-schema.js';
 import { fileSchema, isVerbatim } from './settings-schema.js';
 
+type JsonSchema = z.core.JSONSchema.JSONSchema;
+
+/** The JSON Schemas of plugin options, by the value of `use`. */
+type PluginSchemas = Readonly<Record<string, JsonSchema>>;
+
 /**
  * The configuration's JSON Schema (draft 7): editors use it to complete keys, explain them and mark mistakes. It is as
  * strict as the agent, except that verbatim settings may be a number, as in YAML.
  */
-export function configJsonSchema(): object {
+export function configJsonSchema(plugins: PluginSchemas = {}): object {
   const { $schema, ...schema } = z.toJSONSchema(fileSchema, {
     target: 'draft-7',
     io: 'input',
@@ -21,14 +26,30 @@ export function configJsonSchema(): object {
       const about = z.globalRegistry.get(zodSchema);
       if (about !== undefined && 'default' in about) jsonSchema.default = about['default'];
       // A rule between keys, which the library cannot express.
-      if ((zodSchema as unknown) === handlerSchema)
-        jsonSchema.anyOf = [requiring('script', 'on'), requiring('use')];
+      if ((zodSchema as unknown) === handlerSchema) {
+        const scripts = ['on', 'every', 'cron'].map((trigger) => requiring('script', trigger));
+        jsonSchema.anyOf = [...scripts, requiring('use')];
+        addPlugins(jsonSchema, plugins);
+      }
       if (jsonSchema.type === 'string' && isVerbatim(settingPath(path))) {
         Object.assign(jsonSchema, { type: ['string', 'number', 'boolean'] });
       }
     },
   });
   return { $schema, title: 'Configuration of a tserf agent', ...schema };
+}
+
+/** Suggests the plugins as values of `use`, and makes `use` select the schema of `with`. */
+function addPlugins(handler: JsonSchema, plugins: PluginSchemas): void {
+  const specifiers = Object.keys(plugins);
+  if (specifiers.length === 0) return;
+  Object.assign(handler.properties?.['use'] ?? {}, { examples: specifiers });
+  // No option is required, because the options of one plugin may be spread over several files.
+  handler.allOf = Object.entries(plugins).map(([use, { required: _, ...options }]) => ({
+    if: { properties: { use: { const: use } }, required: ['use'] },
+    // biome-ignore lint/suspicious/noThenProperty: a JSON Schema keyword
+    then: { properties: { with: options } },
+  }));
 }
 
 function requiring(...keys: readonly string[]) {

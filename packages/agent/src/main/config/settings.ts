@@ -24,7 +24,7 @@ export { flagOf, type Setting } from '../../config/setting.js';
  * `AgentConfig`, the validation of configuration files, the published JSON Schema, the flags of `tserf agent` and their
  * help, `tserf config show`, the reload and the tables of docs/reference/configuration.md all follow from the rows.
  *
- * To add a setting, add a row and run `npx vitest run packages/agent/test/main/config/published.test.ts -u`. Constraints
+ * To add a setting, add a row and run `npm run docs:reference`. Constraints
  * beyond the type belong in the feature's `check-settings.ts`. A `settings.ts` imports only types, because the CLI loads
  * them all to parse its flags.
  */
