@@ -42,7 +42,6 @@ async function commandSection(entry: CommandEntry, parents: readonly string[]): 
   const { own, passedOn } = await subcommandsOf(command);
   return paragraphs(
     `${'#'.repeat(words.length)} tserf ${words.join(' ')}`,
-    `${prose(entry.summary)}.`,
     command.text && usageOf(command.text, command.flags),
     command.overview && descriptionOf(command.overview),
     own.length > 0 && commandTable(own, (name) => `#tserf-${[...words, name].join('-')}`),
@@ -87,6 +86,7 @@ function usageOf({ usage, description, examples = [] }: CommandText, flags: Flag
 
 /** The default of a flag whose description does not state it. */
 function defaultOf({ kind, fallback }: FlagTable[string]): string {
+  if (kind === 'integer' && fallback === 0) return code('0');
   if (!fallback || typeof fallback === 'object') return '';
   return code(kind === 'duration' ? durationText(Number(fallback)) : String(fallback));
 }

@@ -11,7 +11,7 @@ export function errorSections(): Sections {
 }
 
 function rowsOf(declaration: string): (readonly string[])[] {
-  const text = declarationOf(declaration).replace(/\/\*\*[^]*?\*\//g, '');
+  const text = declarationOf(declaration).replace(/\/\*\*[\s\S]*?\*\//g, '');
   const [, array] = /typeof (\w+)/.exec(text) ?? [];
   if (array !== undefined) return rowsOf(array);
   return [...text.matchAll(/'(\w+)'|\w+ErrorCode/g)].flatMap(([type, member]) => {

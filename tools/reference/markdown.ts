@@ -41,17 +41,28 @@ export function code(text: string): string {
   return `\`${text}\``;
 }
 
-/** Code spans, quoted command lines, flags, and words such as `start_join`, `TSERF_RPC_ADDR` or `ssh://HOST`. */
-const codeInText =
-  /`([^`]+)`|"((?:tserf|docker|aws) [^"]+)"|(?<![^\s(])(--?[a-z][\w-]*(?:=[^\s,;)]*[^\s,;).:])?|\$?[A-Za-z]+(?:_[A-Za-z0-9]+)+(?=[,.;:)]?(?:\s|$))|[a-z]+:\/\/(?:\S*[^\s,;).:])?)|[\\*<[]|\{(?=\{)/g;
+/** What is set as code, apart from quoted text: flags, names such as `retry_join` or `$TSERF_RPC_ADDR`, URLs and paths. */
+const literals = [
+  /--?[a-z][\w-]*(?:=\S+?| \w+=\S+?)?/,
+  /\$?[A-Za-z]+(?:_[A-Za-z\d]+)+/,
+  /(?:[a-z]+:\/|~)?\/\S*?[\w/]/,
+];
+
+const markup = new RegExp(
+  [
+    '`(?<span>[^`]+)`',
+    '"(?<quoted>[^"`]+)"',
+    `(?<![^\\s(])(?<word>${literals.map(({ source }) => source).join('|')})(?=[,.;:)]*(?:\\s|$))`,
+    '[\\\\*<[]',
+  ].join('|'),
+  'g',
+);
 
 /** Converts text that was written for a terminal or an editor to Markdown. */
 export function prose(text: string): string {
-  return text.replace(codeInText, (match, span?: string, quoted?: string, word?: string) => {
+  return text.replace(markup, (match, span?: string, quoted?: string, word?: string) => {
     const literal = span ?? quoted ?? word;
-    if (literal !== undefined) return code(literal);
-    // A backslash would not stop the site's template engine from reading `{{`.
-    return match === '{' ? '{&#8203;' : `\\${match}`;
+    return literal === undefined ? `\\${match}` : code(literal);
   });
 }
 

@@ -56,7 +56,8 @@ function requestOf({ content }: Body): readonly string[] {
 }
 
 function fieldOf(name: string, schema: JsonSchema, isRequired = false): string {
-  const fallback = schema.default === undefined ? '' : ` Default: ${code(String(schema.default))}.`;
+  const fallback =
+    schema.default === undefined ? '' : ` Default: ${code(JSON.stringify(schema.default))}.`;
   const description = schema.description === undefined ? '' : `: ${schema.description}`;
   return `  - ${code(name)}${isRequired ? ' (required)' : ''}${description}${fallback}`;
 }

@@ -24,7 +24,7 @@ export function exportedTypes(pattern: RegExp): readonly string[] {
  * @throws {Error} If no package exports the name.
  */
 export function declarationOf(name: string): string {
-  const pattern = new RegExp(`^export (?:type|const) ${name} =([^]*?[\\w'\\]]);$`, 'm');
+  const pattern = new RegExp(`^export (?:type|const) ${name} =([\\s\\S]*?[\\w'\\]]);$`, 'm');
   const [, text] = sources.map((source) => pattern.exec(source)).find(Boolean) ?? [];
   if (text === undefined) throw new Error(`no package exports ${name}`);
   return text;
@@ -36,7 +36,7 @@ export function declarationOf(name: string): string {
  * @throws {Error} If it has none.
  */
 export function commentOf(declaration: string, member: string): string {
-  const commented = declarationOf(declaration).matchAll(/\/\*\*([^]*?)\*\/[\s|]*'?([\w.-]+)/g);
+  const commented = declarationOf(declaration).matchAll(/\/\*\*([\s\S]*?)\*\/[\s|]*'?([\w.-]+)/g);
   const [, comment] = [...commented].find(([, , name]) => name === member) ?? [];
   if (comment === undefined) throw new Error(`${member} in ${declaration} needs a doc comment`);
   return comment.replace(/\s*\n\s*\*?\s*/g, ' ').trim();

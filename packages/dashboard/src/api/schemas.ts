@@ -241,21 +241,26 @@ export const detailSchema = z.object({
 });
 
 export const sendRequestSchema = z.strictObject({
-  name: name.min(1),
-  payload: text.optional(),
+  name: name.min(1).describe('The name of the event or query.'),
+  payload: text.optional().describe('The payload, as text.'),
   to: patterns.default({}),
-  timeoutMs: z.int().min(1).max(600_000).optional(),
+  timeoutMs: z
+    .int()
+    .min(1)
+    .max(600_000)
+    .optional()
+    .describe('How long to wait for the members, in milliseconds.'),
 });
 
 export const rollbackRequestSchema = z.strictObject({
   kind: name.describe("The `plugin` of the resource's kind."),
-  resource: name,
+  resource: name.describe('The name of the resource.'),
   spec: name.describe('The `id` of the spec to be undone.'),
 });
 
 export const rolloutRequestSchema = z.strictObject({
   kind: name.describe("The `plugin` of the resource's kind."),
-  resource: name,
+  resource: name.describe('The name of the resource.'),
   rollout: name.describe('The `id` of the rollout.'),
 });
 

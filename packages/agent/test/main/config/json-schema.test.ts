@@ -11,6 +11,14 @@ describe('an editor that checks a file by the schema', () => {
     [{ tags: { version: 1.1, role: 'web', on: true }, retry_interval: '1m30s' }],
     [{ retry_interval: '', broadcast_timeout: '1.5h', reconnect_timeout: '-.5µs' }],
     [{ handlers: [{ script: 'x', on: ['user:deploy'], where: { zone: 1 }, timeout: '10s' }] }],
+    [
+      {
+        handlers: [
+          { script: 'x', every: '5m' },
+          { script: 'y', cron: '@daily' },
+        ],
+      },
+    ],
     [{ mdns: { interface: 'lo' }, protocol: 5, profile: 'wan' }],
   ])('accepts %j', (file) => {
     expect(schema.safeParse(file).error?.issues).toBeUndefined();
