@@ -1,4 +1,4 @@
-// See docs/guides/maintenance.md, "Who may do it".
+// See docs/guides/maintenance.md, "Permissions".
 
 import { type AuditEntry, commandLifetimeMs, type Operators, type Verdict } from '@tserf/signing';
 import { actionOf, type NodeCommand } from './command.js';
