@@ -12,7 +12,12 @@ import { pages } from '../harness/pages.ts';
 
 const untilUp = 'until tserf members; do sleep 1; done';
 
+/** For pages that write to /var/tmp, which the simulated machine would otherwise share with the host. */
+const privateVarTmp = 'mount -t tmpfs none /var/tmp';
+
 const otherShells = 'each line is for another shell; tested in test/shells/completion.test.ts';
+
+const largerCluster = 'output from a larger cluster';
 
 const readings: readonly Reading[] = [
   {
@@ -43,7 +48,7 @@ const readings: readonly Reading[] = [
     left: {
       'cert-authority,': 'an operators file without real keys',
       'ada@example.com: *@tserf': 'output of a command that the page only describes',
-      'none: revoked': 'output from a larger cluster',
+      'none: revoked': largerCluster,
       'web-2.jsonl:17': 'output for a tampered audit log',
     },
   },
@@ -64,6 +69,15 @@ const readings: readonly Reading[] = [
     },
   },
   { page: 'docs/guides/maintenance.md' },
+  {
+    page: 'docs/plugins/config-push.md',
+    given: privateVarTmp,
+    mayFail: { '"color": blue': 'the page pushes an invalid file' },
+    left: {
+      'New recipients': 'needs signed commands; tested in test/real/secrets.test.ts',
+      '{% assign': 'a template, not a command',
+    },
+  },
   { page: 'docs/guides/writing-plugins.md' },
   { page: 'docs/guides/testing-plugins.md' },
   { page: 'packages/handlers/README.md' },
@@ -144,6 +158,23 @@ const readings: readonly Reading[] = [
   },
 ];
 
+/** Pages whose commands have short timeouts, which a busy machine could exceed. */
+const nightlyReadings: readonly Reading[] = [
+  {
+    page: 'docs/plugins/deploy.md',
+    given: privateVarTmp,
+    mayFail: { 'tserf deploy shop 1.1': 'the page deploys a broken release' },
+    left: {
+      'Dry run of shop': largerCluster,
+      'server.mjs was changed': largerCluster,
+      'shop 1.8 was stopped': largerCluster,
+      'restart pending': largerCluster,
+      'GET /cart': largerCluster,
+      'shop was removed': largerCluster,
+    },
+  },
+];
+
 /** Pages that this suite does not run, each with the reason or the test that runs it. */
 const readElsewhere = {
   'docs/internals/architecture.md': 'has a diagram only',
@@ -157,6 +188,13 @@ const readElsewhere = {
   'docs/reference/metrics.md': 'has no blocks',
   'docs/guides/orchestrators.md': 'has no blocks',
   'docs/internals/threat-model.md': 'has no blocks',
+  'docs/guides/troubleshooting.md': 'has no blocks',
+  'docs/plugins/cache-pool.md': 'test/real/cache-pool.test.ts',
+  'docs/plugins/dns.md': 'test/real/dns.test.ts',
+  'docs/plugins/exec.md': 'test/system/operators.test.ts',
+  'docs/plugins/load-balancer.md': 'test/real/load-balancer.test.ts',
+  'docs/plugins/notify.md': 'test/debian/alerts.test.ts',
+  'docs/plugins/uptime.md': 'test/real/uptime.test.ts',
   'docs/plugins/README.md': 'has only configuration, which test/system/pages.test.ts checks',
   'docs/guides/install.md': 'test/debian/debian.test.ts and test/packages/install.test.ts',
   'docs/guides/service.md': 'needs systemd; tested in test/debian',
@@ -202,15 +240,19 @@ afterAll(() => {
 });
 
 test('every page is either run or listed as an exception', () => {
-  const read = [...readings.map(({ page }) => page), ...Object.keys(readElsewhere)];
+  const played = [...readings, ...nightlyReadings].map(({ page }) => page);
+  const read = [...played, ...Object.keys(readElsewhere)];
   expect(read.sort()).toEqual([...pages].sort());
 });
 
 describe.concurrent('as printed', () => {
-  test.each(readings)('$page', async (reading) => {
-    const folder = mkdtempSync(join(tmpdir(), 'tserf-page-'));
-    folders.push(folder);
-
-    await play(reading, folder);
-  });
+  test.each(readings)('$page', playInNewDirectory);
+  test.each(nightlyReadings)('$page', { tags: ['nightly'] }, playInNewDirectory);
 });
+
+async function playInNewDirectory(reading: Reading): Promise<void> {
+  const folder = mkdtempSync(join(tmpdir(), 'tserf-page-'));
+  folders.push(folder);
+
+  await play(reading, folder);
+}
