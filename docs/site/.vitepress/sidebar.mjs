@@ -31,6 +31,7 @@ function groupsOf(index) {
     text: section.slice(0, section.indexOf('\n')),
     items: [...section.matchAll(/^- \[(.*?)\]\((.*?)\)/gm)].map(([, text, target]) => {
       const file = posix.join(posix.dirname(index), target);
+      if (!routes.has(file)) throw new Error(`${index} lists ${target}, which is not a page`);
       listed.add(file);
       return { text, link: linkTo(file) };
     }),
