@@ -29,6 +29,7 @@ export default defineConfig({
   markdown: {
     // The same anchors as on GitHub, and no syntax that GitHub lacks.
     anchor: { slugify: slug },
+    languageAlias: { hex: 'ini' },
     attrs: { disable: true },
     config: (markdown) => markdown.use(repositoryLinks, sourceUrl).use(diagrams).use(inlineCode),
   },
@@ -36,8 +37,7 @@ export default defineConfig({
     publicDir: join(siteDir, 'public'),
     // Mermaid and the search index are large, and load on demand.
     build: { chunkSizeWarningLimit: 5_000 },
-    // The repository's own node_modules has neither.
-    resolve: { alias: { mermaid: join(siteDir, 'node_modules/mermaid/dist/mermaid.esm.min.mjs') } },
+    plugins: [resolveVue()],
   },
   themeConfig: {
     logo: '/icon.svg',
@@ -52,6 +52,20 @@ export default defineConfig({
     socialLinks: sourceUrl === undefined ? [] : [{ icon: 'github', link: sourceUrl }],
   },
 });
+
+/** Pages are compiled to modules that import Vue, which is installed only in this directory. */
+function resolveVue() {
+  const importer = join(siteDir, 'package.json');
+  return {
+    name: 'resolve-vue',
+    enforce: 'pre',
+    resolveId(id, from, { ssr }) {
+      if (from === importer || !/^vue(\/|$)/.test(id)) return undefined;
+      // The server bundle runs in this directory, where Node.js finds Vue.
+      return ssr ? { id, external: true } : this.resolve(id, importer);
+    },
+  };
+}
 
 /** Ranks the API and the internals below the pages that most readers are looking for. */
 function boostDocument(url) {
